@@ -84,7 +84,7 @@ def main(root: Path) -> int:
     replace_file(results, json.dumps({"score": 0, "output": unfinished}).encode())
     try:
         found = _graded(root, began)
-    except GradingError as e:
+    except (GradingError, OSError) as e:
         print(f"labgrade: {e}", file=sys.stderr)  # Gradescope shows it to the staff
         found = {"score": 0, "output": "It could not be graded: ask the staff", "stdout_visibility": "hidden"}
     replace_file(results, json.dumps(found | {"execution_time": round(time.monotonic() - began)}, indent=1).encode())
@@ -103,7 +103,8 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
     (submission,) = look([root / "submission"], piece=policy.syllabus.piece)
     submission = replace(submission, late=is_late_on_gradescope(root / "submission_metadata.json"))
     tests = collect(policy)
-    with scratch_folder() as out, open_batch(GradesFolder(out), [submission], policy, tests=tests) as batch:
+    with scratch_folder() as out:
+        batch = open_batch(GradesFolder(out), [submission], policy, tests=tests)
         print(*batch.news(), sep="\n", flush=True)
         batch.run(Runner(batch.processes, side_by_side=SIDE_BY_SIDE), lambda: None, ["trials"], end)
         publish(batch.graded_class)

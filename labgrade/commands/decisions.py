@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from pathlib import Path
 
 from labgrade.base.errors import GradingError
 from labgrade.commands.grade import return_class
 from labgrade.platforms.common import NOT_HANDED_IN, Status
-from labgrade.store.grades_folder import read_grading, read_submissions
+from labgrade.results.file_questions import doubtful_work
+from labgrade.results.grades import grade, pieces_in_question, why_withheld
+from labgrade.store.graded_class import GradedClass
+from labgrade.store.grades_folder import GradesFolder, read_grading
 from labgrade.store.kept_roster import load_roster
 from labgrade.students.lookup import Lookup
 from labgrade.students.matching import find, match
@@ -18,40 +20,73 @@ from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, one_line
 
 
-def find_stored(out: Path, text: str, roster: Roster | None) -> Submission:
-    """The submission in `out` that a user calls `text` (labgrade.students.matching.find). Raises GradingError."""
-    read_grading(out)
-    known = read_submissions(out)
+def find_stored(folder: GradesFolder, texts: Sequence[str], roster: Roster | None) -> list[Submission]:
+    """The submissions that a user calls `texts` (labgrade.students.matching.find), each once. Raises GradingError."""
+    read_grading(folder.out)
+    known = folder.submissions
     counting = [s for s in known.values() if not s.decisions.removed]
-    name = text if text in known else find(text, counting, match(counting, roster))
-    if name not in known:
-        name = find(text, known.values(), match(known.values(), roster))
-    if name not in known:
-        raise GradingError(f"there is no submission {one_line(text)} in {out}; there are {listed(list(known))}")
-    return known[name]
+    matches = match(counting, roster)
+    named = {}
+    for text in texts:
+        name = text if text in known else find(text, counting, matches)
+        if name not in known:
+            name = find(text, known.values(), match(known.values(), roster))
+        if name not in known:
+            raise GradingError(
+                f"there is no submission {one_line(text)} in {folder.out}; there are {listed(list(known))}"
+            )
+        named[name] = known[name]
+    return list(named.values())
 
 
-def remove(out: Path, names: Sequence[str]) -> None:
+def remove(folder: GradesFolder, names: Sequence[str]) -> None:
     """Leave submissions out of all results, until their files change or `regrade` names them."""
-    roster = load_roster(out)
-    found = [find_stored(out, name, roster) for name in names]
+    roster = load_roster(folder.out)
+    found = find_stored(folder, names, roster)
     removed = {s.name: s.deciding(removed=True, answered_status=_open_status(s, roster)) for s in found}
-    if all(s.decisions.removed or name in removed for name, s in read_submissions(out).items()):
-        raise GradingError(f"no submission would be left: delete the folder {out} instead")
-    print(f"removed {listed(list(removed))} from the results; `regrade` brings a submission back")
-    return_class(out, roster, list(removed.values()))
+    if all(s.decisions.removed or name in removed for name, s in folder.submissions.items()):
+        raise GradingError(f"no submission would be left: delete the folder {folder.out} instead")
+    folder.news.append(f"removed {listed(list(removed))} from the results; `regrade` brings a submission back")
+    return_class(folder, roster, list(removed.values()))
 
 
-def accept(out: Path, names: Sequence[str]) -> None:
-    """Count submissions that the platform lists as not handed in, until their files or their status change."""
-    roster = load_roster(out)
-    accepted = {}
-    for s in (find_stored(out, name, roster) for name in names):
-        if not (status := _open_status(s, roster)):
-            raise GradingError(f"{s.name} is neither a draft nor withdrawn in the class list: nothing to accept")
-        accepted[s.name] = s.deciding(removed=False, answered_status=status)
-    print(f"accepted {listed(list(accepted))}; `remove` leaves a submission out")
-    return_class(out, roster, list(accepted.values()))
+def accept(folder: GradesFolder, names: Sequence[str]) -> None:
+    """Answer the open question of submissions with yes: count a draft, or confirm the files that were graded.
+
+    Without `names`, confirm the graded files of all submissions, but count no draft.
+    """
+    roster = load_roster(folder.out)
+    named = [s.name for s in find_stored(folder, names, roster)]
+    confirmed = _with_confirmed_files(folder, roster)
+    accepted = []
+    for name in named or confirmed:
+        s = folder.submissions[name]
+        if name in confirmed:
+            accepted.append(confirmed[name])
+        elif status := _open_status(s, roster):
+            accepted.append(s.deciding(removed=False, answered_status=status))
+        elif not any(map(s.is_chosen, s.work.values())):  # otherwise this repeats a command that was stopped
+            raise GradingError(
+                f"{name} is neither a draft nor withdrawn in the class list, and no question asks to confirm its "
+                "files: nothing to accept"
+            )
+    folder.news.append(f"accepted {listed([s.name for s in accepted])}" if accepted else "nothing is left to accept")
+    return_class(folder, roster, accepted)
+
+
+def _with_confirmed_files(folder: GradesFolder, roster: Roster | None) -> dict[str, Submission]:
+    """Return the submissions whose open question is about their graded files, each with the answer yes."""
+    grading, tests = read_grading(folder.out)
+    everybody = {graded.name: graded for graded in folder.renew((), grading, roster)}
+    graded_class = GradedClass(folder.out, grading, tests, everybody, roster)
+    confirmed = {}
+    for graded in graded_class:
+        s = graded.submission
+        if not doubtful_work(s, graded_class.pieces) or why_withheld(graded_class, graded):
+            continue
+        for work in s.work_on(pieces_in_question(s, grade(graded_class, graded), grading)).values():
+            s = confirmed[s.name] = s.choosing(work, work.files[0])
+    return confirmed
 
 
 def _open_status(s: Submission, roster: Roster | None) -> Status:
@@ -60,32 +95,32 @@ def _open_status(s: Submission, roster: Roster | None) -> Status:
     return status if status in NOT_HANDED_IN else ""
 
 
-def assign(out: Path, name: str, student: str) -> None:
+def assign(folder: GradesFolder, name: str, student: str) -> None:
     """Decide that a submission is from the student with this ID, e-mail address or name, or from a platform's user."""
-    roster = load_roster(out)
-    s = find_stored(out, name, roster)
+    roster = load_roster(folder.out)
+    (s,) = find_stored(folder, [name], roster)
     called = Lookup(roster).called(student) if roster else []
     senders = _senders(s, roster, {student, *(x.canvas_id for x in called if x.canvas_id)})
-    stored = read_submissions(out)
+    stored = folder.submissions
     if not senders.items() <= {decided for other in stored.values() for decided in other.decisions.senders}:
-        print(f"{listed(list(senders))} is from the user {one_line(min(senders.values()))} from now on")
+        folder.news.append(f"{listed(list(senders))} is from the user {one_line(min(senders.values()))} from now on")
         # An earlier decision about a file stays with the submission to which the file belonged then
         others = [x for x in stored.values() if x.name != s.name and senders.keys() & dict(x.decisions.senders)]
         changed = [s.deciding(assigned=""), *others]
-        return_class(out, roster, [_with_senders(x, senders) for x in changed])
+        return_class(folder, roster, [_with_senders(x, senders) for x in changed])
         return
     read = NameReader(roster, stored.values())
     for file in read.unclear_files(s):
         if all(reading.platform for reading in read.remaining(file)):
             raise GradingError(f"{one_line(file)} is from the user {choices(read.remaining(file))}: write one of these")
     if not roster:
-        raise GradingError(f"{out} has no class list: pass one to `return` with --roster")
+        raise GradingError(f"{folder.out} has no class list: pass one to `return` with --roster")
     found = {x.who: x.label_with_row for x in called}
     if len(found) != 1:
         who = listed(list(found.values())) or "nobody in the class list"
         raise GradingError(f"{one_line(student)} fits {who}: write the student's whole ID, e-mail address or name")
-    print(f"{s.name} is from {found.popitem()[1]} from now on")
-    return_class(out, roster, [s.deciding(assigned=student)])
+    folder.news.append(f"{s.name} is from {found.popitem()[1]} from now on")
+    return_class(folder, roster, [s.deciding(assigned=student)])
 
 
 def _with_senders(s: Submission, senders: dict[str, str]) -> Submission:

@@ -179,11 +179,11 @@ def run_gallery(parts: Sequence[str], grading: Grading, processes: int, only: Se
         settings = replace(grading, parts=part, trusted=True, confirm=0, hunt=0)
         with scratch_folder() as out, scratch_folder() as copies:
             submissions = [_submission_of(bug, grading, copies / bug.name) for bug in of_part]
-            with open_batch(GradesFolder(out), submissions, settings, tests=tests) as batch:
-                for bug in of_part:
-                    for test in dict(bug.caught_by).keys() - set(tests):
-                        raise GradingError(f"{bug.path}: there is no test {test} among {', '.join(tests)}")
-                run(batch, processes)
+            batch = open_batch(GradesFolder(out), submissions, settings, tests=tests)
+            for bug in of_part:
+                for test in dict(bug.caught_by).keys() - set(tests):
+                    raise GradingError(f"{bug.path}: there is no test {test} among {', '.join(tests)}")
+            run(batch, processes)
             found = {bug: _records(bug, graded) for bug, graded in zip(of_part, batch.graded, strict=True)}
         width = max(len(bug.name) for bug in of_part)
         print(f"\n{part}: % of {grading.trials} trials that failed, by test ({grading.mode})")

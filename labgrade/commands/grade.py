@@ -2,13 +2,16 @@
 
 Each one ends by computing all grades again from the records of the trials, the class list and the staff's decisions,
 and by writing every page and upload. So these files never disagree with each other.
+
+A command locks the folder, reads it, stores what the staff has said, and only then prints: the reader of its output may
+have gone, and the folder must not lack a decision that the output confirms.
 """
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import closing, suppress
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -16,6 +19,7 @@ from labgrade.base.course_solutions import find_solution, named_pieces
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.platforms.common import HandedInFile
+from labgrade.platforms.gradescope import read_receipts
 from labgrade.results.changes import read_scores
 from labgrade.results.grades import read_grades
 from labgrade.results.pages.rendering import load_templates
@@ -24,17 +28,18 @@ from labgrade.results.texts import closing_table
 from labgrade.results.uploads import ClassResults, return_grades
 from labgrade.running.batch import Batch, open_batch
 from labgrade.store import old_releases
+from labgrade.store.chosen_files import by_todays_rules, with_file
+from labgrade.store.class_list_changes import marked_if_newer
+from labgrade.store.folder_lock import mark_results_behind
 from labgrade.store.graded_class import GradedClass, open_class
 from labgrade.store.grades_folder import (
     GradesFolder,
-    disk_errors,
     read_grading,
     read_settings,
-    read_submissions,
-    store_submission,
 )
 from labgrade.store.intake import with_facts
-from labgrade.store.kept_roster import keep_roster
+from labgrade.store.kept_roster import is_kept, keep_roster
+from labgrade.store.resubmissions import examine_again
 from labgrade.students.matching import match
 from labgrade.students.open_questions import open_question
 from labgrade.students.readings import NameReader
@@ -43,7 +48,7 @@ from labgrade.students.score_column import ScoreColumn
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import outlines_of_solution
 from labgrade.submissions.submission import Submission, unexamined
-from labrpc.harness.wording import shown_path
+from labrpc.harness.wording import one_line, shown_path
 
 
 def grade_class(
@@ -58,29 +63,52 @@ def grade_class(
     load_templates()  # errors come now, and not after hours
     if roster:
         ScoreColumn(roster, grading.assignment)
-    out, before, scores = folder.out, read_submissions(folder.out), read_scores(folder.out, roster)
-    with open_batch(folder, submissions, grading, roster) as batch:
-        graded_class = batch.graded_class
-        if roster and keep_roster(out, roster):
-            _trust_class_list(graded_class)
-        elif roster and before:
-            _mark_newer_than_list(batch, before, roster)
-        counts = batch.counts()
-        questions = (
-            [graded_class.question_about_list] if graded_class.question_about_list else graded_class.matches.questions
-        )
-        early = questions if counts.done < counts.total else ()
-        print(*notes, *_notes_on_class_list(graded_class), *batch.news(), *early, sep="\n", flush=True)
-        try:
-            run(batch)
-        except KeyboardInterrupt:
-            print(f"stopped. The same `grade` command goes on with what is left in {out}", file=sys.stderr)
-            raise
-        results = _publish(graded_class)
-        shown_rows = {graded.name for graded in (batch.graded if folder.anew else graded_class)}
-        table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
-        print(*table, *return_grades(out, results, scores), sep="\n")
+    out = folder.out
+    scores = read_scores(out, roster)
+    is_new_list = roster is not None and not is_kept(out, roster)
+    batch = open_batch(folder, submissions, grading, roster)
+    graded_class = batch.graded_class
+    if is_new_list:
+        _trust_class_list(graded_class)
+    early_questions = _questions_about_students(graded_class) if _has_missing_trials(batch) else []
+    print(*notes, *_notes_on_class_list(graded_class), *batch.news(), *early_questions, sep="\n", flush=True)
+    try:
+        run(batch)
+    except KeyboardInterrupt:
+        print(f"stopped. The same `grade` command goes on with what is left in {out}", file=sys.stderr)
+        raise
+    news = _follow_class_list(graded_class)
+    results = _publish(graded_class)
+    shown_rows = {graded.name for graded in (batch.graded if folder.anew else graded_class)}
+    table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
+    print(*news, *table, *return_grades(out, results, scores), sep="\n")
     print(f"in {shown_path(out)}: index.html, grades.csv, grades.json, and a folder for each submission")
+
+
+def _has_missing_trials(batch: Batch) -> bool:
+    counts = batch.counts()
+    return counts.done < counts.total
+
+
+def _questions_about_students(graded_class: GradedClass) -> list[str]:
+    return [graded_class.question_about_list] if graded_class.question_about_list else graded_class.matches.questions
+
+
+def prepare_regrade(stored: Submission, read: NameReader, roster: Roster | None, file: str | None) -> Submission:
+    """Examine a submission's files as they are now, and apply `--file`. Raises GradingError."""
+    s = examine_again(stored, read)
+    if s is not None:
+        receipt = read_receipts([s.path]).get(s.path, s.receipt)
+        s = by_todays_rules(replace(s, receipt=receipt))
+    elif file:
+        s = stored
+    else:
+        raise GradingError(f"{one_line(str(stored.path))} is gone: name the file of {stored.name} with --file")
+    if roster:
+        s = marked_if_newer(s, stored, roster)
+    if file:
+        s = with_file(replace(s, student=stored.student, id=stored.id), file, read)
+    return s.deciding(removed=False)
 
 
 def with_solution_outlines(grading: Grading, out: Path) -> tuple[Grading, list[str]]:
@@ -104,31 +132,32 @@ def with_solution_outlines(grading: Grading, out: Path) -> tuple[Grading, list[s
 
 
 def return_class(
-    out: Path, roster: Roster | None, changed: Sequence[Submission] = (), is_current: bool = False
+    folder: GradesFolder, roster: Roster | None, changed: Sequence[Submission] = (), is_current: bool = False
 ) -> None:
-    """Write the results again without running a trial. Raises GradingError.
+    """Write the results again without running a trial, and then print the folder's news. Raises GradingError.
 
     `changed` are submissions with new decisions. `is_current` says that the class list knows of all submissions.
     """
     load_templates()
+    out = folder.out
     scores = read_scores(out, roster)
     if old_releases.is_first_release(read_settings(out)):
-        print(*return_grades(out, _results_of_first_release(out, roster), scores), sep="\n")
-    else:
-        grading, tests = read_grading(out)
+        results = _results_of_first_release(out, roster)
         if roster:
-            ScoreColumn(roster, grading.assignment)  # an error comes before anything changes
-        with closing(GradesFolder(out)) as folder, disk_errors(out):
-            folder.hold()
-            for s in changed:
-                store_submission(out, s)
-        with open_class(GradesFolder(out), grading, tests, roster) as graded_class:
-            if is_current:
-                _trust_class_list(graded_class)
-            notes = [*_notes_on_class_list(graded_class), *graded_class.news]
-            print(*notes, *return_grades(out, _publish(graded_class), scores), sep="\n")
+            keep_roster(out, roster)
+        print(*return_grades(out, results, scores), sep="\n")
+        return
+    grading, tests = read_grading(out)
     if roster:
-        keep_roster(out, roster)
+        ScoreColumn(roster, grading.assignment)  # an error comes before anything changes
+    mark_results_behind(out)
+    for s in changed:
+        folder.store(s)
+    graded_class = open_class(folder, grading, tests, roster)
+    if is_current:
+        _trust_class_list(graded_class)
+    notes = [*graded_class.news, *_notes_on_class_list(graded_class), *_follow_class_list(graded_class)]
+    print(*notes, *return_grades(out, _publish(graded_class), scores), sep="\n")
 
 
 def _results_of_first_release(out: Path, roster: Roster | None) -> ClassResults:
@@ -151,28 +180,21 @@ def _notes_on_class_list(graded_class: GradedClass) -> list[str]:
     return [*roster.notes, *roster.unknown_columns(graded_class.grading.assignment)] if roster else []
 
 
-def _publish(graded_class: GradedClass) -> ClassResults:
-    """Bring the submissions in line with the class list, and compute and write their grades."""
+def _follow_class_list(graded_class: GradedClass) -> list[str]:
+    """Store the students and the lateness of each submission. Return a line for each change of lateness."""
+    news = []
     for graded in graded_class:
         s = with_facts(graded.submission, graded_class.matches)
         if s.late != graded.submission.late:
-            print(f"{s.name} counts as {'late' if s.late else 'in time'} from now on")
+            news.append(f"{s.name} counts as {'late' if s.late else 'in time'} from now on")
         graded_class.update(s)
+    return news
+
+
+def _publish(graded_class: GradedClass) -> ClassResults:
     grades = {g.name: g for g in publish(graded_class)}
     submissions = {name: graded_class.submissions[name].submission for name in grades}
     return ClassResults(graded_class.grading, submissions, grades, graded_class.roster, graded_class.matches)
-
-
-def _mark_newer_than_list(batch: Batch, before: Mapping[str, Submission], roster: Roster) -> None:
-    """Mark the changed submissions. Mark new ones, too, if the list describes each student's last attempt."""
-    for graded in batch.graded:
-        s = graded.submission
-        is_changed = s.name in before and not s.has_same_files(before[s.name])
-        if s.receipt:  # it has its own time
-            continue
-        if is_changed or (s.name not in before and roster.platform.lists_status):
-            timing = s.known_timing if s.known_timing and s.known_timing.is_decided else None
-            batch.graded_class.update(replace(s, is_newer_than_list=True, known_timing=timing))
 
 
 def _trust_class_list(graded_class: GradedClass) -> None:

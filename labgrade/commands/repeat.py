@@ -11,6 +11,7 @@ from pathlib import Path
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import scratch_folder
 from labgrade.running.launch import Processes
+from labgrade.store.graded_class import read_for_rerun
 from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings, read_submissions
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import take
@@ -24,9 +25,7 @@ def repeat(out: Path, name: str, test: str, options: Sequence[str]) -> None:
     The files that pytest writes, such as a picture, stay in `NAME/repeated` until the next call. Raises GradingError.
     """
     grading, tests = read_grading(out)
-    submission = read_submissions(out).get(name)
-    if submission is None:
-        raise GradingError(f"there is no submission {name} in {out}")
+    submission = read_for_rerun(out, name)
     if test not in ("", *tests):
         raise GradingError(f"there is no test {test} among {', '.join(tests)}")
     records = read_results(out, submission, read_settings(out)).records()["trials"]

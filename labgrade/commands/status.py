@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import fcntl
-from contextlib import suppress
 from pathlib import Path
 
 from labgrade.running.progress import counts_in_words
 from labgrade.store import old_releases
+from labgrade.store.folder_lock import are_results_behind, is_locked
 from labgrade.store.graded_class import peek_at_class
 from labgrade.store.grades_folder import read_settings
 from labgrade.store.trial_results import Graded
@@ -28,7 +27,7 @@ def status(out: Path) -> list[str]:
         return old_releases.first_release_status(out, settings)
     graded_class = peek_at_class(out)
     grading, tests, everybody = graded_class.grading, graded_class.tests, list(graded_class)
-    running = _is_running(out)
+    running = is_locked(out)
     rows, finished = [["submission", "trials", "failed", ""]], 0
     for graded in everybody:
         done, passed, total = graded_class.counts([graded])
@@ -41,6 +40,7 @@ def status(out: Path) -> list[str]:
         f"{counted(grading.all_trials, 'trial')} from seed {grading.seed} on, "
         f"{grading.mode}; {'running' if running else 'not running'}",
         f"{counts_in_words(graded_class.counts(everybody))}; {finished} of {len(everybody)} submissions are done",
+        *([] if running else notes_on_results(out)),
         *(["", *table(rows)] if len(rows) > 1 else []),
     ]
 
@@ -52,11 +52,10 @@ def _current_trial(graded: Graded) -> str:
     return f"{key.test}, trial {key.trial}" if key else ""
 
 
-def _is_running(out: Path) -> bool:
-    """Whether a grading holds the lock of the folder."""
-    try:
-        with suppress(FileNotFoundError), (out / "lock").open() as lock:
-            fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return True
-    return False
+def notes_on_results(out: Path) -> list[str]:
+    """Warn if the pages and uploads lack the changes of a command that still runs, or that was stopped."""
+    if not are_results_behind(out):
+        return []
+    if is_locked(out):
+        return ["the results are not up to date until the running command ends"]
+    return ["the results are not up to date, because a command did not finish: repeat it before you upload"]

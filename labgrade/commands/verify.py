@@ -46,10 +46,10 @@ def verify(grading: Grading, processes: int) -> int:
             submissions = [_assemble(grading, copies / SOLUTION, pieces)]
             if all(piece.files[0].skeleton for piece in subjects):
                 submissions.append(_assemble(grading, copies / SKELETON, pieces, skeletons=subjects))
-        with open_batch(GradesFolder(out), submissions, shipped, tests=tests) as batch:
-            print(*batch.news(), sep="\n", flush=True)
-            run(batch, processes)
-            solution, *skeletons = grades = [grade(batch.graded_class, graded) for graded in batch.graded]
+        batch = open_batch(GradesFolder(out), submissions, shipped, tests=tests)
+        print(*batch.news(), sep="\n", flush=True)
+        run(batch, processes)
+        solution, *skeletons = grades = [grade(batch.graded_class, graded) for graded in batch.graded]
     print(*closing_table(grades, grading, tests), sep="\n")
     print(*_describe_losses(solution, grading.rule), sep="\n")
     verdicts = [_judge_solution(solution), *map(_judge_skeleton, skeletons)]

@@ -17,7 +17,8 @@ from labgrade.base.course_solutions import copy_solution, find_solution, named_p
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import scratch_folder
 from labgrade.running.launch import Processes
-from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings, read_submissions
+from labgrade.store.graded_class import read_for_rerun
+from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.safe_copy import Refused
@@ -32,9 +33,7 @@ from labrun.trials.which_half import TRIALS, compare_pieces
 def explain_halves(out: Path, name: str, test: str = "") -> Iterator[str]:
     """Yield a line for each failed test that needs several pieces, or only for `test`. Raises GradingError."""
     grading, tests = read_grading(out)
-    submission = read_submissions(out).get(name)
-    if submission is None:
-        raise GradingError(f"there is no submission {name} in {out}")
+    submission = read_for_rerun(out, name)
     labs = {name: grading.lab_of(name, part) for name, part in tests.items()}
     first_failures: dict[str, Key] = {}
     for key, record in sorted(read_results(out, submission, read_settings(out)).records()["trials"].items()):

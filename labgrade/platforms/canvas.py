@@ -8,16 +8,15 @@ from collections.abc import Sequence
 from labgrade.base.spelling import letters
 from labgrade.platforms.common import ClassList, ExportName, Gradebook, HandedInFile, Platform, Score
 
-MAX_NUMBERS_APART = 20  # between two files of one attempt; Canvas numbers the files of all its users in one sequence
-
 # "doejane_LATE_12345_67890_raft.zip" (lib/content_zipper.rb): the name of the student or the group, whether it is late,
 # the user's ID, the attachment's ID, and the student's name for the file. Each upload has a new attachment ID, of at
 # least four digits. This tells Canvas's names from names such as "lab_2024_12_ann.py".
 AFTER_STUDENT = re.compile(r"(?P<late>_LATE)?_(?P<id>[1-9]\d*)_(?P<upload>[1-9]\d{3,})_(?P<file>.+)", re.DOTALL)
 # "LATE_anon_Ab3xY_67890_raft.zip", if the assignment is graded anonymously.
 ANONYMOUS = re.compile(r"(?P<late>LATE_)?(?P<id>anon_[A-Za-z0-9]{5})_(?P<upload>[1-9]\d{3,})_(?P<file>.+)", re.DOTALL)
-# Canvas makes a file's name unique with -1 to -7, and after that with a UUID (app/models/attachment.rb).
-UNIQUE_ENDING = re.compile(r"-(\d+|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})(?=(\.\w+)*$)")
+# Canvas makes a file's name unique with -1 to -7, and after that with a UUID (app/models/attachment.rb). A long
+# number is the student's own, as in the backup "raft-20261201.py".
+UNIQUE_ENDING = re.compile(r"-([1-9]\d?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})(?=(\.\w+)*$)")
 ASSIGNMENT_NUMBER = re.compile(r"\s*\(\d+\)$")  # ends the title of an assignment's column: "Raft (4711)"
 COLUMNS = ("Student", "ID", "SIS User ID", "SIS Login ID", "Section")
 
@@ -55,11 +54,7 @@ class Canvas(Platform):
         return UNIQUE_ENDING.sub("", file)
 
     def came_after(self, new: HandedInFile, old: HandedInFile) -> bool:
-        are_two_attempts = (
-            new.name.late != old.name.late or new.path.parent != old.path.parent or new.own_name == old.own_name
-        )
-        distance = new.name.upload - old.name.upload
-        return old.name.upload > 0 and distance > (0 if are_two_attempts else MAX_NUMBERS_APART)
+        return 0 < old.name.upload < new.name.upload
 
     def feedback_name(self, student: str, id: str, upload: int) -> str:
         """The first two numbers must be the user's, and that of a file in the user's last attempt.

@@ -77,7 +77,7 @@ class Platform:
         return file
 
     def came_after(self, new: HandedInFile, old: HandedInFile) -> bool:
-        """Whether `new` is certainly from a later attempt than `old`."""
+        """Whether `new` was certainly uploaded or exported after `old`."""
         return False
 
     def feedback_name(self, student: str, id: str, upload: int) -> str:

@@ -17,13 +17,15 @@ def write_feedback(out: Path, submissions: Sequence[Submission], matches: Matche
     """Copy the pages of these submissions. Return the submissions whose page the zip has. Raises OSError."""
     folder, archive = own_file(out, FEEDBACK), own_file(out, FEEDBACK_ZIP)
     shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir()
+    folder.mkdir(exist_ok=True)
     names = {s.name: _name_in_zip(s, matches.students.get(s.name, ())) for s in submissions}
-    with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED) as whole:
+    unfinished = archive.with_name(f"{archive.name}.part")  # a zip with only some of the pages would look complete
+    with zipfile.ZipFile(unfinished, "w", zipfile.ZIP_DEFLATED) as whole:
         for submission, name in names.items():
             page = shutil.copyfile(out / submission / "feedback.html", folder / f"{submission}.html")
             if name and name not in whole.NameToInfo:
                 whole.write(page, name)
+    unfinished.replace(archive)
     if not whole.namelist():
         archive.unlink()
     return [submission for submission, name in names.items() if name]

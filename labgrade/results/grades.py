@@ -22,6 +22,7 @@ import msgspec
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
+from labgrade.results.file_questions import describe_doubt, doubtful_work, question_after_trials, question_before_trials
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Graded
 from labgrade.students.lateness import why_lateness_is_open
@@ -30,7 +31,7 @@ from labgrade.students.score_column import scaled
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
-from labrpc.harness.wording import counted, listed, one_line, shown, shown_path
+from labrpc.harness.wording import counted, listed, shown, shown_path
 from labrun.catalog import part_in_name
 from labrun.catalog.record import Piece
 from labrun.record import Cause, Record, without_numbers
@@ -113,6 +114,9 @@ class Grade:
     names: str = ""  # of its students, from the class list
     max_in_class_list: float = 0.0  # the maximum score there, if it has one: pages and uploads use its scale
     withheld: str = ""  # why the score may be wrong, and so is not uploaded
+    choices: list[str] = field(
+        default_factory=list
+    )  # for each piece with several files: the graded one, and the others
 
     @property
     def lateness(self) -> str:
@@ -170,7 +174,8 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
     hunted = _grade_hunts(g, known, tests)
     score = sum(t.score for t in tests) - sum(found.cost for found in hunted)
     penalty = round(score * g.late_penalty, 2) if s.late else 0.0
-    return Grade(
+    choices = list(filter(None, (describe_doubt(s, piece, work[piece]) for piece in work)))
+    result = Grade(
         name=s.name,
         path=shown(str(s.path)),
         score=round(score - penalty, 2),
@@ -185,11 +190,26 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
         lab=graded.lab,
         notes=list(s.notes),
         reason=graded.trouble,
-        look=[*s.doubts, *_remarks_on_rivals(work), *map(hunt_summary, hunted), *_remarks(tests)],
+        look=[*s.doubts, *choices, *map(hunt_summary, hunted), *_remarks(tests)],
         tests=tests,
         hunted=hunted,
-        withheld=_why_withheld(graded_class, graded),
+        withheld=why_withheld(graded_class, graded),
+        choices=choices,
     )
+    # An upgrade takes no score away, so the question about an earlier release's choice holds nothing back
+    if not (result.withheld or s.release):
+        out = shlex.quote(shown_path(graded_class.out))
+        result.withheld = question_after_trials(s, pieces_in_question(s, result, g), out)
+    return result
+
+
+def pieces_in_question(s: Submission, g: Grade, grading: Grading) -> list[Piece]:
+    """Return the pieces whose tests have lost points, and for which another choice of files might have earned them."""
+    if not g.choices or g.reason or not is_finished(g):
+        return []
+    hunted_parts = {found.part for found in g.hunted if found.cost}
+    losses = {t.test: t.part for t in g.tests if t.score < t.max_score or t.part in hunted_parts}
+    return list(doubtful_work(s, grading.pieces_of(losses))) if losses else []
 
 
 def _describe_files(s: Submission, graded: Mapping[Piece, Work]) -> str:
@@ -202,15 +222,8 @@ def _describe_files(s: Submission, graded: Mapping[Piece, Work]) -> str:
     return text
 
 
-def _remarks_on_rivals(graded: Mapping[Piece, Work]) -> list[str]:
-    return [
-        f"{listed(work.others)} offers {piece.entry_points[0].name}, too: {one_line(work.files[0])} is graded"
-        for piece, work in graded.items()
-        if work.files and work.others
-    ]
-
-
-def _why_withheld(graded_class: GradedClass, graded: Graded) -> str:
+def why_withheld(graded_class: GradedClass, graded: Graded) -> str:
+    """The reason to hold back a submission's score, however many points it has; "" if there is none."""
     s, out = graded.submission, shown_path(graded_class.out)
     if graded.outdated:
         return f"{graded.outdated} since it was graded. Run `grade` again"
@@ -219,12 +232,8 @@ def _why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     students = graded_class.matches.students.get(s.name, ())
     if graded_class.grading.late_penalty and (question := why_lateness_is_open(s, students, shlex.quote(out))):
         return question
-    command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
-    if s.undecided:
-        return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{command}`"
-    for piece, work in s.work_on(graded_class.pieces).items():
-        if work.others and not work.files:
-            return f"its {piece.name} may be in {listed(work.others, MAX_FILES)}. Choose with `{command}`"
+    if question := question_before_trials(s, graded_class.pieces, shlex.quote(out)):
+        return question
     if graded_class.grading.hunt_cost and graded_class.missing_trials(graded, "hunt"):
         return "the hunt has not run. Run `grade` again"
     return ""

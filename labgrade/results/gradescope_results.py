@@ -25,9 +25,11 @@ def gradescope_results(g: Grade, rule: str) -> dict[str, Any]:
         }
         for number, t in enumerate(g.tests, 1)
     ]
+    # Nobody can answer a question here, so the student must see the choice of files first
+    lines = [*g.choices, f"{g.score:g} of {g.max_score:g} points", *describe_submission(g)]
     return {
         "score": g.score,
-        "output": g.reason or "\n".join([f"{g.score:g} of {g.max_score:g} points", *describe_submission(g)]),
+        "output": g.reason or "\n".join(dict.fromkeys(lines)),
         "output_format": "text",
         "visibility": "visible",
         "stdout_visibility": "hidden",

@@ -127,7 +127,7 @@ def describe_submission(g: Grade) -> list[str]:
     judged = f"judged by lab {g.lab}; the digest of the submission begins with {g.digest[:12]}" if g.lab else ""
     graded = f"graded: {g.solution}" if g.solution else ""
     unchecked = [f"paper: {rule}" for rule in _unchecked(g)]
-    return list(filter(None, [g.lateness, g.reason, graded, *g.notes, *unchecked, judged]))
+    return list(filter(None, [g.lateness, g.reason, graded, *g.choices, *g.notes, *unchecked, judged]))
 
 
 def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
@@ -160,6 +160,8 @@ def explain(out: Path, name: str, test: str = "") -> list[str]:
     lines = describe_grade(g, grading.rule, test)
     lines.insert(1, f"mode {grading.mode}, seeds from {grading.seed} on")
     for failure in (f for t in g.tests if test in ("", t.test) for f in t.failures if f.log):
+        if not (out / name / failure.log).is_file():  # a command that was stopped has moved it
+            continue
         if test:
             log = (out / name / failure.log).read_text(errors="replace").rstrip()
             lines += ["", f"----- {failure.log}", log]

@@ -14,9 +14,11 @@ from labgrade.platforms.common import Platform
 from labgrade.results import gradebooks
 from labgrade.results.changes import WrittenScores, describe_changes, read_scores
 from labgrade.results.feedback_files import write_feedback
-from labgrade.results.grades import Grade, has_score, is_finished
+from labgrade.results.file_questions import question_after_trials
+from labgrade.results.grades import Grade, has_score, is_finished, pieces_in_question
 from labgrade.results.pages import write_pages
 from labgrade.results.texts import Agenda, agenda_lines, missing_submissions, scores_from_partners, ungraded_submissions
+from labgrade.store.folder_lock import mark_results_written
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
 from labgrade.students.lateness import questions_about_lateness
 from labgrade.students.matching import Matches
@@ -81,6 +83,10 @@ def return_grades(out: Path, results: ClassResults, before: WrittenScores | None
         write_pages(out, grades, results.grading, agenda)
         uploads += _write_feedback(out, results)
         uploads[:0] = [_why_deleted(file, results) for file in existing if not file.exists()]
+        mark_results_written(out)
+    if len(about_files := _questions_about_files(out, results)) > 1:
+        command = f"accept {shlex.quote(str(out))} --all"
+        uploads.insert(0, f"`{command}` confirms the graded files of all {len(about_files)} submissions in question")
     if agenda.questions:
         uploads.insert(0, f"answer {counted(len(agenda.questions), 'question')} above before you upload")
     changes = [f"  {line}" for line in describe_changes(before, read_scores(out, results.roster))]
@@ -181,6 +187,17 @@ def _write_feedback(out: Path, results: ClassResults) -> list[str]:
     return lines
 
 
+def _questions_about_files(out: Path, results: ClassResults) -> dict[str, str]:
+    """The questions about choices that may have cost points, by name. Another question of a submission comes first."""
+    questions = {}
+    for name, g in results.grades.items():
+        s = results.submissions[name]
+        question = question_after_trials(s, pieces_in_question(s, g, results.grading), shlex.quote(str(out)))
+        if question and g.withheld in ("", question):
+            questions[name] = question
+    return questions
+
+
 def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     """Ask about submissions whose score is missing from the uploads, or may be wrong."""
     if unfinished := [name for name, g in results.grades.items() if not is_finished(g)]:
@@ -190,6 +207,9 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
         withheld[g.withheld].append(g.name)
     for reason, names in withheld.items():
         yield f"{listed(names)} {'has' if len(names) == 1 else 'have'} no score yet: {reason}"
+    for name, question in _questions_about_files(out, results).items():
+        if not results.grades[name].withheld:
+            yield f"{name} keeps the score from an earlier release, but {question}"
     if gone := [name for name, s in results.submissions.items() if s.path.parent.is_dir() and not s.files_on_disk()]:
         yield f"the files of {listed(gone)} are gone, and their scores still count: `remove` any that should not"
     if results.grading.late_penalty:

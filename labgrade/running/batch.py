@@ -21,7 +21,6 @@ trials in several blocks, the order in which the blocks end decides how many tri
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 import math
 import time
@@ -36,6 +35,7 @@ from labgrade.running.cluster import Cluster
 from labgrade.running.launch import Processes
 from labgrade.store.graded_class import Counts, GradedClass, open_class
 from labgrade.store.grades_folder import GradesFolder, disk_errors
+from labgrade.store.kept_policy import describe_new_policy
 from labgrade.store.trial_results import STAGES, Block
 from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission
@@ -134,17 +134,17 @@ class Batch:
                 blocks = iter(())
 
 
-@contextlib.contextmanager
 def open_batch(
     folder: GradesFolder,
     submissions: Sequence[Submission],
     grading: Grading,
     roster: Roster | None = None,
     tests: Mapping[str, str] | None = None,
-) -> Iterator[Batch]:
+) -> Batch:
     """Begin to grade some submissions, or go on where an earlier start has stopped. Raises GradingError.
 
     `tests` is the result of `collect`, if it is known.
     """
-    with open_class(folder, grading, tests or collect(grading), roster, submissions) as graded_class:
-        yield Batch(graded_class, [s.name for s in submissions])
+    tests = tests or collect(grading)
+    folder.news += describe_new_policy(folder.out, grading, tests)
+    return Batch(open_class(folder, grading, tests, roster, submissions), [s.name for s in submissions])

@@ -141,7 +141,9 @@ class Cluster:
             take(s, scratch)
             for path in filter(Path.is_file, scratch.rglob("*")):
                 files[os.fsencode(f"copy/{path.relative_to(scratch)}")] = path.read_bytes()
-        fields = {name: getattr(s, name) for name in ("name", "solution", "called", "digest", "work", "by_old_rules")}
+        fields = {
+            name: getattr(s, name) for name in ("name", "solution", "called", "digest", "work", "release", "doubts")
+        }
         job = Job(version(), grading, fields, files, block.stage, block.left, dict(block.parts), block.graded.costly)
         return msgspec.msgpack.encode(job)
 

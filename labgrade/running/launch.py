@@ -94,7 +94,7 @@ class Processes:
         if inside:  # the submission is a folder: start in it, because it may open files there
             copy, solution = copy / folder, inside
         work = block.graded.submission.work
-        below = f"{folder}/" if work and not inside else ""  # a submission that is a package runs from its parent
+        below = "" if inside else f"{folder}/"  # a submission that is a package runs from its parent
         labs = [g.lab_of(test, block.parts.get(test, "")) for test in dict.fromkeys(key.test for key in todo)]
         add_modules(self._given_modules, copy / solution, copy)
         judge = g.isolated(stage)
@@ -121,7 +121,7 @@ class Processes:
             *([f"--hunt={g.hunt}x"] if stage == "hunt" else [f"--trials={trials}", f"--paper-rules={g.paper}"]),
             f"--extended-rules={g.extended_rules}",
             *options,
-            *_choose_solutions(g, labs, solution, work, copy, below),
+            *_choose_solutions(g, labs, solution, work, below),
             f"--timeout={0 if virtual else g.limit_of(stage)}",
         ]
         return (self._no_sandbox if judge else self._sandbox).start(
@@ -136,7 +136,7 @@ class Processes:
 
 
 def _choose_solutions(
-    g: Grading, labs: Sequence[Lab], solution: str, work: Mapping[str, Work], copy: Path, below: str
+    g: Grading, labs: Sequence[Lab], solution: str, work: Mapping[str, Work], below: str
 ) -> list[str]:
     """Return the options that name the pieces of a submission for the tests of some labs. Raises Refused.
 
@@ -147,5 +147,5 @@ def _choose_solutions(
         bases = [f"{piece.option}={g.solutions[piece.key]}" for piece in lab.pieces[:-1] if piece.key in g.solutions]
         return [*bases, f"{lab.subject.option}={solution}"]
     later = dict.fromkeys(piece for lab in labs for piece in lab.pieces[1:])
-    options = [f"{piece.option}={below}{folder_of(piece, work, copy)}" for piece in later]
+    options = [f"{piece.option}={below}{folder_of(work[piece.key])}" for piece in later]
     return [*options, f"{labs[0].pieces[0].option}={solution}"]

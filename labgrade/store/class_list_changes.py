@@ -8,7 +8,8 @@ from dataclasses import replace
 from labgrade.students.matching import match
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
-from labgrade.submissions.submission import Submission, examine, with_old_choice
+from labgrade.submissions.old_choices import with_old_choice
+from labgrade.submissions.submission import Submission, examine
 
 BACK = "{} counts again: it was removed while it was not handed in, and the class list says that it is now"
 KEPT = ("late", "known_timing", "is_newer_than_list", "packages", "own_tests", "replaced_by")  # if a name is read anew
@@ -18,6 +19,18 @@ def is_handed_in_now(s: Submission, roster: Roster | None) -> bool:
     """Whether `remove` has answered the status of a draft, or of no submission, and the student has submitted since."""
     decisions = s.decisions
     return bool(decisions.removed and decisions.answered_status) and match([s], roster).status(s) == "submitted"
+
+
+def marked_if_newer(s: Submission, before: Submission | None, roster: Roster) -> Submission:
+    """Note that a class list from an earlier command cannot tell the lateness of changed or new files.
+
+    A new submission is marked only if the list describes each student's last attempt.
+    """
+    is_newer = not s.has_same_files(before) if before else roster.platform.lists_status
+    if s.receipt or not is_newer:  # a receipt has its own time
+        return s
+    timing = s.known_timing if s.known_timing and s.known_timing.is_decided else None
+    return replace(s, is_newer_than_list=True, known_timing=timing)
 
 
 def brought_back(s: Submission) -> Submission:
@@ -37,4 +50,4 @@ def reread(s: Submission, read: NameReader) -> Submission:
         return s
     kept = {name: getattr(s, name) for name in KEPT}
     is_same_file = again.only_file and again.digest == s.digest  # earlier releases did not store `only_file`
-    return replace(again, **kept) if is_same_file or again.has_same_files(s) else s
+    return replace(again, **kept) if is_same_file or again.has_same_solution(s) else s

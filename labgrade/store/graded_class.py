@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
+from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.store.grades_folder import (
     GradesFolder,
@@ -19,8 +19,11 @@ from labgrade.store.grades_folder import (
     read_submissions,
     store_submission,
 )
+from labgrade.store.kept_roster import keep_roster, load_roster
+from labgrade.store.outdated_results import compare_with_disk
 from labgrade.store.trial_results import STAGES, Graded
 from labgrade.students.matching import Matches, match
+from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.submission import Submission
@@ -95,20 +98,21 @@ class GradedClass:
         return Counts(done.known, done.passed, done.known + missing)
 
 
-@contextlib.contextmanager
 def open_class(
     folder: GradesFolder,
     grading: Grading,
     tests: Mapping[str, str],
     roster: Roster | None = None,
     submissions: Sequence[Submission] = (),
-) -> Iterator[GradedClass]:
-    """Lock a grades folder, add or renew `submissions` in it, and count its trials. Raises GradingError."""
-    with contextlib.closing(folder):
-        with disk_errors(folder.out):
-            everybody = folder.begin(submissions, grading, tests, roster)
-        by_name = {graded.name: graded for graded in sorted(everybody, key=lambda graded: graded.name)}
-        yield GradedClass(folder.out, grading, tests, by_name, roster, folder.news)
+) -> GradedClass:
+    """Store the settings, the class list and `submissions` in a folder, and count its trials. Raises GradingError."""
+    with disk_errors(folder.out):
+        folder.store_settings(grading, tests)
+        if roster:  # before the submissions, because an older list must not tell the lateness of newer files
+            keep_roster(folder.out, roster)
+        everybody = folder.renew(submissions, grading, roster)
+    by_name = {graded.name: graded for graded in sorted(everybody, key=lambda graded: graded.name)}
+    return GradedClass(folder.out, grading, tests, by_name, roster, folder.news)
 
 
 def peek_at_class(out: Path) -> GradedClass:
@@ -118,3 +122,13 @@ def peek_at_class(out: Path) -> GradedClass:
         name: read_results(out, s, settings) for name, s in read_submissions(out).items() if not s.decisions.removed
     }
     return GradedClass(out, grading, tests, submissions)
+
+
+def read_for_rerun(out: Path, name: str) -> Submission:
+    """Read a submission whose trials are to be repeated, without changing its folder. Raises GradingError."""
+    submissions = read_submissions(out)
+    if name not in submissions:
+        raise GradingError(f"there is no submission {name} in {out}")
+    # Before release 1.3, only the files themselves tell where the later pieces are
+    submission, _ = compare_with_disk(submissions[name], NameReader(load_roster(out), submissions.values()))
+    return submission

@@ -4,15 +4,20 @@
 `NAME/submission.json` describes the submission with that name. When a grading goes on, each submission keeps its
 results, even if the command does not name it. If a submission, its packages or the course's own tests have changed, its
 results move to `NAME/earlier-K`, and it is graded again.
+
+A command may be stopped at any point. So these two files are never missing or half written, and the trials of a changed
+submission move away before its description is replaced.
 """
 
 from __future__ import annotations
 
 import contextlib
-import fcntl
+import functools
+import itertools
 import json
 import os
 import random
+import shutil
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -27,14 +32,18 @@ from labgrade.platforms import PLATFORMS
 from labgrade.sandbox.process import SandboxError
 from labgrade.store import old_releases
 from labgrade.store.class_list_changes import BACK, brought_back, is_handed_in_now, reread
-from labgrade.store.outdated_results import changed_own_tests, changed_packages, describe_own_tests, why_outdated
+from labgrade.store.folder_lock import LOCK, holding_lock, mark_results_behind
+from labgrade.store.moved_course import follow_move
+from labgrade.store.outdated_results import changed_own_tests, changed_packages, compare_with_disk, describe_own_tests
 from labgrade.store.trial_results import Graded
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
+from labgrade.submissions.export_names import forget_downloads
+from labgrade.submissions.installed_packages import packages_for
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.stored_form import as_fields, from_fields
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import shown_path
+from labrpc.harness.wording import listed, shown_path
 from labrun.catalog import with_parts
 
 ROSTER, GROUPS, MEANINGS = "roster.csv", "groups.csv", "meanings.json"
@@ -42,7 +51,7 @@ SCORES = "scores.csv"
 PLATFORM_CSV = {platform: f"{platform.name}.csv" for platform in PLATFORMS}
 FEEDBACK, FEEDBACK_ZIP = "feedback", "feedback.zip"
 RESERVED = (
-    *("grading.json", "grades.csv", "grades.json", "index.html", "anonymous", "lock"),
+    *("grading.json", "grades.csv", "grades.json", "index.html", "anonymous", LOCK),
     *(ROSTER, GROUPS, MEANINGS, SCORES, *PLATFORM_CSV.values(), FEEDBACK, FEEDBACK_ZIP),
 )
 """The names of files and folders that no submission can have."""
@@ -62,8 +71,9 @@ def disk_errors(out: Path) -> Iterator[None]:
     except BrokenPipeError:  # of the terminal, not of the disk
         raise
     except OSError as e:
+        place = e.filename or f"{out} or the temporary folder"  # a failed write has no name
         raise GradingError(
-            f"{e.filename or out}: {e.strerror or e}. Nothing is lost: mend that, and the same command goes on"
+            f"{place}: {e.strerror or e}. Nothing is lost: mend that, and the same command goes on"
         ) from e
     except (SandboxError, Refused) as e:
         raise GradingError(str(e)) from e
@@ -104,15 +114,30 @@ def read_grading(out: Path) -> tuple[Grading, dict[str, str]]:
     known = read_settings(out)
     try:
         grading = old_releases.with_its_rules(msgspec.convert(known["policy"], Grading), known)
-        return grading, with_parts(known["tests"], known.get("parts_of_tests", {}))
+        return follow_move(grading, out, known.get("folder", "")), with_parts(
+            known["tests"], known.get("parts_of_tests", {})
+        )
     except (KeyError, TypeError, msgspec.ValidationError):
         raise GradingError(f"{out} has a grading of another release: start the grading again") from None
 
 
 def read_submissions(out: Path) -> dict[str, Submission]:
     """The submissions that have results, by name. One with a damaged description is left out, and so graded again."""
-    found = _read_descriptions(out, out.glob("*/submission.json"))
-    return {s.name: old_releases.with_replaced_upload(s, read_earlier_attempts(out, s.name)) for s in found}
+    submissions = {s.name: s for s in _read_descriptions(out, out.glob("*/submission.json"))}
+    if unseen := [s for s in submissions.values() if s.release and not s.stamp]:
+        submissions |= {s.name: s for s in _with_unstored_facts(out, unseen)}
+    return submissions
+
+
+def _with_unstored_facts(out: Path, submissions: Iterable[Submission]) -> Iterator[Submission]:
+    """Complete the submissions of an earlier release from the other files in their folders."""
+    pieces_by_test = {}
+    with contextlib.suppress(GradingError):  # an own lab that is gone has only one piece
+        grading, tests = read_grading(out)
+        pieces_by_test = {test: grading.pieces_of({test: part}) for test, part in tests.items()}
+    for s in submissions:
+        completed = s if s.work else old_releases.with_first_judges(s, out / s.name, pieces_by_test)
+        yield old_releases.with_replaced_attempts(completed, read_earlier_attempts(out, s.name))
 
 
 def read_earlier_attempts(out: Path, name: str) -> Iterator[Submission]:
@@ -122,8 +147,8 @@ def read_earlier_attempts(out: Path, name: str) -> Iterator[Submission]:
 
 def _read_descriptions(out: Path, files: Iterable[Path]) -> Iterator[Submission]:
     for file in sorted(files):
-        with contextlib.suppress(OSError, msgspec.MsgspecError, TypeError, KeyError, AttributeError, ValueError):
-            yield _from_fields(out, msgspec.json.decode(file.read_bytes()))
+        with contextlib.suppress(msgspec.MsgspecError, TypeError, KeyError, AttributeError, ValueError):
+            yield _from_fields(out, json.loads(file.read_bytes()))
 
 
 def _from_fields(out: Path, fields: dict[str, Any]) -> Submission:
@@ -132,15 +157,22 @@ def _from_fields(out: Path, fields: dict[str, Any]) -> Submission:
     path, *files, from_out = (Path(os.fsdecode(p)) for p in msgspec.convert(paths, list[bytes], strict=False))
     moved = Path(os.path.abspath(out / from_out))
     if moved.exists():  # the course's folder may have been moved or copied as a whole
-        path, files = moved, [moved.with_name(file.name) if file.parent == path.parent else file for file in files]
+        files = [_moved_along(file, path, moved) for file in files]
+        path = moved
     return from_fields(path, tuple(files), fields)
+
+
+def _moved_along(file: Path, old_neighbour: Path, new_neighbour: Path) -> Path:
+    moved = Path(os.path.abspath(new_neighbour / os.path.relpath(file, old_neighbour)))
+    return moved if file.parent == old_neighbour.parent or moved.exists() else file
 
 
 def store_submission(out: Path, submission: Submission) -> None:
     """Write `NAME/submission.json`."""
     stored = as_fields(submission)
-    stored["from_out"] = os.fsencode(os.path.relpath(submission.path, out))
-    replace_file(out / submission.name / "submission.json", msgspec.json.encode(stored))
+    stored["from_out"] = msgspec.to_builtins(os.fsencode(os.path.relpath(submission.path, out)))
+    # Unlike msgspec, json can write the names of files whose bytes are no UTF-8
+    replace_file(out / submission.name / "submission.json", json.dumps(stored).encode())
 
 
 def read_results(out: Path, submission: Submission, settings: dict[str, Any]) -> Graded:
@@ -152,62 +184,64 @@ def read_results(out: Path, submission: Submission, settings: dict[str, Any]) ->
 
 
 class GradesFolder:
-    """The folder `out` while a grading runs in it. With `anew`, the results of the graded submissions are set aside."""
+    """The folder `out` while a command changes it. Unless the folder is temporary, get it from `locked_folder`."""
 
-    def __init__(self, out: Path, anew: bool = False) -> None:
+    def __init__(self, out: Path) -> None:
         self.out = out
-        self.anew = anew
+        self.anew = False  # whether `renew` sets aside the results of unchanged submissions, too
         self.news: list[str] = []  # changes that a person should know about
-        self._held = contextlib.ExitStack()
 
-    def begin(
-        self,
-        submissions: Sequence[Submission],
-        grading: Grading,
-        tests: Mapping[str, str],
-        roster: Roster | None = None,
-    ) -> list[Graded]:
-        """Begin a grading, or go on with one. Returns `submissions` and the others that have results here.
+    @functools.cached_property
+    def submissions(self) -> dict[str, Submission]:
+        """The stored submissions by name, with the removed ones."""
+        return read_submissions(self.out)
 
-        Raises GradingError if the folder is in use, or has the results of another grading.
-        """
+    def store(self, submission: Submission) -> None:
+        """Write a submission's description. Raises OSError."""
+        store_submission(self.out, submission)
+        self.submissions[submission.name] = submission
+
+    def store_settings(self, grading: Grading, tests: Mapping[str, str]) -> None:
+        """Begin a grading, or go on with one. Raises GradingError if the folder has the results of another one."""
         file = self.out / "grading.json"
-        if not file.exists() and self.out.exists() and {path.name for path in self.out.iterdir()} - {"lock"}:
-            raise GradingError(f"{self.out} is not empty, and has no grading to go on with: give another --out")
-        self.out.mkdir(parents=True, exist_ok=True)
-        self.hold()
         before = self._check(grading) if file.exists() else {}
         requested = {"tests": list(tests), "parts_of_tests": dict(tests), "policy": asdict(grading)}
         settings = grading.fixed_settings() | requested | old_releases.settings_to_keep(before)
+        settings["folder"] = os.path.abspath(self.out)
+        mark_results_behind(self.out)
         replace_file(file, json.dumps(settings, indent=1).encode())
-        not_graded_now = read_submissions(self.out)
+
+    def renew(self, submissions: Sequence[Submission], grading: Grading, roster: Roster | None) -> list[Graded]:
+        """Store some submissions. Return them with their results, followed by the others that count."""
+        settings = read_settings(self.out)
         own_tests = describe_own_tests(grading)
-        submissions = [replace(s, own_tests=own_tests) for s in submissions]
-        graded = [self._begin_one(s, not_graded_now.pop(s.name, None), settings) for s in submissions]
-        read = NameReader(roster, [*submissions, *not_graded_now.values()])
-        current = [self._follow_class_list(s, roster, read) for s in not_graded_now.values()]
-        others = [read_results(self.out, s, settings) for s in current if not s.decisions.removed]
-        for other in others:
-            other.outdated = why_outdated(other, read) or changed_own_tests(other.submission.own_tests, own_tests)
-        return graded + others
-
-    def close(self) -> None:
-        """Let another grading begin here."""
-        self._held.close()
-
-    def hold(self) -> None:
-        """Lock the folder. The lock ends with this process, however it ends."""
-        lock = self._held.enter_context((self.out / "lock").open("a"))
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise GradingError(f"another grading runs in {self.out}: wait for its end, or give another --out") from None
+        not_graded_now = dict(self.submissions)
+        everybody = []
+        for s in submissions:
+            everybody.append(
+                self._begin_one(replace(s, own_tests=own_tests), not_graded_now.pop(s.name, None), settings)
+            )
+        read = NameReader(roster, self.submissions.values())
+        packages = functools.cache(packages_for)
+        for stored in not_graded_now.values():
+            s, change = self._bring_up_to_date(stored, roster, read)
+            if s.decisions.removed:
+                continue
+            other = read_results(self.out, s, settings)
+            other.outdated = change or changed_own_tests(s.own_tests, own_tests)
+            if s.imports and s.path.exists() and not other.outdated:
+                other.outdated = changed_packages(other, s.packages, packages(s.imports))
+            everybody.append(other)
+        described = {file.parent.name for file in self.out.glob("*/submission.json")}
+        if damaged := sorted(described - self.submissions.keys()):
+            self.news.append(f"left out, because submission.json is damaged: {listed(damaged)}. `grade` them again")
+        return everybody
 
     def _check(self, grading: Grading) -> dict[str, Any]:
         """Read `grading.json`, or move the first release's files aside. Raises GradingError for another grading."""
         known = read_settings(self.out)
         if old_releases.is_first_release(known):
-            aside = _move_aside(self.out, old_releases.first_release_files(self.out, known))
+            aside = _move_aside(self.out / "grading.json", old_releases.first_release_files(self.out, known))
             self.news.append(f"the results of an older release are in {aside}; all submissions are graded again")
             return {}
         known = old_releases.fixed_settings(known, grading)
@@ -219,27 +253,33 @@ class GradesFolder:
                 )
         return known
 
-    def _follow_class_list(self, stored: Submission, roster: Roster | None, read: NameReader) -> Submission:
+    def _bring_up_to_date(self, stored: Submission, roster: Roster | None, read: NameReader) -> tuple[Submission, str]:
+        """Compare a submission with the class list and the disk. Return it, and what has changed in its files."""
         s = stored
         if is_handed_in_now(s, roster):
             s = brought_back(s)
             self.news.append(BACK.format(s.name))
-        if (s := reread(s, read)) != stored:
-            store_submission(self.out, s)
-        return s
+        s = reread(s, read)
+        change = ""
+        if not s.decisions.removed:
+            s, change = compare_with_disk(s, read)
+        if s != stored:
+            self.store(s)
+        return s, change
 
     def _begin_one(self, submission: Submission, before: Submission | None, settings: dict[str, Any]) -> Graded:
         name, folder = submission.name, self.out / submission.name
         folder.mkdir(exist_ok=True)
         graded = read_results(self.out, submission, settings)
-        results = [path for path in folder.iterdir() if not path.name.startswith("earlier-")]
+        results = [path for path in folder.iterdir() if not path.name.startswith(("earlier-", "submission.json."))]
         if results and (why := self._why_again(graded, before)):
-            self.news.append(f"{why}; its earlier results are in {shown_path(_move_aside(folder, results))}")
+            aside = _move_aside(folder / "submission.json", results)
+            self.news.append(f"{why}; its earlier results are in {shown_path(aside)}")
             graded = read_results(self.out, submission, settings)
         if before and before.late != submission.late:
             now = "late" if submission.late else "in time"
             self.news.append(f"{name} counts as {now} from now on (--late and --on-time change it)")
-        store_submission(self.out, submission)
+        self.store(submission)
         if submission.log:
             graded.log_trouble(submission.log)
         return graded
@@ -252,16 +292,41 @@ class GradesFolder:
             is_decided = s.decisions.late is not None
             kept = f", and still counts as {'late' if s.late else 'in time'} by your decision" if is_decided else ""
             return f"{s.name} has changed{where}{kept}"
+        if not s.has_same_solution(before):
+            return f"{s.name} is graded again, with another choice among its files"
         change = changed_packages(graded, before.packages, s.packages)
         if change := change or changed_own_tests(before.own_tests, s.own_tests):
             return f"{s.name} is graded again, because {change}"
         return f"{s.name} is graded again" if self.anew else ""
 
 
-def _move_aside(folder: Path, paths: Iterable[Path]) -> Path:
-    """Move earlier results to a new folder in `folder`, and return the new folder."""
-    aside = folder / f"earlier-{1 + len(list(folder.glob('earlier-*')))}"
+def _move_aside(description: Path, paths: Iterable[Path]) -> Path:
+    """Move earlier results to a new folder beside their description, which is only copied. Return the new folder."""
+    numbered = (description.with_name(f"earlier-{number}") for number in itertools.count(1))
+    aside = next(folder for folder in numbered if not folder.exists())
     aside.mkdir()
-    for path in paths:
+    if description.exists():
+        shutil.copyfile(description, aside / description.name)
+    for path in sorted(set(paths) - {description}):
         path.rename(aside / path.name)
     return aside
+
+
+@contextlib.contextmanager
+def locked_folder(out: Path, may_be_new: bool = False) -> Iterator[GradesFolder]:
+    """Lock a grades folder for a whole command. Raises GradingError, also for errors of the disk during the command."""
+    file = out / "grading.json"
+    with disk_errors(out):
+        is_new = not out.exists()
+        if not may_be_new:
+            read_settings(out)
+        out.mkdir(parents=True, exist_ok=True)
+        if not file.exists() and set(os.listdir(out)) - {LOCK, f"{file.name}.part"}:
+            raise GradingError(f"{out} is not empty, and has no grading to go on with: give another --out")
+        with holding_lock(out):
+            forget_downloads()
+            try:
+                yield GradesFolder(out)
+            finally:
+                if is_new and os.listdir(out) == [LOCK]:  # a mistake in the first command leaves no folder
+                    shutil.rmtree(out)

@@ -8,7 +8,7 @@ import msgspec
 
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import replace_file
-from labgrade.store.grades_folder import GROUPS, MEANINGS, ROSTER, disk_errors, own_file
+from labgrade.store.grades_folder import GROUPS, MEANINGS, ROSTER, own_file
 from labgrade.students.matching import add_groups
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.roster import Roster
@@ -38,17 +38,19 @@ def load_roster(
     return roster
 
 
-def keep_roster(out: Path, roster: Roster) -> bool:
-    """Copy the class list and its groups into `out`. Return whether the class list differs from the one before."""
+def is_kept(out: Path, roster: Roster) -> bool:
+    """Whether an earlier command has passed the same class list."""
     file = own_file(out, ROSTER)
-    with disk_errors(out):
-        is_new = not file.is_file() or file.read_bytes() != roster.data
-        replace_file(file, roster.data)
-        if roster.groups_data:
-            replace_file(own_file(out, GROUPS), roster.groups_data)
-        if roster.meanings != NO_MEANINGS:
-            replace_file(own_file(out, MEANINGS), msgspec.json.encode(roster.meanings))
-    return is_new
+    return file.is_file() and file.read_bytes() == roster.data
+
+
+def keep_roster(out: Path, roster: Roster) -> None:
+    """Copy the class list and its groups into `out`. Raises OSError."""
+    if roster.meanings != NO_MEANINGS:  # first, because the tables may be unreadable without them
+        replace_file(own_file(out, MEANINGS), msgspec.json.encode(roster.meanings))
+    if roster.groups_data:
+        replace_file(own_file(out, GROUPS), roster.groups_data)
+    replace_file(own_file(out, ROSTER), roster.data)
 
 
 def _read(given: Path | None, kept: Path, meanings: Meanings) -> Roster | None:

@@ -12,7 +12,7 @@ on. The missing trials run isolated, so they also confirm the others; further on
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -22,6 +22,7 @@ from labgrade.store.trial_results import Graded, TrialCounts
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import MAX_TEXTS, Plan, Run
 from labrpc.harness.wording import counted
+from labrun.catalog.record import Piece
 from labrun.record import Record
 from labrun.scoring import Counted
 from labrun.trial_id import Key
@@ -34,8 +35,8 @@ def is_first_release(settings: dict[str, Any]) -> bool:
 
 
 def first_release_files(out: Path, settings: dict[str, Any]) -> list[Path]:
-    """The files and folders that the first release has written into `out`."""
-    names = ("grading.json", "grades.csv", "grades.json", *settings.get("submissions", ()))
+    """The files and folders that the first release has written into `out`, except `grading.json`."""
+    names = ("grades.csv", "grades.json", *settings.get("submissions", ()))
     return [out / name for name in names if (out / name).exists()]
 
 
@@ -75,11 +76,23 @@ def _former_confirm(settings: dict[str, Any]) -> int:
     return int(settings.get("former_confirm", settings.get("policy", {}).get("confirm", 0)))
 
 
-def with_replaced_upload(s: Submission, earlier_attempts: Iterable[Submission]) -> Submission:
-    """Add the number of the upload that `regrade --file` has replaced, which the fourth release did not store."""
-    if not (s.has_substitute and s.platform.numbers_uploads) or s.upload:
+def with_replaced_attempts(s: Submission, earlier_attempts: Iterable[Submission]) -> Submission:
+    """Add what `regrade --file` has replaced. Earlier releases stored only the upload's number, or not even that."""
+    if not s.has_substitute:
         return s
-    return s.deciding(replaced_upload=max((old.upload for old in earlier_attempts if old.id == s.id), default=0))
+    replaced = [old for old in earlier_attempts if old.id == s.id and not old.has_substitute]
+    upload = s.upload or max((old.upload for old in replaced), default=0)
+    return s.deciding(replaced_upload=upload, overruled=tuple(old.content for old in replaced))
+
+
+def with_first_judges(s: Submission, folder: Path, pieces_by_test: Mapping[str, Iterable[Piece]]) -> Submission:
+    """Add the version of the lab that first ran each piece, because each version searched in its own way."""
+    judges: dict[str, str] = {}
+    for plan in filter(None, (Run(run).plan() for run in sorted((folder / "runs").glob("*")))):
+        for test in {key.test for key in plan.todo}:
+            for piece in pieces_by_test.get(test, ()):
+                judges.setdefault(piece.key, plan.lab)
+    return replace(s, first_judges=judges)
 
 
 def results_of(submission: Submission, folder: Path, settings: dict[str, Any]) -> Graded:

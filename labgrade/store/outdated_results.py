@@ -6,13 +6,14 @@ import ast
 import contextlib
 import hashlib
 from collections.abc import Iterable
+from dataclasses import replace
 
 from labgrade.base.policy import Grading
-from labgrade.base.scratch import scratch_folder
 from labgrade.store.trial_results import Graded
 from labgrade.students.readings import NameReader
-from labgrade.submissions.installed_packages import packages_of
-from labgrade.submissions.submission import is_unchanged
+from labgrade.submissions.file_stamps import stamp_of
+from labgrade.submissions.old_choices import with_old_choice
+from labgrade.submissions.submission import Submission, examine
 from labrpc.harness.stacks.source_files import parse
 from labrpc.harness.wording import listed
 from labrun.catalog.own import FILE_NAME
@@ -21,20 +22,26 @@ CHANGED = "its files have changed"
 DOCUMENTS = (".md", ".rst", ".html", ".pdf", ".png", ".jpg", ".svg")  # among the pages of a lab
 
 
-def why_outdated(graded: Graded, read: NameReader) -> str:
-    """Compare a stored submission with the disk. Return what has changed; "" if nothing has, or its files are gone."""
-    s = graded.submission
+def compare_with_disk(s: Submission, read: NameReader) -> tuple[Submission, str]:
+    """Return a stored submission, and what has changed in its files: "" if nothing has, or if they are gone.
+
+    The files are unpacked only if their stamp has changed. If they are the same, the result has the new stamp.
+    """
     if read.was_misread(s):
-        return "the class list has changed the reading of its file names"
+        return s, "the class list has changed the reading of its file names"
     files = s.files_on_disk(read)
-    if s.reason or not files:
-        return ""
-    if files[-1].name.late != s.export_name.late:
-        return CHANGED
-    with scratch_folder() as scratch:
-        if not is_unchanged(s, files, scratch):
-            return CHANGED
-        return changed_packages(graded, s.packages, packages_of(scratch))
+    if not files or stamp_of(file.path for file in files) == s.stamp:
+        return s, ""
+    if s.release and (s.reason or s.undecided):  # it has no score, and `grade` applies today's rules to it
+        return s, ""
+    now = with_old_choice(examine(s.name, files, s.decisions, s.piece), s)
+    if now.export_name.late != s.export_name.late or not now.has_same_solution(s):
+        return s, CHANGED
+    if s.release:
+        s = replace(
+            s, content=now.content, work=now.work, imports=now.imports, skipped=now.skipped, renamed=now.renamed
+        )
+    return replace(s, stamp=now.stamp), ""
 
 
 def describe_own_tests(grading: Grading) -> tuple[str, ...]:

@@ -6,13 +6,11 @@ import bz2
 import contextlib
 import functools
 import gzip
-import io
 import itertools
 import lzma
-import os
 import re
 import stat
-import struct
+import sys
 import tarfile
 import unicodedata
 import zipfile
@@ -21,7 +19,18 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import IO, Any, Literal, NamedTuple, cast
 
-from labgrade.submissions.safe_copy import GRADERS_OWN, PIECE, SPECIAL, Copy, Reader, Refused, is_ignored, make_folder
+from labgrade.submissions.safe_copy import (
+    ARCHIVE,
+    GRADERS_OWN,
+    IMPOSSIBLE_NAME,
+    PIECE,
+    SLACK,
+    SPECIAL,
+    Copy,
+    Reader,
+    Refused,
+    is_ignored,
+)
 from labrpc.harness.wording import one_line
 from labrun.solution.in_folder import PARTS_OF_ENVIRONMENT, SIGNS_OF_ENVIRONMENT
 
@@ -29,10 +38,31 @@ Kind = Literal["zip", "tar", ""]
 """The kind of an archive. A tar may be compressed. "" means that a file is no archive."""
 
 Decompress = Callable[[IO[bytes]], Reader]
-MAGIC: dict[bytes, Decompress] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ\0": lzma.open}
+MAGIC: dict[bytes, Decompress] = {
+    b"\x1f\x8b": gzip.open,
+    b"BZh": bz2.open,
+    b"\xfd7zXZ\0": lzma.open,
+    b"]\0\0": lzma.open,
+}
 """How to decompress a file, by its first bytes."""
 
-SLACK = 10  # how many times the limits an archive may hold, because its ignored files must be read, too
+DAMAGE: tuple[type[Exception], ...] = (
+    OSError,
+    zipfile.BadZipFile,
+    tarfile.TarError,
+    zlib.error,
+    lzma.LZMAError,
+    EOFError,
+    ValueError,
+)
+if sys.version_info >= (3, 14):
+    with contextlib.suppress(ImportError):  # Python may be built without it
+        from compression import zstd
+
+        MAGIC[b"\x28\xb5\x2f\xfd"] = zstd.open
+        DAMAGE += (zstd.ZstdError,)
+
+BYTES_PER_ENTRY = 200  # in a zip's directory, with the entry's name
 _SIGN_OF_ENVIRONMENT, _PART_OF_ENVIRONMENT = (
     re.compile(f"(?<![^/])({'|'.join(map(re.escape, names))})(?![^/])")
     for names in (SIGNS_OF_ENVIRONMENT, PARTS_OF_ENVIRONMENT)
@@ -52,22 +82,27 @@ def kind_of_archive(file: IO[bytes], name: str) -> Kind:
 
 def kind_by_name(name: str) -> Kind:
     suffix = name.lower().rpartition(".")[2]
-    return "zip" if suffix == "zip" else "tar" if suffix in ("tar", "tgz", "gz", "bz2", "tbz2", "xz", "txz") else ""
+    if suffix == "zip":
+        return "zip"
+    return "tar" if ARCHIVE.search(name) or suffix in ("gz", "bz2", "xz") else ""
 
 
 def names_in_zip(path: Path) -> list[str]:
     """The paths of a zip's members; none if it is no zip or damaged."""
     try:
-        with open(path, "rb") as file:
-            _check_directory(file, "", 100_000)
-            with _open_zip(file) as whole:
-                return [_name_of(info) for info in whole.infolist()]
-    except (OSError, ValueError, NotImplementedError, zipfile.BadZipFile, Refused):
+        with open(path, "rb") as file, _open_zip(file, 100_000) as whole:
+            return [_name_of(info) for info in whole.infolist()]
+    except (OSError, ValueError, NotImplementedError, zipfile.BadZipFile, _TooManyEntries):
         return []
+
+
+class _TooManyEntries(Exception):
+    pass
 
 
 class _Member(NamedTuple):
     path: str
+    size: int
     is_folder: bool
     open: Callable[[], IO[bytes]] | None  # None for a link or a special file
 
@@ -77,42 +112,61 @@ def list_members(copy: Copy, file: IO[bytes], kind: Kind) -> list[str]:
     most = SLACK * copy.limits.entries
     with _refusing_errors(copy):
         paths = [member.path for member in itertools.islice(_members(copy, file, kind), most + 1)]
-    if len(paths) > most:
-        raise Refused(f"{copy.label} holds more than {most:,} entries: {copy.advice}")
+        if len(paths) > most:
+            raise _TooManyEntries
     return paths
 
 
-def unpack(copy: Copy, file: IO[bytes], kind: Kind, paths: Sequence[str] = ()) -> None:
-    """Add an archive's files to a copy, without environments. `paths` come from `list_members`. Raises Refused."""
-    tops = set()
-    if not copy.by_old_rules:
-        signs = map(_SIGN_OF_ENVIRONMENT.search, paths or list_members(copy, file, kind))
-        tops = {sign.string[: sign.start()] for sign in signs if sign}
+def unpack(copy: Copy, file: IO[bytes], kind: Kind, paths: Sequence[str], below: str, origin: Path) -> None:
+    """Add an archive's files to a copy, without environments. Raises Refused.
+
+    `paths` come from `list_members`. `below` is the folder for the files: empty, or with a slash at its end.
+    """
+    environments = set()
+    if not copy.keeps_environments:
+        signs = map(_SIGN_OF_ENVIRONMENT.search, paths)
+        environments = {sign.string[: sign.start()] for sign in signs if sign}
     with _refusing_errors(copy):
         for member in _members(copy, file, kind):
-            if any(member.path[: part.start()] in tops for part in _PART_OF_ENVIRONMENT.finditer(member.path)):
+            if any(member.path[: part.start()] in environments for part in _PART_OF_ENVIRONMENT.finditer(member.path)):
                 continue
-            name = _make_place(copy, member.path)
-            if name is None or member.is_folder:
-                continue
-            if member.open is None:
-                copy.note(f"left out {one_line(name)}: {SPECIAL}")
-                continue
-            with member.open() as content:
-                copy.store(name, content)
+            parts = _safe_parts(member.path)
+            if parts and not any(map(is_ignored, parts)):
+                _add_member(copy, member, below + "/".join(parts), origin)
+
+
+def _safe_parts(path: str) -> list[str]:
+    """Split a member's path. Like zipfile, drop the parts that would lead out of the copy: "/", "C:" and ".."."""
+    path = re.sub(r"^[A-Za-z]:/|\0", "", unicodedata.normalize("NFC", path))
+    return [part for part in path.split("/") if part not in ("", ".", "..")]
+
+
+def _add_member(copy: Copy, member: _Member, name: str, origin: Path) -> None:
+    copy.count_entry(name.count("/") + 1)
+    if member.is_folder:
+        try:
+            copy.make_folders(name)
+        except OSError as e:
+            if e.errno not in IMPOSSIBLE_NAME:  # otherwise the copy skips each file in it
+                raise
+    elif member.open is None:
+        copy.skip(name, SPECIAL)
+    else:
+        with member.open() as content:
+            copy.store(name, content, member.size, origin)
 
 
 @contextlib.contextmanager
 def _refusing_errors(copy: Copy) -> Iterator[None]:
     try:
         yield
-    except (OSError, zipfile.BadZipFile, tarfile.TarError, zlib.error, lzma.LZMAError, EOFError, ValueError) as e:
+    except _TooManyEntries:
+        raise Refused(f"{copy.label} holds more than {SLACK * copy.limits.entries:,} entries: {copy.advice}") from None
+    except DAMAGE as e:
         if isinstance(e, OSError) and e.errno in GRADERS_OWN:
             raise
-        name = e.filename if isinstance(e, OSError) else None  # a file that the file system refuses
-        where = f" at {one_line(os.path.relpath(os.fsdecode(name), copy.root))}" if name else ""
         why = one_line((isinstance(e, OSError) and e.strerror) or str(e))
-        raise Refused(f"{copy.label} cannot be unpacked{where} ({why}): pack it again, and hand it in") from None
+        raise Refused(f"{copy.label} cannot be unpacked ({why}): pack it again, and hand it in") from None
     except NotImplementedError as e:
         raise Refused(f"{copy.label} is packed in an unusual way ({one_line(str(e))}): use ordinary zip") from None
 
@@ -123,40 +177,43 @@ def _members(copy: Copy, file: IO[bytes], kind: Kind) -> Iterator[_Member]:
 
 
 def _members_of_zip(copy: Copy, file: IO[bytes]) -> Iterator[_Member]:
-    _check_directory(file, copy.label, SLACK * copy.limits.entries, copy.advice)
-    with _open_zip(file) as whole:
+    with _open_zip(file, SLACK * copy.limits.entries) as whole:
         for info in whole.infolist():
             mode = info.external_attr >> 16 if info.create_system == 3 else 0  # 3: made on Unix
             path = _name_of(info)
             if info.flag_bits & 1:
                 raise Refused(f"{copy.label} is encrypted, at {one_line(path)}: pack it without a password")
             opener = functools.partial(whole.open, info) if stat.S_IFMT(mode) in (0, stat.S_IFREG) else None
-            yield _Member(path, path.endswith("/") or stat.S_ISDIR(mode), opener)
+            yield _Member(path, info.file_size, path.endswith("/") or stat.S_ISDIR(mode), opener)
 
 
-def _open_zip(file: IO[bytes]) -> zipfile.ZipFile:
+def _open_zip(file: IO[bytes], max_entries: int) -> zipfile.ZipFile:
     """Open a zip. Names without the flag for UTF-8 are in UTF-8 or in the code page of a Windows console."""
+    guarded = cast(IO[bytes], _ShortReads(file, max_entries * BYTES_PER_ENTRY))
     try:
-        return zipfile.ZipFile(file, metadata_encoding="utf-8")
+        return zipfile.ZipFile(guarded, metadata_encoding="utf-8")
     except UnicodeDecodeError:
-        return zipfile.ZipFile(file, metadata_encoding="cp850")
+        return zipfile.ZipFile(guarded, metadata_encoding="cp850")
+
+
+class _ShortReads:
+    """A file that refuses a huge read. zipfile reads a zip's whole directory at once, and keeps it in memory."""
+
+    def __init__(self, file: IO[bytes], max_bytes: int) -> None:
+        self._file = file
+        self._max_bytes = max_bytes
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._file, name)
+
+    def read(self, size: int = -1, /) -> bytes:
+        if size > self._max_bytes:
+            raise _TooManyEntries
+        return self._file.read(size)
 
 
 def _name_of(info: zipfile.ZipInfo) -> str:
     return info.filename.replace("\\", "/")  # some programs on Windows write backslashes
-
-
-def _check_directory(file: IO[bytes], label: str, entries: int, advice: str = "") -> None:
-    """Refuse a zip with a huge directory before zipfile reads all of it into memory."""
-    end = file.seek(0, io.SEEK_END)
-    file.seek(max(0, end - 65_557))  # the size of the longest end record
-    tail = file.read()
-    at = tail.rfind(b"PK\x05\x06")
-    if at < 0 or len(tail) - at < 22:
-        raise zipfile.BadZipFile("its end is missing")
-    count, size = struct.unpack_from("<HL", tail, at + 10)
-    if count > entries or size > entries * 200:  # bytes of an entry with its name
-        raise Refused(f"{label} holds more than {entries:,} entries: {advice}")
 
 
 def _members_of_tar(copy: Copy, file: IO[bytes]) -> Iterator[_Member]:
@@ -168,25 +225,18 @@ def _members_of_tar(copy: Copy, file: IO[bytes]) -> Iterator[_Member]:
         while (info := whole.next()) is not None:
             whole.members = []  # type: ignore[attr-defined]  # tarfile would keep them all
             opener: Any = functools.partial(whole.extractfile, info) if info.isreg() else None
-            yield _Member(info.name, info.isdir(), opener)
-        while stream.read():  # to the end, where a compressed stream has its checksum
+            yield _Member(info.name, info.size, info.isdir(), opener)
+    _verify_checksum(stream)
+
+
+def _verify_checksum(stream: Reader) -> None:
+    """Read a compressed stream to its end, where it has its checksum."""
+    try:
+        while stream.read():
             pass
-
-
-def _make_place(copy: Copy, name: str) -> str | None:
-    """Make the folders for an archive's member. Return its path below the copy's root; None if it is ignored."""
-    parts = [part for part in unicodedata.normalize("NFC", name).split("/") if part not in ("", ".")]
-    if name.startswith("/") or ".." in parts or re.match(r"[A-Za-z]:", name):
-        raise Refused(f"{copy.label} holds the path {one_line(name)}, which leads out of it: pack the folder again")
-    if not parts or any(map(is_ignored, parts)):
-        return None
-    parts = [*copy.below.split("/")[:-1], *parts]
-    copy.count_entry(len(parts))
-    for upper in range(1, len(parts)):
-        folder = copy.root.joinpath(*parts[:upper])
-        if not folder.is_dir():
-            make_folder(folder)
-    return "/".join(parts)
+    except gzip.BadGzipFile as e:
+        if not str(e).startswith("Not a gzipped file"):  # bytes after the checksum, which tarfile never reads
+            raise
 
 
 class _Bounded:

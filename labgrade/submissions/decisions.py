@@ -14,8 +14,9 @@ class Decisions:
     late: bool | None = None  # `--late` or `--on-time`; None if the staff has not decided
     assigned: str = ""  # `assign`: the ID, e-mail address or name of its author
     senders: tuple[tuple[str, str], ...] = ()  # `assign`: file names with several readings, each with the chosen sender
-    rejected: tuple[str, ...] = ()  # `regrade --file`: keys of attempts that lost (labgrade.submissions.last_attempt)
-    chosen: tuple[tuple[str, str], ...] = ()  # `regrade --file`: main files that count, each with Submission.digest
+    rejected: tuple[str, ...] = ()  # `regrade --file`: keys of versions that lost (labgrade.submissions.last_attempt)
+    chosen: tuple[tuple[str, str], ...] = ()  # `regrade --file`, `accept`: main files, each with Submission.digest
+    overruled: tuple[str, ...] = ()  # `regrade --file`: Submission.content of the attempts that it has replaced
     replaced_upload: int = 0  # `regrade --file`: Canvas's number for the newest file that was replaced
     removed: bool = False  # `remove`; until its files change
     answered_status: Status = ""  # the platform's status that `accept` or `remove` has answered; until its files change

@@ -81,10 +81,9 @@ def group_files(paths: Sequence[Path], read: ReadName) -> list[list[HandedInFile
         if who:
             folders.add(path.parent)
     for folder in folders:
-        with contextlib.suppress(OSError):
-            for file in os.listdir(folder):
-                if (who := read(file).who) in found:
-                    found[who].add(folder / file)
+        download = _list_download(folder)
+        for sender in found.keys() & download.keys():
+            found[sender] |= {folder / file for file in download[sender] if read(file).who == sender}
     grouped = []
     for of_student in found.values():
         files = [HandedInFile(path, read(path.name)) for path in of_student]
@@ -95,6 +94,22 @@ def group_files(paths: Sequence[Path], read: ReadName) -> list[list[HandedInFile
         else:
             grouped.append(sorted(files, key=_order_of_arrival))
     return grouped
+
+
+@functools.cache
+def _list_download(folder: Path) -> dict[object, list[str]]:
+    """The names of the exported files in a folder, by each student from whom they may be."""
+    files: dict[object, list[str]] = {}
+    with contextlib.suppress(FileNotFoundError, NotADirectoryError, PermissionError):
+        for file in os.listdir(folder):
+            for name in readings(file):
+                files.setdefault(name.who, []).append(file)
+    return files
+
+
+def forget_downloads() -> None:
+    """Let `group_files` list each folder anew. A command lists it only once, and not once for each student."""
+    _list_download.cache_clear()
 
 
 def _order_of_arrival(file: HandedInFile) -> tuple[bool, int, bool, Path]:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import posixpath
+import re
 import sys
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
-from pathlib import Path, PurePosixPath
+from dataclasses import dataclass, replace
+from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
@@ -32,6 +33,14 @@ class Work:
     others: tuple[str, ...] = ()  # the main files of the other candidates; without `files`, the staff must choose
     outlines: tuple[str, ...] = ()  # of `files` (labgrade.submissions.similar_submissions)
     reason: str = ""  # why there are no `files`
+    is_untouched: bool = False  # whether `files` are the lab's skeleton or reference solution
+    strays: tuple[str, ...] = ()  # files that define an entry point, but cannot run under their names: server_new.py
+    twin: str = ""  # in an earlier release's copy: the name that the main file has in today's copy
+
+    @property
+    def candidates(self) -> tuple[str, ...]:
+        """The main files of all candidates."""
+        return *self.files[:1], *self.others
 
 
 class Choice(NamedTuple):
@@ -44,15 +53,34 @@ class Choice(NamedTuple):
 
 def find_work(copy: Copy, chosen: Collection[str] = ()) -> dict[str, Work]:
     """Return the work on each piece, by the piece's key. `chosen` are main files that the staff has chosen."""
-    return {piece.key: _find_piece(copy, piece, chosen) for piece in pieces_from(copy.piece)}
+    work = {piece: _find_piece(copy, piece, chosen) for piece in pieces_from(copy.piece)}
+    for piece, found in work.items():
+        if found.files and not piece.is_one_file:
+            work[piece] = replace(found, strays=_find_strays(copy.folder, piece, work))
+    return {piece.key: found for piece, found in work.items()}
 
 
-def folder_of(piece: Piece, known: Mapping[str, Work], root: Path) -> str:
-    """Return the folder of a later piece in a copy. Search for it if it is not `known`. Raises Refused."""
-    copy = Copy(root, piece)
-    if piece.key not in known:
-        copy.folder = Folder.on_disk(root)
-    work = known.get(piece.key) or _find_piece(copy, piece, ())
+def _find_strays(folder: Folder, piece: Piece, work: Mapping[Piece, Work]) -> tuple[str, ...]:
+    """Return the student's other versions of a piece's entry files that belong to no candidate."""
+    accounted_for: set[bytes] = set()
+    for other, found in work.items():
+        for main in found.candidates:
+            accounted_for.update(map(folder.code, folder.modules(other, main)))
+    definition = re.compile(rf"^def ({'|'.join(entry.name for entry in piece.entry_points)})\(".encode(), re.MULTILINE)
+    strays = []
+    with contextlib.suppress(TooMuchSource):
+        for name in folder.without_tests():
+            code = folder.code(name)
+            if code in accounted_for or not definition.search(code):
+                continue
+            is_given = any(folder.is_given(other, name) for other in work)
+            if not is_given and piece in (folder.pieces_in(name) or [piece]):
+                strays.append(name)
+    return tuple(strays)
+
+
+def folder_of(work: Work) -> str:
+    """Return the folder of a later piece in a copy. Raises Refused."""
     if not work.files:
         raise Refused(work.reason)
     return posixpath.dirname(work.files[0]) or "."
@@ -66,6 +94,7 @@ def _find_piece(copy: Copy, piece: Piece, chosen: Collection[str]) -> Work:
             return Work(reason=copy.unreadable[0])
         if not found.candidates:
             return Work(reason=_why_missing(copy, piece))
+        untouched = [name for name in found.candidates if folder.is_unchanged(piece, name)]
     except TooMuchSource:
         most = f"{copy.limits.sources / MEGABYTE:g} MB"
         return Work(reason=f"{copy.label} holds more than {most} of Python to look for {entry} in: {copy.advice}")
@@ -76,12 +105,14 @@ def _find_piece(copy: Copy, piece: Piece, chosen: Collection[str]) -> Work:
         return Work(others=others, reason=f"{copy.label} holds {several}: hand in only your own {piece.name}")
     if piece.is_one_file and (problem := folder.problem(piece, main)):
         where = one_line(copy.own_name) or f"{one_line(main)} in {copy.label}"
-        return Work(others=others, reason=f"{where} {problem}")
-    files, outlines = folder.modules(piece, main), []
+        is_open = others and main not in chosen
+        return Work(others=(main, *others) if is_open else (), reason=f"{where} {problem}")
+    files = folder.modules(piece, main)
+    outlines = []
     for name in files:
         with contextlib.suppress(TooMuchSource):
             outlines.append(folder.parsed(name).outline)
-    return Work(tuple(files), others, tuple(long_outlines(outlines)))
+    return Work(tuple(files), others, tuple(long_outlines(outlines)), is_untouched=main in untouched)
 
 
 def _why_missing(copy: Copy, piece: Piece) -> str:

@@ -15,17 +15,18 @@ from labrun.solution.needed_files import imported_by
 _NOT_THE_STUDENTS = LAB - set(STUDENT_PACKAGES)  # folders and files of a whole handout
 
 
-def packages_of(folder: Path) -> tuple[str, ...]:
-    """The packages that the Python files in a folder import, and those that these require, as "attrs 25.3.0".
-
-    Modules of Python, of the lab and of the folder are left out, and so are modules that are not installed.
-    """
+def foreign_imports(folder: Path) -> tuple[str, ...]:
+    """The top-level modules that the files in a folder import, except those of Python, the lab and the folder."""
     files = [file.relative_to(folder) for file in folder.rglob("*.py") if file.is_file()]
     own = {name for file in files for name in file.with_suffix("").parts}
     students = [file for file in files if _NOT_THE_STUDENTS.isdisjoint(file.with_suffix("").parts[1:])]
     imported = {module.partition(".")[0] for file in students for module in imported_by(folder / file)}
-    foreign = imported - own - LAB
-    return _with_requirements(name for module in foreign for name in installed_modules().get(module, ()))
+    return tuple(sorted(imported - own - LAB))
+
+
+def packages_for(imports: tuple[str, ...]) -> tuple[str, ...]:
+    """The installed packages that provide some modules, and those that these require, as "attrs 25.3.0"."""
+    return _with_requirements(name for module in imports for name in installed_modules().get(module, ()))
 
 
 @functools.cache

@@ -5,11 +5,14 @@ from __future__ import annotations
 import errno
 import functools
 import hashlib
+import itertools
 import os
+import posixpath
 import re
 import shutil
 import stat
 import unicodedata
+from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Protocol
@@ -31,6 +34,10 @@ SPECIAL = "a link or a special file"
 GRADERS_OWN = {errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EMFILE, errno.ENFILE}
 """Errors that are the grader's trouble, not the submission's: a full disk, for example."""
 
+IMPOSSIBLE_NAME = {errno.ENAMETOOLONG, errno.EEXIST, errno.ENOTDIR, errno.EILSEQ, errno.EINVAL}
+SLACK = 10  # how many times the limits an archive may hold, because its ignored files must be read, too
+ARCHIVE = re.compile(r"\.(zip|tgz|tbz2?|txz|tzst|tar(\.(gz|bz2|xz|lzma|zst))?)\Z", re.IGNORECASE)
+
 
 class Refused(Exception):
     """The reason why a submission cannot be graded."""
@@ -44,7 +51,7 @@ class Reader(Protocol):
 class Limits:
     """How large a submission may be. With environments and ignored files, an archive may be ten times as large."""
 
-    size: int = 50 * MEGABYTE  # bytes, unpacked
+    size: int = 50 * MEGABYTE  # bytes of all modules, and again of all other files
     files: int = 5_000
     entries: int = 20_000  # in a folder or an archive
     depth: int = 40  # of folders
@@ -57,19 +64,20 @@ class Copy:
 
     limits = Limits()
 
-    def __init__(self, root: Path, piece: Piece, by_old_rules: bool = False) -> None:
-        self.by_old_rules = by_old_rules  # see Submission.by_old_rules
+    def __init__(self, root: Path, piece: Piece) -> None:
         self.piece = piece  # that the submission should contain
         self.root = root  # the folder of the copy that `files` are relative to
-        self.below = ""  # the folder below `root` that receives files now, with a slash at its end
         self.files: dict[str, bytes] = {}  # the digest of each file, by its path
+        self.origins: dict[str, Path] = {}  # for each of `files`: the file or archive on disk from which it came
+        self.renamed: dict[str, str] = {}  # a platform's names for some of `files`: "raft-1.py" for "raft.py"
         self.label = "the submission"  # what reasons call the file or folder that is being copied
-        self.doubts: list[str] = []  # for a human to decide
+        self.skipped: list[str] = []  # files that the solution may need, or that may hold it
         self.unreadable: list[str] = []  # why archives beside other files could not be unpacked
         self.only_file = ""  # its name in the copy, if the submission is one Python file
         self.own_name = ""  # the student's name for this file
+        self.keeps_environments = False  # as release 1.2 did (labgrade.submissions.old_copies)
         self.decompressed = 0  # bytes of all tars
-        self._size = 0
+        self._sizes: Counter[str] = Counter()  # bytes, by the kind of file
         self._entries = 0
         self._notes: list[str] = []
 
@@ -91,6 +99,10 @@ class Copy:
             whole.update(os.fsencode(name) + b"\0" + digest)
         return whole.hexdigest()
 
+    def digest_of_only_file(self) -> str:
+        """A hash of the copy's only file, whatever its name and folder; "" if there are several."""
+        return min(self.files.values()).hex() if len(self.files) == 1 else ""
+
     def note(self, text: str) -> None:
         self._notes.append(text)
 
@@ -98,27 +110,75 @@ class Copy:
         more = len(self._notes) - NOTES
         return (*self._notes[:NOTES], *([f"and {more} more"] if more > 0 else []))
 
-    def store(self, name: str, file: Reader) -> None:
-        """Copy one file."""
+    def skip(self, name: str, reason: str) -> None:
+        """Note a file that the copy lacks. If the submission loses points, the grader asks about it."""
+        self.skipped.append(one_line(name))
+        self.note(f"left out {one_line(name)}: {reason}")
+
+    def store(self, name: str, file: Reader, size: int, origin: Path) -> None:
+        """Copy one file of `size` bytes, or skip it. An earlier file of this name gets another one. Raises Refused."""
         if len(self.files) >= self.limits.files:
             raise Refused(f"{self.label} holds more than {self.limits.files:,} files: {self.advice}")
-        whole = hashlib.sha256()
-        size = 0
+        if not self._reserve(name, size):
+            return
         try:
+            self.make_folders(posixpath.dirname(name))
+            if name in self.files:
+                self.rename(name, self.free_name(name))
             number = os.open(self.root / name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600)
-        except FileExistsError:
-            raise Refused(f"{self.label} holds {one_line(name)} twice: pack it again") from None
+        except OSError as e:
+            if e.errno not in IMPOSSIBLE_NAME:
+                raise
+            self.skip(name, "its name is taken, or not possible on this machine")
+            return
+        digest = hashlib.sha256()
         with open(number, "wb") as copy:
             os.fchmod(copy.fileno(), 0o644)  # whatever the umask is, because another user may run the copy
-            while piece := file.read(PIECE):
-                size += len(piece)
-                if self._size + size > self.limits.size:
-                    limit = f"{self.limits.size / MEGABYTE:g} MB"
-                    raise Refused(f"{self.label} holds more than {limit}, at {one_line(name)}: {self.advice}")
-                whole.update(piece)
+            while piece := file.read(min(PIECE, size - copy.tell())):
+                digest.update(piece)
                 copy.write(piece)
-        self._size += size
-        self.files[name] = whole.digest()
+        self.files[name] = digest.digest()
+        self.origins[name] = origin
+
+    def _reserve(self, name: str, size: int) -> bool:
+        """Count a file's bytes, or skip the file and return False. Raises Refused if a module does not fit.
+
+        Each kind of file has a limit of its own, so that a long log cannot crowd out a module.
+        """
+        kind = "data"
+        limit = self.limits.size
+        if without_python_suffix(name) is not None:
+            kind = "module"
+        elif ARCHIVE.search(name):
+            kind = "archive"
+            limit *= SLACK
+        if self._sizes[kind] + size <= limit:
+            self._sizes[kind] += size
+            return True
+        too_much = f"more than {limit / MEGABYTE:g} MB"
+        if kind == "module":
+            raise Refused(f"{self.label} holds {too_much}, at {one_line(name)}: {self.advice}")
+        self.skip(name, f"with it, the submission has {too_much}")
+        return False
+
+    def make_folders(self, name: str) -> None:
+        """Make a folder of the copy, and the missing folders above it."""
+        folder = self.root
+        for part in filter(None, name.split("/")):
+            folder /= part
+            if not folder.is_dir():
+                make_folder(folder)
+
+    def free_name(self, name: str) -> str:
+        """Return a name that the copy lacks: `name` itself, or a name such as "raft~1.py"."""
+        stem, suffix = posixpath.splitext(name)
+        names = itertools.chain([name], (f"{stem}~{number}{suffix}" for number in itertools.count(1)))
+        return next(name for name in names if name not in self.files and not os.path.lexists(self.root / name))
+
+    def rename(self, old: str, new: str) -> None:
+        os.rename(self.root / old, self.root / new)
+        self.files[new] = self.files.pop(old)
+        self.origins[new] = self.origins[old]
 
     def remove(self, name: str) -> None:
         """Remove a file or a folder."""
@@ -128,16 +188,6 @@ class Copy:
         else:
             (self.root / name).unlink(missing_ok=True)
 
-    def name_python_files(self) -> None:
-        """If there is no Python file, correct the names of files such as MINE.PY and mine.py.txt."""
-        if any(name.endswith(".py") for name in self.files):
-            return
-        for name in sorted(self.files):
-            stem = without_python_suffix(name)
-            if stem is not None and f"{stem}.py" not in self.files:
-                os.rename(self.root / name, self.root / f"{stem}.py")
-                self.files[f"{stem}.py"] = self.files.pop(name)
-
     def count_entry(self, depth: int) -> None:
         self._entries += 1
         if self._entries > self.limits.entries:
@@ -145,31 +195,33 @@ class Copy:
         if depth > self.limits.depth:
             raise Refused(f"{self.label} nests folders more than {self.limits.depth} deep: {self.advice}")
 
-    def add_folder(self, top: Path) -> None:
-        """Copy the files of a folder, and of the folders in it."""
-        folders = [(top, self.below)]
-        while folders:
-            folder, below = folders.pop()
-            of_environment = () if self.by_old_rules else parts_of_environment(folder)
-            try:
-                with os.scandir(folder) as entries:
-                    for entry in entries:
-                        # `import zähler` needs a name in Unicode's composed form. macOS archives decompose names
-                        name = below + unicodedata.normalize("NFC", entry.name)
-                        self.count_entry(name.count("/") + 1)
-                        if is_ignored(entry.name) or entry.name in of_environment:
-                            continue
-                        if entry.is_dir(follow_symlinks=False):
-                            make_folder(self.root / name)
-                            folders.append((Path(entry.path), f"{name}/"))
-                        elif entry.is_file(follow_symlinks=False):
-                            with open_file(Path(entry.path), one_line(name)) as file:
-                                self.store(name, file)
-                        else:
-                            self.note(f"left out {one_line(name)}: {SPECIAL}")
-            except PermissionError as e:
-                name = one_line(os.path.relpath(os.fsdecode(e.filename or folder), top))
-                raise Refused(f"{name} in {self.label} cannot be read ({e.strerror}): make it readable") from None
+    def add_file(self, path: Path, name: str) -> None:
+        """Copy a file from the disk. Raises Refused."""
+        with open_file(path, one_line(name)) as file:
+            self.store(name, file, os.fstat(file.fileno()).st_size, path)
+
+    def add_folder(self, folder: Path, below: str = "") -> None:
+        """Copy the contents of a folder. `below` is their place: empty, or with a slash at its end. Raises Refused."""
+        try:
+            paths = sorted(folder.iterdir())  # the order decides which files exceed a limit
+        except PermissionError as e:
+            name = one_line(below.rstrip("/") or ".")
+            raise Refused(f"{name} in {self.label} cannot be read ({e.strerror}): make it readable") from None
+        of_environment = () if self.keeps_environments else parts_of_environment(folder)
+        for path in paths:
+            # `import zähler` needs a name in Unicode's composed form. macOS decomposes names
+            name = below + unicodedata.normalize("NFC", path.name)
+            self.count_entry(name.count("/") + 1)
+            if is_ignored(path.name) or path.name in of_environment:
+                continue
+            mode = path.lstat().st_mode
+            if stat.S_ISDIR(mode):
+                self.make_folders(name)
+                self.add_folder(path, f"{name}/")
+            elif stat.S_ISREG(mode):
+                self.add_file(path, name)
+            else:
+                self.skip(name, SPECIAL)
 
 
 def without_python_suffix(name: str) -> str | None:

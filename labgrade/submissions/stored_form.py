@@ -46,7 +46,8 @@ def from_fields(path: Path, files: tuple[Path, ...], fields: dict[str, Any]) -> 
         facts["piece"] = dataclasses.replace(
             own_piece(*facts.pop("own_piece")), skeleton_code=facts.pop("skeleton_code", "")
         )
-    facts.setdefault("by_old_rules", True)
+    facts.setdefault("release", "1.2" if facts.pop("by_old_rules", True) else "1.3")
+    facts.setdefault("content", facts.get("only_file") or facts.get("digest", ""))
     facts["work"] = msgspec.convert(facts.get("work", {}), dict[str, Work])
     s = Submission(path, files=files, platform=platform, **facts)
     if decided is None:  # earlier releases did not store it

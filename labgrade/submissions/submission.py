@@ -16,16 +16,26 @@ import traceback
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from labgrade.base.scratch import scratch_folder
 from labgrade.platforms.common import NO_PLATFORM, ExportName, HandedInFile, Platform
 from labgrade.platforms.gradescope import Receipt
 from labgrade.submissions.decisions import Decisions
-from labgrade.submissions.export_names import ReadName, group_files, parse_name, plain_name, readings, result_names
+from labgrade.submissions.export_names import (
+    ReadName,
+    forget_downloads,
+    group_files,
+    parse_name,
+    plain_name,
+    readings,
+    result_names,
+)
+from labgrade.submissions.file_stamps import stamp_of
 from labgrade.submissions.find_solution import Work, describe_choice, find_work
-from labgrade.submissions.installed_packages import packages_of
-from labgrade.submissions.last_attempt import Attempt, last_attempt
+from labgrade.submissions.installed_packages import foreign_imports, packages_for
+from labgrade.submissions.last_attempt import Attempt, last_attempt, split_downloads
+from labgrade.submissions.old_copies import OldCopy
 from labgrade.submissions.safe_copy import GRADERS_OWN, Copy, Refused
 from labgrade.submissions.submission_copy import copy_submission
 from labrpc.harness.wording import one_line
@@ -63,20 +73,29 @@ class Submission:
     solution: str = ""  # the value of the piece's option in the copy's folder: a path such as "random.py", or a module
     called: str = ""  # the same in the student's folder of the lab
     how: str = ""  # the same for people
-    work: Mapping[str, Work] = field(default_factory=dict)  # on each piece, by its key; empty with `by_old_rules`
+    work: Mapping[str, Work] = field(default_factory=dict)  # on each piece, by its key
     digest: str = ""  # of the copy's names and contents; the same wherever the submission lies, packed or not
     only_file: str = ""  # a digest of the copy's only file, whatever its name and folder; "" if there are several
-    outlines: tuple[str, ...] = field(default=(), repr=False)  # with `by_old_rules`, in place of Work.outlines
+    content: str = ""  # `only_file`, or else `digest`; of today's copy, even if an earlier release's copy is graded
+    stamp: str = ""  # of its files on the disk (labgrade.submissions.file_stamps); earlier releases stored none
+    imports: tuple[str, ...] = ()  # the modules that it needs from installed packages
     packages: tuple[str, ...] | None = None  # installed ones that it imports; None if an earlier release examined it
+    skipped: tuple[str, ...] = ()  # files that the copy lacks, or that could not be unpacked
+    renamed: Mapping[str, str] = field(default_factory=dict)  # the uploads' names for files of the copy, if they differ
     notes: tuple[str, ...] = ()  # files that were left out, and other facts for the student
     doubts: tuple[str, ...] = ()  # uncertain facts and choices, for a person to check
-    undecided: tuple[str, ...] = ()  # files among which a person must choose (labgrade.submissions.last_attempt)
+    undecided: tuple[str, ...] = ()  # downloads among which a person must choose (labgrade.submissions.last_attempt)
     has_punctual_solution: bool = False  # whether Canvas has not marked the solution's file as late, but a newer file
     reason: str = ""  # why it cannot be graded; "" if it can
     log: str = field(default="", repr=False)  # the traceback of an unexpected error
 
+    # For a submission that an earlier release has examined (labgrade.submissions.old_choices)
+    release: Literal["", "1.2", "1.3"] = ""  # whose copy and choice count; "1.2" also stands for the releases before it
+    old_digest: str = ""  # of the same files, if that release gave them no score
+    outlines: tuple[str, ...] = field(default=(), repr=False)  # before 1.3, in place of Work.outlines
+    first_judges: Mapping[str, str] = field(default_factory=dict)  # before 1.3: the lab that first ran each piece
+
     # Kept by the grades folder
-    by_old_rules: bool = False  # examined by release 1.2 or earlier: its copy has environments, and packed archives
     own_tests: tuple[str, ...] = ()  # the course's own tests when its trials ran (labgrade.store.outdated_results)
     known_timing: Timing | None = None  # of these files, whatever later class lists say about later attempts
     is_newer_than_list: bool = False  # whether it came after the class list, which tells who was late
@@ -114,7 +133,18 @@ class Submission:
 
     @property
     def attempt(self) -> Attempt:
-        return last_attempt(self.handed_in, self.piece, self.decisions.rejected, self.by_old_rules)
+        return last_attempt(self.handed_in, self.piece, self.decisions.rejected)
+
+    def is_chosen(self, work: Work) -> bool:
+        """Whether the staff has chosen or accepted the graded files of a piece."""
+        if self.release and self.decisions.rejected:  # that release has stored a choice among uploads in this way
+            return True
+        return bool(work.files) and (work.files[0], self.digest) in self.decisions.chosen
+
+    def choosing(self, work: Work, main: str) -> Submission:
+        """A copy with the decision that `main` counts among the candidates for one piece."""
+        others = [(name, digest) for name, digest in self.decisions.chosen if name not in work.candidates]
+        return self.deciding(chosen=(*others, (main, self.digest)))
 
     def work_on(self, pieces: Iterable[Piece]) -> dict[Piece, Work]:
         return {piece: self.work[piece.key] for piece in pieces if piece.key in self.work}
@@ -140,11 +170,24 @@ class Submission:
         return replace(self, decisions=replace(self.decisions, **changes))
 
     def has_same_files(self, other: Submission) -> bool:
-        """Whether another submission has the same files and solution. Exports may change the names around them."""
+        """Whether the student has handed in the same files for another submission."""
+        if self.content and self.content == other.content:
+            return True
+        if not (self.digest and other.digest):  # earlier releases stored no digest of the files that they refused
+            are_refused = bool(self.reason and other.reason)
+            return are_refused or self.upload == other.upload != 0
+        return other.digest in (self.digest, self.old_digest)
+
+    def has_same_solution(self, other: Submission) -> bool:
+        """Whether the trials of another submission are valid for this one."""
+        if not self.has_same_files(other):
+            return False
         if self.only_file and self.only_file == other.only_file:
             return True
-        if self.reason and other.reason and not (self.digest and other.digest):  # nothing tells them apart
+        if self.reason and other.reason:
             return True
+        if any(work.files[:1] != self.work.get(key, work).files[:1] for key, work in other.work.items()):
+            return False
         # The name of the copy's folder matters only if the solution is this folder: a package may import itself
         mine, others = (s.solution.partition("/")[2] or s.solution for s in (self, other))
         return (self.digest, mine) == (other.digest, others)
@@ -158,6 +201,7 @@ def look(
     receipts: Mapping[Path, Receipt] | None = None,
 ) -> list[Submission]:
     """Examine each submission and name it. `reserved` are names that no submission may get, such as "index.html"."""
+    forget_downloads()
     grouped = group_files([Path(os.path.abspath(path)) for path in paths], read)
     receipts = receipts or {}
     names = result_names([_named_by_receipt(files[-1], receipts) for files in grouped], reserved)
@@ -182,18 +226,18 @@ def unexamined(name: str, files: Sequence[HandedInFile]) -> Submission:
 def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions, piece: Piece) -> Submission:
     """Copy the files of a submission. Return it with the facts found in the copy, or with a `reason`."""
     s = replace(unexamined(name, files), decisions=decisions, piece=piece)
+    s = replace(s, stamp=stamp_of(s.paths))  # before the files are read, in case they change meanwhile
     with scratch_folder() as scratch:
         copy = Copy(scratch, piece)
         try:
             attempt = s.attempt
-            copy.doubts += attempt.doubts
-            is_punctual = s.late and bool(attempt.solutions) and not any(f.name.late for f in attempt.solutions)
-            s = replace(s, undecided=tuple(dict.fromkeys(attempt.undecided)), has_punctual_solution=is_punctual)
+            s = replace(s, undecided=tuple(attempt.undecided), doubts=tuple(attempt.doubts))
             copy_submission(attempt.files, copy)
-            work = find_work(copy, [name for name, digest in decisions.chosen if digest == copy.digest()])
-            s = replace(s, work=work, digest=copy.digest())
-            choice = describe_choice(copy, work[piece.key])
-            s = replace(s, **choice._asdict(), packages=packages_of(scratch), only_file=_digest_of_only_file(copy))
+            chosen = [name for name, digest in decisions.chosen if digest == copy.digest()]
+            s = replace(s, work=find_work(copy, chosen), imports=foreign_imports(scratch))
+            choice = describe_choice(copy, s.work[piece.key])
+            s = replace(s, **choice._asdict(), packages=packages_for(s.imports))
+            s = replace(s, has_punctual_solution=s.late and not _has_late_work(s, copy))
         except Refused as e:
             s = replace(s, reason=str(e))
         except Exception as e:
@@ -204,7 +248,23 @@ def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions, piec
             s = replace(
                 s, reason=f"{one_line(s.path.name)} cannot be looked at ({what}): its log has the details", log=log
             )
-    return replace(s, notes=copy.notes(), doubts=(*copy.doubts, *copy.unreadable))
+    return replace(
+        s,
+        digest=copy.digest(),
+        only_file=copy.digest_of_only_file(),
+        content=copy.digest_of_only_file() or copy.digest(),
+        skipped=tuple(copy.skipped),
+        renamed=copy.renamed,
+        notes=copy.notes(),
+        doubts=(*s.doubts, *copy.unreadable),
+    )
+
+
+def _has_late_work(s: Submission, copy: Copy) -> bool:
+    """Whether one of the graded files comes from an upload that the platform has marked as late."""
+    origins = {copy.origins[name] for work in s.work.values() for name in work.files}
+    late_uploads = [file.path for file in s.handed_in if file.name.late]
+    return any(origin.is_relative_to(upload) for origin in origins for upload in late_uploads)
 
 
 def take(submission: Submission, destination: Path) -> None:
@@ -213,35 +273,22 @@ def take(submission: Submission, destination: Path) -> None:
     A process that starts there finds the solution with its option and `submission.solution`. Raises Refused if
     the submission has changed since `look`.
     """
-    copy = Copy(destination, submission.piece, submission.by_old_rules)
-    copy_submission(submission.attempt.files, copy)
-    if submission.digest not in ("", copy.digest()):
+    if submission.release:
+        is_unchanged = rebuild_old_copy(submission, submission.handed_in, destination) is not None
+    else:
+        copy = Copy(destination, submission.piece)
+        copy_submission(submission.attempt.files, copy)
+        is_unchanged = submission.digest in ("", copy.digest())
+    if not is_unchanged:
         raise Refused(f"{one_line(submission.path.name)} was changed while it was graded: grade it again")
 
 
-def is_unchanged(stored: Submission, files: Sequence[HandedInFile], scratch: Path) -> bool:
-    """Copy some files into an empty folder, and return whether they are the files of a stored submission."""
-    copy = Copy(scratch, stored.piece, stored.by_old_rules)
-    try:
-        copy_submission(last_attempt(files, stored.piece, stored.decisions.rejected, stored.by_old_rules).files, copy)
-    except Refused:
-        return False
-    return copy.digest() == stored.digest or _digest_of_only_file(copy) == stored.only_file != ""
-
-
-def with_old_choice(s: Submission, stored: Submission) -> Submission:
-    """Keep the solution that an earlier release has chosen, and so its score, if the files have not changed."""
-    if not stored.by_old_rules or stored.reason or stored.undecided:
-        return s
-    with scratch_folder() as scratch:
-        if not is_unchanged(stored, s.handed_in, scratch):
-            return s
-        packages = packages_of(scratch)
-    kept = ["by_old_rules", "work", "outlines"]
-    if not s.has_same_files(stored):
-        kept += ["solution", "called", "how", "digest", "only_file", "undecided", "reason"]
-    return replace(s, packages=packages, **{name: getattr(stored, name) for name in kept})
-
-
-def _digest_of_only_file(copy: Copy) -> str:
-    return next(iter(copy.files.values())).hex() if len(copy.files) == 1 else ""
+def rebuild_old_copy(stored: Submission, files: Sequence[HandedInFile], destination: Path) -> Copy | None:
+    """Make the copy that an earlier release has graded, from all files or from one download. None if they differ."""
+    remarks = "\n".join(stored.doubts)
+    old_copy = OldCopy(stored.piece, stored.release == "1.2", stored.digest, stored.only_file, stored.solution, remarks)
+    downloads = split_downloads(files)
+    if len(downloads) > 1:
+        downloads.append(list(files))
+    copies = (old_copy.rebuild(download, destination) for download in downloads)
+    return next(filter(None, copies), None)

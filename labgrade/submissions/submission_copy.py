@@ -1,10 +1,13 @@
-"""Copy the files of a submission into one folder, and unpack its archives.
+"""Copy the uploads of one attempt into one tree.
 
-A submission is a Python file, a folder, or an archive: a zip or a tar (plain, gz, bz2 or xz). Each archive in it that
-contains Python files is unpacked, too. labgrade.submissions.safe_copy decides what a copy leaves out.
+Loose files, a folder and an archive of the same files give the same tree, in three steps:
 
-Moodle and Canvas may export several files for one student. If several of them can hold a solution, they are copied into
-one folder, under the names that the student gave them; a single one is treated as the whole submission.
+1. Each upload is copied under the name that the student gave it. A folder contributes its contents.
+2. Each archive with Python files is replaced by a folder of its name. If there is no other Python, the archive's files
+   take its place directly. Other archives may be data, and stay.
+3. Files such as RAFT.PY and raft.py.txt get the suffix of a module.
+
+labgrade.submissions.safe_copy decides what a copy leaves out. A single Python file needs no folder around it.
 
 A copy keeps the names of its files, even `queue.py` and `random.py`. Therefore processes that run it must start
 with `python -P` and have the copy last on `sys.path`, so that it hides no module of Python or of the lab.
@@ -13,181 +16,228 @@ with `python -P` and have the copy last on `sys.path`, so that it hides no modul
 from __future__ import annotations
 
 import os
+import posixpath
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
-from typing import IO
+from typing import NamedTuple
 
-from labgrade.platforms.common import ExportName, HandedInFile
-from labgrade.submissions.archives import kind_by_name, kind_of_archive, list_members, unpack
-from labgrade.submissions.export_names import parse_name, safe_name, without_suffix
+from labgrade.platforms.common import HandedInFile
+from labgrade.submissions.archives import Kind, kind_by_name, kind_of_archive, list_members, unpack
+from labgrade.submissions.export_names import parse_name, without_suffix
 from labgrade.submissions.find_solution import RESERVED
 from labgrade.submissions.safe_copy import (
+    ARCHIVE,
     Copy,
     Refused,
     is_folder,
     is_ignored,
     make_folder,
-    open_file,
     without_python_suffix,
 )
 from labrpc.harness.wording import one_line
 
-ARCHIVE = re.compile(r"\.(zip|tgz|tbz2|txz|tar(\.(gz|bz2|xz))?)\Z", re.IGNORECASE)
+MAX_NESTING = 8  # of archives in archives; an archive can contain itself
+UNSUPPORTED = (".rar", ".7z")
+
+
+class _Archive(NamedTuple):
+    name: str  # in the copy
+    kind: Kind
+    paths: list[str]  # of its members
 
 
 def copy_submission(files: Sequence[HandedInFile], copy: Copy) -> None:
-    """Copy the files of one submission, of which the newest is the last. Raises Refused."""
-    parts = _parts(files, copy) if len(files) > 1 else {}
-    if len(parts) > 1:
-        _copy_parts(parts, copy)
+    """Copy the files of one attempt, of which the newest is the last. Raises Refused."""
+    uploads = [file for file in files if not file.name.text] or files
+    if len(uploads) < len(files):
+        copy.note(f"left out the online text: it can hold no {copy.piece.name}")
+    make_root(copy, "")
+    if len(uploads) == 1:
+        _add_only_upload(uploads[0], copy)
     else:
-        _copy_whole(*next(iter(parts.values()), files[-1]), copy)
-    if not copy.by_old_rules:
-        _unpack_others(copy)
-    copy.name_python_files()
-
-
-def _copy_whole(path: Path, name: ExportName, copy: Copy) -> None:
-    """Copy a submission that is one file or folder."""
-    own = name.file or path.name
-    file_to_open = _only_archive(path) if is_folder(path) else path
-    if file_to_open is None:
-        copy.label = f"the folder {one_line(own)}" if name.file else "the submission"
-        _make_root(copy, own)
-        copy.add_folder(path)
-    else:
-        if file_to_open != path:
-            own = parse_name(file_to_open.name).file or file_to_open.name
-        with open_file(file_to_open, one_line(own)) as file:
-            kind = kind_of_archive(file, own)
-            if not kind:
-                _copy_python_file(file, own, copy)
-                return
-            copy.label = f"the {kind} {one_line(own)}"
-            _make_root(copy, without_suffix(own))
-            unpack(copy, file, kind)
-    _unpack_inner(copy)
+        copy.label = f"the submission of {len(uploads)} files"
+        for upload in uploads:
+            _add_upload(upload, copy)
+    if not copy.only_file:
+        _unpack_archives(copy)
+        name_modules(copy)
 
 
 def can_hold_solution(path: Path) -> bool:
     """Whether a path is a folder, or has the name of a Python file or an archive."""
-    return is_folder(path) or without_python_suffix(path.name) is not None or kind_by_name(path.name) != ""
+    return is_folder(path) or _is_module(path.name) or kind_by_name(path.name) != ""
 
 
-def _copy_python_file(file: IO[bytes], own: str, copy: Copy) -> None:
-    """Copy a submission's only file."""
-    stem = without_python_suffix(own)
+def _is_module(name: str) -> bool:
+    return without_python_suffix(name) is not None
+
+
+def _add_upload(upload: HandedInFile, copy: Copy) -> None:
+    if is_folder(upload.path):
+        copy.add_folder(upload.path, f"{upload.name.file}/" if upload.name.file else "")
+        return
+    name = upload.own_name or upload.path.name
+    if is_ignored(name):
+        return
+    copy.add_file(upload.path, name)
+    if upload.name.file not in ("", name):
+        copy.renamed[name] = upload.name.file
+        if not can_hold_solution(upload.path):  # the solution may read it as "case-1.json", or as "case.json"
+            copy.add_file(upload.path, upload.name.file)
+
+
+def _add_only_upload(upload: HandedInFile, copy: Copy) -> None:
+    """Copy an upload that is the whole submission, and so gives the copy its name."""
+    name = upload.name.file or upload.path.name
+    if is_folder(upload.path):
+        if upload.name.file:
+            copy.label = f"the folder {one_line(name)}"
+        _rename_root(copy, name)
+        copy.add_folder(upload.path)
+        return
+    copy.add_file(upload.path, name)
+    if name in copy.files and not _kind_of(copy, name):
+        keep_as_only_file(copy, name)
+
+
+def keep_as_only_file(copy: Copy, name: str) -> None:
+    """Put the only file of a copy in the place of its folder. Raises Refused if it is no Python file."""
+    stem = without_python_suffix(name)
     if stem is None:
         usual = copy.piece.usual_files[0]
-        raise Refused(f"{one_line(own)} is neither a Python file nor a folder, a zip or a tar: hand in {usual}")
-    is_safe = re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", stem) and len(own) < 100
-    name = f"{stem if is_safe else 'solution'}.py"
-    copy.store(name, file)
+        raise Refused(f"{one_line(name)} is neither a Python file nor a folder, a zip or a tar: hand in {usual}")
+    is_safe = re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", stem) and len(name) < 100
+    copy.only_file = f"{stem}.py" if is_safe else "solution.py"
+    copy.own_name = name
+    (copy.root / name).rename(copy.root.parent / copy.only_file)
+    copy.root.rmdir()
+    copy.root = copy.root.parent
     copy.files = {"": copy.files[name]}  # the digest does not depend on the name of a single file
-    copy.only_file, copy.own_name = name, own
+    copy.origins[copy.only_file] = copy.origins[name]
 
 
-def _make_root(copy: Copy, name: str) -> None:
-    """Make a folder for the files, called `name` if possible, because a package may import itself by that name."""
-    fits = name.isascii() and name.isidentifier() and name not in RESERVED | sys.stdlib_module_names
-    copy.root /= name if fits else "submission"
+def make_root(copy: Copy, name: str) -> None:
+    """Make the folder for the files of a copy."""
+    copy.root /= _root_name(name)
     make_folder(copy.root)
 
 
-def _only_archive(folder: Path) -> Path | None:
-    """Return the only archive in a folder, if its other files cannot hold a solution: a report, for example."""
-    try:
-        files = [path for path in folder.iterdir() if not is_ignored(path.name)]
-    except OSError:  # copying the folder fails too, and gives the reason
-        return None
-    files = list(filter(can_hold_solution, files)) or files
-    if len(files) != 1 or files[0].suffix.lower() == ".py" or files[0].is_symlink() or not files[0].is_file():
-        return None
-    with open_file(files[0], one_line(files[0].name)) as file:
-        return files[0] if kind_of_archive(file, files[0].name) else None
+def _rename_root(copy: Copy, name: str) -> None:
+    copy.root = copy.root.rename(copy.root.with_name(_root_name(name)))
 
 
-def _unpack_inner(copy: Copy) -> None:
-    """Unpack the only archive of a copy, if nothing else in it can hold a solution."""
-    for _ in range(3):
-        files = [name for name in copy.files if can_hold_solution(copy.root / name)]
-        if len(files) != 1:
-            return
-        name = files[0]
-        with open(copy.root / name, "rb") as file:
-            kind = kind_of_archive(file, name)
-            if not kind:
-                return
-            copy.remove(name)
-            copy.below = name[: name.rfind("/") + 1]
-            unpack(copy, file, kind)
+def _root_name(name: str) -> str:
+    """Keep the name of a folder or an archive if possible, because a package may import itself by that name."""
+    is_importable = name.isascii() and name.isidentifier()
+    return name if is_importable and name not in RESERVED | sys.stdlib_module_names else "submission"
 
 
-def _unpack_others(copy: Copy) -> None:
-    """Replace each archive with Python files by a folder of its name. Other archives may be data, and stay."""
-    label, todo = copy.label, sorted(filter(ARCHIVE.search, copy.files))
-    for name in todo:  # the list grows meanwhile
-        folder = ARCHIVE.sub("", name)
-        has_rival = any(Path(other).name == copy.piece.usual_files[0] for other in copy.files)
-        if has_rival and Path(folder).name == copy.piece.package:  # raft.zip must not win as raft/raft.py
-            folder += "_unpacked"
-        while os.path.lexists(copy.root / folder):
-            folder += "_unpacked"
-        with open(copy.root / name, "rb") as file:
-            kind = kind_of_archive(file, name)
-            copy.label, copy.below = f"the {kind} {one_line(name)}", f"{folder}/"
-            try:
+def name_modules(copy: Copy) -> None:
+    """Correct the names of files such as MINE.PY and mine.py.txt."""
+    for name in sorted(copy.files):
+        if _is_module(name) and not name.endswith(".py"):
+            module = copy.free_name(f"{without_python_suffix(name)}.py")
+            copy.rename(name, module)
+            copy.renamed[module] = name
+
+
+def _unpack_archives(copy: Copy) -> None:
+    examined: set[str] = set()
+    for _ in range(MAX_NESTING):
+        archives = _find_archives(copy, sorted(copy.files.keys() - examined))
+        examined = copy.files.keys() - {archive.name for archive in archives}
+        if len(archives) == 1 and not any(map(_is_module, examined)):
+            _unpack_in_place(copy, archives[0])
+        else:
+            for archive in archives:
+                _unpack_into_folder(copy, archive)
+
+
+def _find_archives(copy: Copy, names: Collection[str]) -> list[_Archive]:
+    """Return the archives with Python files among some files of a copy, and note the unreadable ones."""
+    is_alone = len(copy.files) == 1
+    has_modules = any(map(_is_module, copy.files))
+    label = copy.label
+    archives = []
+    for name in names:
+        if name.lower().endswith(UNSUPPORTED):
+            copy.skip(name, "the grader unpacks only zips and tars")
+        # Beside modules, a wheel or a document is data, although it is a zip
+        may_be_archive = is_alone or not has_modules or kind_by_name(name)
+        kind = _kind_of(copy, name) if may_be_archive else ""
+        if not kind:
+            continue
+        copy.label = _describe(kind, name)
+        try:
+            with open(copy.root / name, "rb") as file:
                 paths = list_members(copy, file, kind)
-                if any(path.endswith(".py") or ARCHIVE.search(path) for path in paths):
-                    unpack(copy, file, kind, paths)
-                    copy.remove(name)
-            except Refused as e:  # the solution may be in another file
-                copy.remove(folder)
-                copy.unreadable.append(str(e))
-        todo += sorted(inner for inner in copy.files if inner.startswith(copy.below) and ARCHIVE.search(inner))
+        except Refused as e:
+            if is_alone:
+                raise
+            if ARCHIVE.search(name):  # a file such as run.log.gz need not be an archive
+                _note_unreadable(copy, name, e)
+            continue
+        if is_alone or any(map(_may_hold_python, paths)):
+            archives.append(_Archive(name, kind, paths))
+    copy.label = label
+    return archives
+
+
+def _may_hold_python(path: str) -> bool:
+    return _is_module(path) or ARCHIVE.search(path) is not None
+
+
+def _kind_of(copy: Copy, name: str) -> Kind:
+    with open(copy.root / name, "rb") as file:
+        return kind_of_archive(file, name)
+
+
+def _describe(kind: Kind, name: str) -> str:
+    return f"the {kind} {one_line(name)}"
+
+
+def _note_unreadable(copy: Copy, name: str, refusal: Refused) -> None:
+    copy.skipped.append(one_line(name))
+    copy.unreadable.append(str(refusal))
+
+
+def _unpack_in_place(copy: Copy, archive: _Archive) -> None:
+    folder = posixpath.dirname(archive.name)
+    if not folder:
+        copy.label = _describe(archive.kind, archive.name)
+        _rename_root(copy, without_suffix(parse_name(archive.name).file))
+    packed_files = copy.files
+    with open(copy.root / archive.name, "rb") as file:
+        copy.remove(archive.name)
+        try:
+            unpack(copy, file, archive.kind, archive.paths, folder and f"{folder}/", copy.origins[archive.name])
+        except Refused:
+            copy.files = packed_files  # so the digest still tells this upload from the next one
+            raise
+
+
+def _unpack_into_folder(copy: Copy, archive: _Archive) -> None:
+    label = copy.label
+    folder = folder_for_archive(copy, archive.name)
+    copy.label = _describe(archive.kind, archive.name)
+    try:
+        with open(copy.root / archive.name, "rb") as file:
+            unpack(copy, file, archive.kind, archive.paths, f"{folder}/", copy.origins[archive.name])
+    except Refused as e:  # the solution may be in another file
+        copy.remove(folder)
+        _note_unreadable(copy, archive.name, e)
+    copy.remove(archive.name)
     copy.label = label
 
 
-def _parts(files: Sequence[HandedInFile], copy: Copy) -> dict[str, HandedInFile]:
-    """The files that can hold a solution, by their names in the copy."""
-    parts: dict[str, HandedInFile] = {}
-    for file in files:
-        path, name, own = file.path, file.name, file.own_name
-        if name.text or not can_hold_solution(path):
-            copy.note(f"left out {one_line(own) or 'the online text'}: it can hold no {copy.piece.name}")
-            continue
-        if without_python_suffix(own) is None:
-            own = safe_name(re.sub(r"(\.py)?(\.tar)?\.\w+$", "", own))
-        if own in parts and name.upload:
-            copy.note(f"left out an earlier {one_line(own)}")
-        elif own in parts:
-            copy.doubts.append(f"{one_line(own)} was handed in twice: {one_line(name.file or path.name)} is graded")
-        parts[own] = file
-    if copy.by_old_rules and copy.piece.usual_files[0] in parts:
-        return {own: file for own, file in parts.items() if not kind_by_name(file.path.name)}
-    return parts
-
-
-def _copy_parts(parts: dict[str, HandedInFile], copy: Copy) -> None:
-    """Copy several files as if they lay in one folder."""
-    copy.label = whole = f"the submission of {len(parts)} files"
-    _make_root(copy, "")
-    for own, (path, _) in parts.items():
-        copy.below = f"{own}/"
-        if is_folder(path):
-            make_folder(copy.root / own)
-            copy.add_folder(path)
-            continue
-        with open_file(path, one_line(own)) as file:
-            if without_python_suffix(own) is not None:
-                copy.store(own, file)
-                continue
-            kind = kind_of_archive(file, path.name)
-            copy.label = f"the {kind} {one_line(own)}"
-            try:
-                unpack(copy, file, kind)
-            except Refused as e:  # the solution may be in another file
-                copy.unreadable.append(str(e))
-            copy.label = whole
+def folder_for_archive(copy: Copy, name: str) -> str:
+    """Return the name of a new folder for the files of an archive in a copy."""
+    folder = ARCHIVE.sub("", name)
+    has_rival = any(posixpath.basename(other) == copy.piece.usual_files[0] for other in copy.files)
+    if has_rival and posixpath.basename(folder) == copy.piece.package:  # raft.zip must not win as raft/raft.py
+        folder += "_unpacked"
+    while os.path.lexists(copy.root / folder):
+        folder += "_unpacked"
+    return folder

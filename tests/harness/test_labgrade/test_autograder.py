@@ -259,7 +259,7 @@ def test_trials_in_real_time_fit_into_the_limits_of_the_container(
             used.append(engine.max_blocks("trials", 0) * grading.memory_in_all)
             raise GradingError("this is enough")
 
-        return nullcontext(MagicMock(processes=MagicMock(grading=grading), run=run))
+        return MagicMock(processes=MagicMock(grading=grading), run=run)
 
     monkeypatch.setattr(autograder, "open_batch", begin)
     monkeypatch.setattr(autograder, "collect", lambda grading: {"TestInitialElection2A": "2A"})

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from unittest.mock import MagicMock
 
@@ -11,13 +12,17 @@ from labgrade.base.policy import Grading
 from labgrade.running.launch import Processes
 from labgrade.store.trial_results import Block
 from labgrade.worker.run_folder import Run
+from labrun import HOME
 from labrun.record import Record, to_line
 from labrun.report import RECORDS
+
+SKELETON = (HOME / "raft/skeleton.py").read_text()
 
 
 def judge_at_once(monkeypatch: pytest.MonkeyPatch, except_for: str = "") -> None:
     """Let each trial have its record at once: it has passed if the solution's file mentions RequestVote or the test.
 
+    The skeleton fails, and so does a solution without the file that its comment "# reads FILE" names.
     A solution whose code is `except_for` runs as usual.
     """
     start_process = Processes.start
@@ -26,9 +31,13 @@ def judge_at_once(monkeypatch: pytest.MonkeyPatch, except_for: str = "") -> None
         self.grading, self.line = grading, "no sandbox, because no process is started"
 
     def start(self: Processes, block: Block, copy: Path, run: Run) -> object:
-        code = (copy / block.graded.submission.solution).read_text()
+        solution = copy / block.graded.submission.solution
+        code = solution.read_text()
         if code == except_for:
             return start_process(self, block, copy, run)
+        needed_files = map(solution.with_name, re.findall(r"# reads (\S+\.json)", code))
+        if code == SKELETON or not all(map(Path.exists, needed_files)):
+            code = ""
         self.plan(block, run, block.left, str(copy))
         (run.box / "report").mkdir()
         with (run.box / "report" / RECORDS).open("wb") as file:

@@ -19,7 +19,8 @@ from labgrade.base.policy import Grading
 from labgrade.results.grades import Failure, Grade, TestGrade
 from labgrade.results.pages import write_pages
 from labgrade.results.texts import Agenda
-from labgrade.store.grades_folder import GradesFolder, read_submissions
+from labgrade.store.graded_class import open_class
+from labgrade.store.grades_folder import GradesFolder, locked_folder, read_submissions
 from labgrade.store.intake import read_class
 from labgrade.submissions.submission import Submission, look
 from support.course.submissions import MAKE, folder, run_make, zipped
@@ -30,10 +31,9 @@ CANVAS = ["bosada_12_9051_raft.py", "engbjorn_LATE_13_9052_raft.py"]
 
 def graded(paths: list[Path], out: Path) -> list[Submission]:
     """Examine submissions and store them in a grades folder, without running trials."""
-    found, _ = read_class(list(map(str, paths)), out)
-    grades = GradesFolder(out)
-    grades.begin(found, Grading(), {"TestX2A": "2A"})
-    grades.close()
+    with locked_folder(out, may_be_new=True) as grades:
+        found, _ = read_class(list(map(str, paths)), grades)
+        open_class(grades, Grading(), {"TestX2A": "2A"}, submissions=found)
     return found
 
 
@@ -78,13 +78,13 @@ def test_files_that_are_no_submissions_are_skipped(tmp_path: Path) -> None:
     files |= {"__MACOSX/._ann.py": "", "__pycache__/ann.pyc": "", "old/grading.json": "{}", "policy.toml": ""}
     source = folder(tmp_path / "in", dict(files))
     paths = sorted(map(str, source.iterdir()))
-    found, notes = read_class(paths, source / "out", others=[source / "policy.toml"])
+    found, notes = read_class(paths, GradesFolder(source / "out"), others=[source / "policy.toml"])
     assert [s.name for s in found] == ["ann", "essay"]
     assert notes == [
         "left out, because they are no submissions: Thumbs.db, __MACOSX, __pycache__, desktop.ini, old, policy.toml, ~$essay.docx"
     ]
     with pytest.raises(GradingError, match="there is no submission to grade: left out, .*: desktop.ini"):
-        read_class([str(source / "desktop.ini")], tmp_path / "out")
+        read_class([str(source / "desktop.ini")], GradesFolder(tmp_path / "out"))
 
 
 @pytest.mark.parametrize("names", [MOODLE, CANVAS])
@@ -96,24 +96,24 @@ def test_unopened_class_export_is_rejected_with_the_right_path(tmp_path: Path, n
     export = zipped(tmp_path / "export.zip", files)
     unpacked = folder(tmp_path / "in", files | {".DS_Store": ""})
     with pytest.raises(GradingError) as error:
-        read_class([str(export)], tmp_path / "out")
+        read_class([str(export)], GradesFolder(tmp_path / "out"))
     assert str(error.value) == (
         f"{export} holds the submissions of 2 students: unpack it, and name the files in it, such as export/{below}*"
     )
     with pytest.raises(GradingError) as error:
-        read_class([str(unpacked)], tmp_path / "out")
+        read_class([str(unpacked)], GradesFolder(tmp_path / "out"))
     assert (
         str(error.value) == f"{unpacked} holds the submissions of 2 students: name the files in it, {unpacked}/{below}*"
     )
     paths = [str(export), *(str(unpacked / below / name) for name in names)]
-    found, notes = read_class(paths, tmp_path / "out")  # an archive beside its files is no mistake
+    found, notes = read_class(paths, GradesFolder(tmp_path / "out"))  # an archive beside its files is no mistake
     assert [s.id for s in found] == ["12", "13"]
     assert notes == ["left out, because they are no submissions: export.zip"]
 
 
 def test_folder_of_several_submissions_gets_a_warning(tmp_path: Path) -> None:
     source = folder(tmp_path / "in", {"ann/raft.py": MAKE, "bob/raft.py": f"{MAKE}x = 1"})
-    (submission,), _ = read_class([str(source)], tmp_path / "out")
+    (submission,), _ = read_class([str(source)], GradesFolder(tmp_path / "out"))
     assert submission.reason.startswith("the folder in holds 2 files that offer Make (ann/raft.py, bob/raft.py)")
     assert submission.doubts == (f"if this folder holds several submissions, name {source}/*",)
 

@@ -1,7 +1,6 @@
 """Each student gets the score of their own work, or a question, whatever else the submission contains."""
 
 import io
-import json
 import random
 import tarfile
 from pathlib import Path
@@ -12,7 +11,6 @@ from conftest import REPOSITORY
 from labgrade.running import batch
 from labgrade.submissions.safe_copy import Copy, Limits
 from labgrade.submissions.submission import look, take
-from labgrade.submissions.submission_copy import copy_submission
 from labrun.catalog import LABS
 from labrun.catalog.lab4 import CONTROLLER
 from labrun.catalog.own import own_lab_in
@@ -116,9 +114,9 @@ def test_later_piece_is_asked_about_and_named_only_if_it_is_graded(course, monke
     rivals = written(CONTROLLER, "a/server.py", "a") | written(CONTROLLER, "b/server.py", "b")
     folder(Path("in/ada"), {"raft.py": f"import log\n{PASSES}", "log.py": "", **rivals})
     assert "controller" not in course.grade()
-    monkeypatch.setattr(batch, "collect", lambda grading: {"TestBasic": "4A"})
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A", "TestBasic": "4A"})
     assert "its controller may be in a/server.py, b/server.py" in course.grade()
-    assert "a/server.py offers StartServer, too" in course.run("regrade", "out", "ada", "--file", "in/ada/b")
+    assert "left out: a/server.py" in course.run("regrade", "out", "ada", "--file", "in/ada/b")
     graded = "graded: raft.py in the folder ada, with log.py; the controller: b/server.py, b/client.py"
     assert graded in Path("out/ada/feedback.txt").read_text()
 
@@ -127,22 +125,3 @@ def test_skeleton_is_not_graded_in_place_of_a_damaged_archive(tmp_path):
     files = {"raft.py": (REPOSITORY / "raft/skeleton.py").read_text(), "work.zip": b"PK\3\4"}
     (submission,) = look([folder(tmp_path, files)])
     assert submission.reason.startswith("the zip work.zip cannot be unpacked")
-
-
-def test_choice_of_an_earlier_release_keeps_its_score_until_regrade(course, tmp_path):
-    course.write("in/ada/backup/raft.py", FAILS)
-    course.grade()
-    # Release 1.2 made the same choice with these files, because it did not open the archive
-    course.write("in/ada/raft.zip", PASSES)
-    folder(Path("in/ada"), {"env/pyvenv.cfg": ""})
-    (submission,) = look(["in/ada"])
-    copy_submission(submission.handed_in, copy := Copy(folder(tmp_path / "copy", {}), submission.piece, True))
-    file = Path("out/ada/submission.json")
-    stored = {key: value for key, value in json.loads(file.read_text()).items() if key not in ("work", "by_old_rules")}
-    file.write_text(json.dumps(stored | {"digest": copy.digest(), "only_file": ""}))
-
-    assert "changed" not in course.run("return", "out") + course.grade() + course.grade("--trials", "2")
-    assert course.scores() == {"ada": 0}
-    assert "raft_unpacked/raft.py" in course.run("regrade", "out", "ada")
-    course.run("regrade", "out", "ada", "--file", "raft_unpacked/raft.py")
-    assert course.scores() == {"ada": 10}

@@ -46,12 +46,12 @@ def test_archive_does_not_win_by_its_name(tmp_path, source, graded):
     assert submission.work["raft"].files == graded
 
 
-def test_later_archive_replaces_a_piece_that_was_uploaded_file_by_file(tmp_path):
+def test_archive_is_a_candidate_beside_a_piece_that_was_uploaded_file_by_file(tmp_path):
     old = CONTROLLER | {"raft.py": RAFT}
     files = {f"ada_101_{number}_{name}": f"{old[name]}OLD = 1\n" for number, name in enumerate(old, 9000)}
     files["ada_101_19000_all.zip"] = {"raft/raft.py": RAFT} | below("shardctrler", CONTROLLER)
     (submission,) = look(sorted(written(tmp_path, files).iterdir()))
-    assert submission.work["shardctrler"].files[:1] == ("all/shardctrler/server.py",)
+    assert submission.work["shardctrler"].candidates == ("server.py", "all/shardctrler/server.py")
 
 
 @needs_fork

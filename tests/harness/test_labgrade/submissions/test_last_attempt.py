@@ -19,21 +19,15 @@ TEAM = "Name,ID,Group\nAda Bos,101,Team 1\nBen Eng,102,Team 1\n"
     ("old", "new"),
     [
         ("in/bosada_12_9001_raft.py", "in/bosada_12_9002_raft-1.py"),
-        ("in/bosada_12_9001_raft.py", "in/bosada_12_9500_my_raft.py"),
-        ("in/bosada_12_9001_raft.py", "in/bosada_12_9500_raft.zip"),
-        ("in/bosada_12_9001_lab.zip", "in/bosada_12_9500_mine.py"),
-        ("in/bosada_12_9001_raft.py", "in/bosada_LATE_12_9002_my_raft.py"),
+        ("in/bosada_12_9001_lab.zip", "in/bosada_LATE_12_9002_lab-1.zip"),
         ("in/bosada_12_9001_raft.py", "in2/bosada_12_9002_my_raft.py"),
-        (f"in/{ADA}/raft.py", f"in/{ADA}/final.py"),
-        (f"in/{ADA}/raft.py", f"in/{ADA}/final.zip"),
-        (f"in/{ADA}_raft.py", f"in/{ADA}_final.py"),
         (f"in2/{ADA}/raft.py", f"in/{ADA}/raft.py"),
     ],
 )
 def test_newer_file_is_graded_and_named(course: SmallCourse, old: str, new: str) -> None:
     course.write(old, FAILS, hours_ago=5)
     course.write(new, PASSES)
-    assert " is graded, because it came after " in course.grade(files="in*/*")
+    assert " counts, because it came after " in course.grade(files="in*/*")
     (grade,) = course.grades().values()
     assert (grade["score"], grade["withheld"]) == (5 if "LATE" in new else 10, "")
 
@@ -42,15 +36,19 @@ def test_newer_file_is_graded_and_named(course: SmallCourse, old: str, new: str)
     ("first", "second", "answer"),
     [
         ("in/bosada_12_9001_raft.py", "in/bosada_12_9002_final.py", "final.py"),
+        ("in/bosada_12_9001_raft.py", "in/bosada_12_9500_raft.zip", "raft.zip"),
+        ("in/bosada_12_9001_raft.py", "in/bosada_12_9500_raft-20261201.py", "raft-20261201.py"),
+        ("in/bosada_12_9001_lab.zip", "in/bosada_12_9500_mine.py", "in/bosada_12_9500_mine.py"),
+        (f"in/{ADA}_raft.py", f"in/{ADA}_final.py", "final.py"),
         (f"in/{ADA}/raft.py", f"in/{ADA}/final.py", "final.py"),
         (f"in/{ADA}/raft.py", f"in/{ADA}/final.zip", f"in/{ADA}/final.zip"),
         (f"in/{ADA}/raft.py", f"in2/{ADA}/raft.py", "in2"),
     ],
 )
-def test_person_chooses_among_files_of_the_same_time(course: SmallCourse, first: str, second: str, answer: str) -> None:
+def test_person_chooses_if_nothing_tells_the_order(course: SmallCourse, first: str, second: str, answer: str) -> None:
     course.write(first, FAILS)
     course.write(second, PASSES)
-    assert "came last. Choose with `regrade out " in course.grade(files="in*/*")
+    assert "hoose with `regrade out " in course.grade(files="in*/*")
     assert not [*Path("out").glob("[mc]*.csv"), *Path("out").glob("feedback.zip"), *Path("out/feedback").iterdir()]
     assert "has no such Raft" in course.run("regrade", "out", "12", "--file", "other.py", status=2)
     course.run("regrade", "out", "12", "--file", answer)
@@ -90,7 +88,7 @@ def test_other_files_of_an_attempt_are_no_rivals(course: SmallCourse, files: dic
 @pytest.mark.parametrize("is_damaged", [True, False], ids=["damaged", "syntax error"])
 @pytest.mark.parametrize(
     ("old", "new"),
-    [("in/bosada_12_9001_raft.py", "in/bosada_LATE_12_9500_lab.zip"), (f"in/{ADA}/raft.py", f"in/{ADA}/lab.zip")],
+    [("in/bosada_12_9001_lab.zip", "in/bosada_LATE_12_9500_lab-1.zip"), (f"in/{ADA}/raft.py", f"in2/{ADA}/lab.zip")],
 )
 def test_older_attempt_is_not_graded_for_one_that_cannot_be(
     course: SmallCourse, old: str, new: str, is_damaged: bool
@@ -99,7 +97,7 @@ def test_older_attempt_is_not_graded_for_one_that_cannot_be(
     course.write(new, "def Make(:")
     if is_damaged:
         Path(new).write_bytes(Path(new).read_bytes()[:40])
-    assert "Your submission could not be graded: " in course.grade()
+    assert "Your submission could not be graded: " in course.grade(files="in*/*")
     assert not list(Path("out").glob("[mc]*.csv"))
 
 

@@ -6,6 +6,7 @@ import bz2
 import errno
 import gzip
 import io
+import lzma
 import os
 import socket
 import stat
@@ -16,6 +17,7 @@ import tempfile
 import traceback
 import zipfile
 import zlib
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -368,8 +370,8 @@ def test_file_names_may_contain_any_bytes(tmp_path: Path) -> None:
 
 
 def test_submission_beyond_limits_is_rejected_with_a_reason(tmp_path: Path) -> None:
-    big = folder(tmp_path / "big", {"raft.py": MAKE, "data": bytes(3_000_001)})
-    assert examine(big).reason == "the folder big holds more than 3 MB, at data: hand in the Raft alone"
+    big = folder(tmp_path / "big", {"raft.py": MAKE, "data.py": bytes(3_000_001)})
+    assert examine(big).reason == "the folder big holds more than 3 MB, at data.py: hand in the Raft alone"
     many = folder(tmp_path / "many", {f"{n}.txt": "" for n in range(51)})
     assert examine(many).reason == "the folder many holds more than 50 files: hand in the Raft alone"
     deep = folder(tmp_path / "deep", {"/".join("d" * 11) + "/raft.py": MAKE})
@@ -403,7 +405,6 @@ def test_archive_gives_the_same_submission_as_its_folder(tmp_path: Path) -> None
         archives[-1].write_bytes(compress((tmp_path / "sub.tar").read_bytes()))
     (tmp_path / "moodle").mkdir()
     archives.append(zipped(tmp_path / "moodle" / "sub.zip", files))
-    (tmp_path / "moodle" / "report.pdf").write_text("%PDF")
     submissions = look([plain, *archives[:-1], tmp_path / "moodle"])
     assert [s.reason for s in submissions] == [""] * 7
     assert {s.digest for s in submissions} == {submissions[0].digest}
@@ -413,17 +414,43 @@ def test_archive_gives_the_same_submission_as_its_folder(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize("name", ["../raft.py", "/etc/raft.py", "a/../../raft.py", "..\\raft.py", "C:\\raft.py"])
-def test_archive_with_path_outside_itself_is_rejected(tmp_path: Path, name: str) -> None:
-    path = zipped(tmp_path / "slip.zip", {"raft.py": MAKE, name: MAKE})
-    reason = examine(path).reason
-    assert reason.startswith("the zip slip.zip holds the path ")
-    assert "leads out of it" in reason
-    (tmp_path / "deep" / "copy").mkdir(parents=True)
-    with pytest.raises(Refused):
-        take(Submission(path, "slip"), tmp_path / "deep" / "copy")
-    assert list((tmp_path / "deep").iterdir()) == [tmp_path / "deep" / "copy"]
-    if "\\" not in name:
-        assert "leads out of it" in examine(tarred(tmp_path / "slip.tar", files={name: MAKE})).reason
+def test_path_that_leads_out_of_an_archive_stays_in_the_copy(tmp_path: Path, name: str) -> None:
+    for path in zipped(tmp_path / "slip.zip", {name: MAKE}), tarred(tmp_path / "slip.tar", files={name: MAKE}):
+        around = folder(tmp_path / path.suffix, {})
+        (file,) = copied_files(examine(path), around / "copy")
+        assert file.startswith("slip/")
+        assert list(around.iterdir()) == [around / "copy"]
+
+
+@pytest.mark.parametrize("name", ["...zip", "..zip", ".zip", "a/...zip", "x" * 251 + ".zip"])
+def test_archive_with_an_odd_name_stays_in_the_copy(tmp_path: Path, name: str) -> None:
+    files = {"raft.py": MAKE, name: zipped(io.BytesIO(), {"old.py": OTHER}).getvalue()}
+    submission = examine(folder(tmp_path / "sub", files))
+    assert len(submission.work["raft"].others) == 1
+    assert [file[:4] for file in copied_files(submission, tmp_path / "copy")] == ["sub/"] * 2
+
+
+def test_archives_that_python_reads_are_accepted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    plain_zip = zipped(io.BytesIO(), {"raft.py": MAKE}).getvalue()
+    plain_tar = tarred(tmp_path / "plain.tar", files={"raft.py": MAKE}).read_bytes()
+    monkeypatch.setattr(zipfile, "ZIP_FILECOUNT_LIMIT", 0)
+    archives = {
+        "dropbox.zip": zipped(io.BytesIO(), {"/": "", "raft.py": MAKE}).getvalue(),
+        "zip64.zip": zipped(io.BytesIO(), {"raft.py": MAKE}).getvalue()[:-14] + b"\xff" * 12 + b"\0\0",
+        "self_extracting.zip": b"MZ" * 500 + plain_zip,
+        "padded.tgz": gzip.compress(plain_tar) + b"\r\n",
+        "old.tar.lzma": lzma.compress(plain_tar, lzma.FORMAT_ALONE),
+        "misnamed.zip": plain_tar,
+        "without_suffix": plain_zip,
+    }
+    submissions = look(folder(tmp_path / "in", archives).iterdir())
+    assert {s.path.name: s.reason for s in submissions} == dict.fromkeys(archives, "")
+
+
+@pytest.mark.parametrize("pack", [folder, zipped])
+def test_long_log_is_skipped_and_crowds_out_no_module(tmp_path: Path, pack) -> None:
+    submission = examine(pack(tmp_path / "sub.zip", {"a.log": bytes(3_000_000), "b.log": "x", "raft.py": MAKE}))
+    assert (submission.reason, submission.skipped) == ("", ("b.log",))
 
 
 def test_links_and_devices_in_archives_are_skipped(tmp_path: Path) -> None:
@@ -470,8 +497,8 @@ def test_file_below_an_archived_link_stays_inside_the_copy(tmp_path: Path) -> No
 
 
 def test_archive_bombs_are_rejected(tmp_path: Path) -> None:
-    bomb = zipped(tmp_path / "bomb.zip", {"raft.py": MAKE, "zeros": bytes(4_000_000)})
-    assert examine(bomb).reason == "the zip bomb.zip holds more than 3 MB, at zeros: hand in the Raft alone"
+    bomb = zipped(tmp_path / "bomb.zip", {"raft.py": MAKE, "zeros.py": bytes(4_000_000)})
+    assert examine(bomb).reason == "the zip bomb.zip holds more than 3 MB, at zeros.py: hand in the Raft alone"
     lying = bytearray(bomb.read_bytes())  # the header says that the file is small
     at = lying.rfind(b"PK\x01\x02")
     lying[at + 24 : at + 28] = struct.pack("<L", 10)
@@ -507,7 +534,7 @@ def test_encrypted_and_damaged_archives_are_rejected(tmp_path: Path) -> None:
     whole = zipped(tmp_path / "w.zip", {"raft.py": MAKE * 50, "b.py": "x = 1" * 50}).read_bytes()
     (tmp_path / "cut.zip").write_bytes(whole[: len(whole) // 2])
     assert examine(tmp_path / "cut.zip").reason == (
-        "the zip cut.zip cannot be unpacked (its end is missing): pack it again, and hand it in"
+        "the zip cut.zip cannot be unpacked (File is not a zip file): pack it again, and hand it in"
     )
     (tmp_path / "not.zip").write_bytes(b"hello")
     assert "the zip not.zip cannot be unpacked" in examine(tmp_path / "not.zip").reason
@@ -528,22 +555,18 @@ def test_encrypted_and_damaged_archives_are_rejected(tmp_path: Path) -> None:
         assert "the tar cut.tar.gz cannot be unpacked" in examine(tmp_path / "cut.tar.gz").reason
 
 
-def test_archive_with_duplicate_name_is_rejected(tmp_path: Path) -> None:
-    path = tarred(tmp_path / "t.tar", tarfile.TarInfo("raft.py"), files={"raft.py": MAKE})
-    assert examine(path).reason == "the tar t.tar holds raft.py twice: pack it again"
-    mixed = tarred(tmp_path / "m.tar", tarfile.TarInfo("raft.py/x"), files={"raft.py": MAKE})
-    assert examine(mixed).reason.startswith("the tar m.tar ")
-    assert not examine(mixed).log
+def test_last_member_of_a_name_is_graded_and_the_earlier_one_is_a_candidate(tmp_path: Path) -> None:
+    path = tarred(tmp_path / "t.tar", files={"./raft.py": OTHER, "raft.py": MAKE})
+    submission = examine(path)
+    assert submission.work["raft"].candidates == ("raft.py", "raft~1.py")
+    assert run_make(replace(submission, solution="t/raft~1.py"), tmp_path / "copy") == 1
+    assert (tmp_path / "copy/t/raft.py").read_text() == MAKE
 
 
-def test_archive_with_impossible_file_name_is_rejected(tmp_path: Path) -> None:
-    info = tarfile.TarInfo("x")
-    info.pax_headers = {"path": "a\0b"}
-    nul = examine(tarred(tmp_path / "t.tar", info, files={"raft.py": MAKE}))
-    assert nul.reason.startswith("the tar t.tar cannot be unpacked (")
-    submission = examine(zipped(tmp_path / "z.zip", {"raft.py": MAKE, "x" * 300 + ".py": ""}))
-    assert submission.reason.startswith("the zip z.zip cannot be unpacked at xxx")
-    assert len(submission.reason) < 300
+@pytest.mark.parametrize("name", ["raft.py/x", "x" * 300 + ".py"])
+def test_member_with_an_impossible_name_is_skipped(tmp_path: Path, name: str) -> None:
+    submission = examine(zipped(tmp_path / "z.zip", {"raft.py": MAKE, name: ""}))
+    assert (submission.reason, submission.skipped) == ("", (one_line(name),))
 
 
 # -- digests, changes and errors -------------------------------------------------------------------------------------
@@ -678,15 +701,15 @@ MOODLES = "Jane Doe_12_assignsubmission"
         ),
         (
             {"doe_123_9051_raft.py": MAKE, "doe_123_9052_report.pdf": "%PDF"},
-            "raft.py",
-            ("left out report.pdf: it can hold no Raft",),
+            "raft.py in the submission of 2 files",
+            (),
             (),
         ),
         (
             {"doe_123_9999_raft.py": "", "doe_LATE_123_10000_raft-1.py": MAKE},
             "raft-1.py",
             (),
-            ("raft-1.py is graded, because it came after raft.py",),
+            ("raft-1.py counts, because it came after raft.py",),
         ),
         (
             {"doe_123_9051_raft.py": MAKE, "doe_123_9052_mine.py": MAKE},
@@ -727,10 +750,11 @@ def test_files_of_two_students_are_never_merged(tmp_path: Path, files: list[str]
 @pytest.mark.parametrize(
     ("own", "other", "files", "chosen", "doubt"),
     [
-        ("raft.py.zip", "report.zip", {}, "raft/raft.py", ""),
+        ("raft.py.zip", "report.zip", {}, "raft.py", ""),
         ("mine.py", "lab.zip", {"raft/raft.py": MAKE}, "mine.py", ""),
         ("raft.py", "new.zip", {"raft.py": MAKE}, "raft.py", ""),
-        ("mine.py", "run.log.gz", {}, "mine.py", "the tar run.log cannot be unpacked"),
+        ("mine.py", "run.log.gz", {}, "mine.py", ""),
+        ("mine.py", "lab.tgz", {}, "mine.py", "the tar lab.tgz cannot be unpacked"),
     ],
 )
 def test_archive_beside_a_raft_does_not_replace_it(
@@ -753,10 +777,10 @@ def test_archive_beside_a_raft_does_not_replace_it(
 
 def test_archives_of_one_student_are_unpacked_side_by_side(tmp_path: Path) -> None:
     zipped(tmp_path / "doe_123_9051_code.zip", {"raft.py": MAKE})
-    zipped(tmp_path / "doe_123_9052_...zip", {"notes.txt": ""})
+    zipped(tmp_path / "doe_123_9052_plots.zip", {"plot.py": ""})
     (submission,) = look([tmp_path / "doe_123_9051_code.zip"])
     assert submission.how == "code/raft.py in the submission of 2 files"
-    assert copied_files(submission, tmp_path / "copy") == ["submission/code/raft.py", "submission/submission/notes.txt"]
+    assert copied_files(submission, tmp_path / "copy") == ["submission/code/raft.py", "submission/plots/plot.py"]
 
 
 def test_online_text_is_examined_if_there_is_no_file(tmp_path: Path) -> None:

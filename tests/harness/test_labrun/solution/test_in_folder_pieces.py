@@ -35,25 +35,30 @@ LAYOUTS = {
 }
 
 
+def graded_folder(piece, path: Path) -> str:
+    (submission,) = look([path])
+    return folder_of(submission.work[piece.key])
+
+
 @pytest.mark.parametrize(("files", "controller", "service"), LAYOUTS.values(), ids=LAYOUTS)
 def test_grader_and_options_find_the_same_folders(tmp_path: Path, files: dict, controller: str, service: str) -> None:
     folder(tmp_path, files)
     for wanted, expected in ((CONTROLLER, controller), (SHARDED_SERVICE, service)):
-        assert folder_of(wanted, {}, tmp_path) == expected
+        assert graded_folder(wanted, tmp_path) == expected
         assert find(".", tmp_path, wanted).root == tmp_path / expected
 
 
 def test_service_of_lab_3_is_found_among_the_pieces_of_lab_4(tmp_path: Path) -> None:
     folder(tmp_path, {**all_pieces("a", "b"), **piece("kvraft", "c")})
-    assert folder_of(SERVICE, {}, tmp_path) == "c"
+    assert graded_folder(SERVICE, tmp_path) == "c"
 
 
 @pytest.mark.slow
 def test_own_work_is_preferred_to_the_skeleton_in_a_whole_handout(tmp_path: Path) -> None:
     Handout("4B", harness=False).make(tmp_path)
-    assert folder_of(SHARDED_SERVICE, {}, tmp_path) == "shardkv"
+    assert graded_folder(SHARDED_SERVICE, tmp_path) == "shardkv"
     folder(tmp_path, piece("shardkv", "work"))
-    assert folder_of(SHARDED_SERVICE, {}, tmp_path) == "work"
+    assert graded_folder(SHARDED_SERVICE, tmp_path) == "work"
 
 
 @pytest.mark.parametrize(
@@ -64,7 +69,7 @@ def test_own_work_is_preferred_to_the_skeleton_in_a_whole_handout(tmp_path: Path
 def test_grader_says_that_the_controller_is_missing(tmp_path: Path, files: dict) -> None:
     folder(tmp_path, {name: text for name, text in files.items() if text})
     with pytest.raises(Refused, match=r"there is no controller, .*: hand in the folders raft and shardctrler"):
-        folder_of(CONTROLLER, {}, tmp_path)
+        graded_folder(CONTROLLER, tmp_path)
 
 
 def test_grader_says_that_the_raft_is_missing(tmp_path: Path) -> None:

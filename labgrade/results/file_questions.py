@@ -1,0 +1,57 @@
+"""Ask the staff before a choice between files costs a student points.
+
+No rule can tell a student's work from a backup in every layout. So the grader runs the file in the documented place.
+If that file gets all points for its tests, another file could not do better. Otherwise the staff decides.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from labgrade.submissions.find_solution import Work
+from labgrade.submissions.submission import Submission
+from labrpc.harness.wording import listed, one_line
+from labrun.catalog.record import Piece
+
+
+def describe_doubt(s: Submission, piece: Piece, work: Work) -> str:
+    """Say which file is graded for a piece, and what was left; "" if the grader had no choice."""
+    left = [*_uploaded_names(s, (*work.others, *work.strays)), *s.skipped]
+    if not work.files or not (left or work.is_untouched):
+        return ""
+    text = f"{one_line(s.renamed.get(work.files[0], work.files[0]))} is graded as the {piece.name}"
+    if work.is_untouched:
+        text += ", although it is an unchanged file of the lab"
+    if left:
+        text += f"; left out: {listed(left)}"
+    return text
+
+
+def doubtful_work(s: Submission, pieces: Iterable[Piece]) -> dict[Piece, Work]:
+    """Return the work on those pieces for which the grader had a choice that the staff has not confirmed."""
+    work_on_pieces = s.work_on(pieces).items()
+    return {piece: work for piece, work in work_on_pieces if describe_doubt(s, piece, work) and not s.is_chosen(work)}
+
+
+def question_before_trials(s: Submission, pieces: Iterable[Piece], out: str) -> str:
+    """The question about a submission in which no rule chooses a download or a piece; "" if there is none."""
+    answer = f"Choose with `regrade {out} {s.name} --file FILE`"
+    if s.undecided:
+        return f"nothing tells which of {listed(s.undecided)} came last. {answer}"
+    for piece, work in s.work_on(pieces).items():
+        if work.others and not work.files:
+            return f"its {piece.name} may be in {listed(_uploaded_names(s, work.others))}. {answer}"
+    return ""
+
+
+def question_after_trials(s: Submission, pieces: Iterable[Piece], out: str) -> str:
+    """The question about the doubtful pieces that have lost points; "" if there are none."""
+    doubts = ". ".join(describe_doubt(s, piece, work) for piece, work in s.work_on(pieces).items())
+    if not doubts:
+        return ""
+    answer = f"Confirm with `accept {out} {s.name}`, or choose with `regrade {out} {s.name} --file FILE`"
+    return f"it has lost points, and {doubts}. {answer}"
+
+
+def _uploaded_names(s: Submission, names: Iterable[str]) -> list[str]:
+    return [s.renamed.get(name, name) for name in names]
