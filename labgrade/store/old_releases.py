@@ -78,9 +78,12 @@ def _former_confirm(settings: dict[str, Any]) -> int:
 
 def with_replaced_attempts(s: Submission, earlier_attempts: Iterable[Submission]) -> Submission:
     """Add what `regrade --file` has replaced. Earlier releases stored only the upload's number, or not even that."""
-    if not s.has_substitute:
+    if s.has_substitute:
+        replaced = [old for old in earlier_attempts if old.id == s.id and not old.has_substitute]
+    elif s.platform or s.receipt:
         return s
-    replaced = [old for old in earlier_attempts if old.id == s.id and not old.has_substitute]
+    else:
+        replaced = [old for old in earlier_attempts if old.path.name != s.path.name]
     upload = s.upload or max((old.upload for old in replaced), default=0)
     return s.deciding(replaced_upload=upload, overruled=tuple(old.content for old in replaced))
 

@@ -1,0 +1,99 @@
+"""A choice between files never costs points without a question, and causes no question if it costs none."""
+
+import io
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from labgrade.running import batch
+from support.course.instant_judge import SKELETON
+from support.course.small_course import FAILS, PASSES
+from support.course.small_course import course as course
+from support.course.submissions import folder, zipped
+
+OLD = f"{FAILS}OLD = 1\n"
+SERVER = "def StartServer(servers, me, persister): ...\n"
+CONTROLLER = {"shardctrler/server.py": SERVER, "shardctrler/client.py": "def MakeClerk(servers): ...\n"}
+
+
+def withheld(course):
+    return [name for name, grade in course.grades().items() if grade["withheld"]]
+
+
+@pytest.mark.slow
+def test_only_backups_beside_lost_points_cause_questions_in_a_class(course):
+    for number in range(30):
+        course.write(f"in/s{number:02}/raft.py", FAILS if number % 3 == 0 else PASSES)
+        if number % 4 == 0:
+            course.write(f"in/s{number:02}/raft_old.py", OLD)
+    printed = course.grade("--late=s04")
+    assert withheld(course) == re.findall(r"`accept out (s\d+)`", printed) == ["s00", "s12", "s24"]
+    assert "answer 3 questions" in printed
+    assert "nothing to accept" in course.run("accept", "out", "s03", status=2)
+    assert "`accept out --all` confirms the graded files of all 2" in course.run("accept", "out", "s00")
+    course.run("accept", "out", "--all")
+    assert "question" not in course.grade()
+    course.write("in/s12/raft_old.py", PASSES)
+    course.grade()
+    assert withheld(course) == ["s12"]
+
+
+NAMES_MINE = {"labrpc/__init__.py": "", "pyproject.toml": '[tool.pytest.ini_options]\nraft = "mine.py"'}
+
+
+@pytest.mark.parametrize(
+    ("files", "doubt"),
+    [
+        ({"raft.py": SKELETON}, "although it is an unchanged file of the lab"),
+        ({"raft.py": FAILS, "raft.py.txt": PASSES}, "left out: raft.py.txt"),
+        ({"raft.py": FAILS, "final.zip": b"PK\3\4"}, "left out: final.zip"),
+        ({"raft.py": FAILS, "final.7z": "7z"}, "left out: final.7z"),
+        ({"raft.py": FAILS, "caf\udce9.py": PASSES}, "left out: caf"),
+        ({"mine.py": FAILS, "raft/raft.py": PASSES, **NAMES_MINE}, "left out: raft/raft.py"),
+    ],
+)
+def test_doubt_holds_back_a_score_until_it_is_accepted(course, files, doubt):
+    folder(Path("in/ada"), files)
+    course.grade()
+    assert doubt in course.grades()["ada"]["withheld"]
+    course.run("accept", "out", "ada")
+    assert not withheld(course)
+
+
+def test_autograders_result_keeps_the_score_and_begins_with_the_choice(course):
+    folder(Path("in/ada"), {"raft.py": FAILS, "final.py": PASSES})
+    course.grade()
+    output = json.loads(Path("out/ada/results.json").read_text())["output"]
+    assert output.splitlines()[:2] == ["raft.py is graded as the Raft; left out: final.py", "0 of 10 points"]
+
+
+@pytest.mark.parametrize(("passed", "asked"), [("TestBasic", []), ("TestInitialElection2A", ["ada"])])
+def test_later_piece_is_asked_about_only_if_its_own_tests_lose_points(course, monkeypatch, passed, asked):
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A", "TestBasic": "4A"})
+    files = {"raft.py": f"{FAILS}# {passed}", **CONTROLLER, "shardctrler/server_new.py": f"{SERVER}NEW = 1"}
+    folder(Path("in/ada"), files)
+    course.grade()
+    assert withheld(course) == asked
+
+
+def test_choice_of_a_raft_keeps_the_other_piece_of_the_losing_upload(course, monkeypatch):
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestBasic": "4A"})
+    archive = zipped(io.BytesIO(), {"raft/raft.py": FAILS, **CONTROLLER}).getvalue()
+    folder(Path("in"), {"ada_12_9001_lab.zip": archive, "ada_12_9002_final.py": PASSES})
+    course.grade()
+    course.run("regrade", "out", "ada", "--file=final.py")
+    assert course.upload("canvas.csv") == {"ada": "10"}
+
+
+def test_accepting_all_files_counts_no_draft_and_a_choice_keeps_an_accepted_draft(course):
+    course.write(
+        "class.csv",
+        "Identifier,Full name,Status,Grade,Maximum grade\nParticipant 12,Ada Bos,Draft (not submitted),,10\n",
+    )
+    folder(Path("in/Ada Bos_12_assignsubmission_file"), {"raft.py": FAILS, "final.py": PASSES})
+    course.grade("--roster=class.csv")
+    assert "is 'draft'" in course.run("accept", "out", "--all")
+    assert "left out: final.py. Confirm" in course.run("accept", "out", "ada")
+    assert "question" not in course.run("regrade", "out", "ada", "--file=final.py")
