@@ -25,7 +25,8 @@ from labgrade.base.course_files import files_of_tests
 from labgrade.base.course_solutions import check_not_revealed
 from labgrade.base.errors import GradingError
 from labgrade.base.own_lab_files import given_modules, public_files
-from labgrade.base.paths import DOCS, HARNESS_TESTS
+from labgrade.base.package_files import stray_files
+from labgrade.base.paths import DOCS, HARNESS_TESTS, lab_tests
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
@@ -33,10 +34,11 @@ from labgrade.handout import lab_copy
 from labgrade.handout.handout_pages import for_handout
 from labgrade.handout.readme import README, Rules, readme_of_own_lab, readme_of_project
 from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manifest
+from labrpc.harness.wording import listed
 from labrun.catalog import LABS
 from labrun.catalog.own import FILE_NAME
 from labrun.catalog.record import Lab
-from labrun.lab_files import MANIFEST, TOOLS
+from labrun.lab_files import MANIFEST, TESTS, TOOLS
 from labrun.version import digests_of_harness, digests_of_tests, lab_version
 
 GRADERS_DEPENDENCIES = ("jinja2", "pyyaml")  # a handout does not need them
@@ -74,6 +76,19 @@ class Handout:
     def _course_files(self) -> dict[str, Path]:
         """The course's own tests with their helpers and data, by their paths in the folder of the tests."""
         return {**self.kept_files, **files_of_tests(self.tests)}
+
+    @functools.cached_property
+    def _files_outside_packages(self) -> list[Path]:
+        """The tests and the course's other files, which may need a module that the course has added to a package."""
+        if lab := self.syllabus.own_lab:
+            return list(public_files(self._up_to_last_part(lab), self.tests).values())
+        lab_files = [file for file in lab_tests() if file.name not in self._omitted_tests]
+        return [*lab_files, *self._course_files.values()]
+
+    @property
+    def _omitted_tests(self) -> set[str]:
+        """The files of the later parts."""
+        return {part.file for part in self.syllabus.parts.values() if part.name not in self.parts}
 
     @property
     def _packages_folder(self) -> str:
@@ -123,10 +138,12 @@ class Handout:
         first, last = self.parts[0], self.parts[-1]
         contents = [f"the tests of part {first}" if first == last else f"the tests of parts {first} to {last}"]
         if lab := self.syllabus.own_lab:
-            listed = {FILE_NAME, lab.subject.files[0].skeleton, *lab.pages, *(part.file for part in lab.parts)}
-            contents += [name for name in public_files(self._up_to_last_part(lab), self.tests) if name not in listed]
+            usual = {FILE_NAME, lab.subject.files[0].skeleton, *lab.pages, *(part.file for part in lab.parts)}
+            contents += [name for name in public_files(self._up_to_last_part(lab), self.tests) if name not in usual]
         else:
-            contents += [self.tests_folder + name for name in self._course_files]
+            contents += [
+                self.tests_folder + name for name in dict.fromkeys([*self._added_tests(), *self._course_files])
+            ]
             contents += [] if self.harness else ["without the tests of the harness"]
         solution = destination / self.syllabus.piece.main_file
         lines = [
@@ -138,7 +155,16 @@ class Handout:
             lines.append(
                 f"the policy grades nothing after {graded[-1]}; --part {graded[-1]} leaves out the later parts"
             )
-        return lines
+        return lines + self._describe_strays()
+
+    def _added_tests(self) -> list[str]:
+        """Return the files that a course has put among the lab's tests. The grader runs them, so students get them."""
+        usual = {part.file for part in self.syllabus.parts.values()}
+        return [file.relative_to(TESTS).as_posix() for file in lab_tests() if file.name not in usual]
+
+    def _describe_strays(self) -> list[str]:
+        strays = stray_files(self._files_outside_packages)
+        return [f"left out, because neither the lab nor a test needs them: {listed(strays)}"] if strays else []
 
     def update(self, destination: Path) -> list[str]:
         """Update a student's folder to this lab and return lines that describe the changes. Raises GradingError."""
@@ -208,10 +234,10 @@ class Handout:
 
     def _write_labs_of_project(self, to: Path) -> None:
         syllabus, parts = self.syllabus, self.parts
-        lab_copy.write_packages(to, self._omitted)
+        lab_copy.write_packages(to, self._omitted, self._files_outside_packages)
         for marker in to.glob("*/py.typed"):  # a type checker reads the packages as a part of the student's project
             marker.unlink()
-        lab_copy.write_tests(to / "tests", omit={p.file for p in syllabus.parts.values() if p.name not in parts})
+        lab_copy.write_tests(to / "tests", omit=self._omitted_tests)
         lab_copy.write_pyproject(to, self._omitted, unneeded=GRADERS_DEPENDENCIES)
         lab_copy.copy_files({f.reference: to / f.skeleton for lab in self._labs for f in lab.subject.files}, to)
         lab_copy.copy_files(self._course_files, to / "tests")
@@ -239,7 +265,7 @@ class Handout:
                 if file.is_relative_to(skeleton.parent):
                     files[str(Path(main.reference).parent / name)] = files.pop(file.relative_to(lab.home).as_posix())
         lab_copy.copy_files(files, to)
-        lab_copy.write_packages(to / TOOLS, self._omitted)
+        lab_copy.write_packages(to / TOOLS, self._omitted, self._files_outside_packages)
         lab_copy.write_pyproject(to, self._omitted, unneeded=GRADERS_DEPENDENCIES, packages=TOOLS, tests=".")
 
     def _up_to_last_part(self, lab: Lab) -> Lab:

@@ -4,36 +4,34 @@ from __future__ import annotations
 
 import importlib.metadata
 import shutil
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from string import Template
 
+from labgrade.base.package_files import package_files
 from labgrade.base.paths import lab_tests
-from labrun import HOME, PACKAGES, TESTS
+from labrun import PACKAGES, TESTS
 from labrun.catalog.record import Lab
-from labrun.lab_files import SOLUTIONS
 from labrun.version import RELEASE
 
 TEMPLATES = Path(__file__).parent / "templates"
-EXCLUDED = ("__pycache__", "*.pyc", "staff", "lab", "docs", "harness_tests")  # only a wheel has the last three
 
 
-def write_autograder(to: Path) -> None:
+def write_autograder(to: Path, course_files: Iterable[Path] = ()) -> None:
     """Write the folder that an autograder installs with pip: the lab and its grader. Raises OSError."""
-    write_packages(to)
+    copy_files(package_files([*lab_tests(), *course_files]), to)
     write_tests(to / "labrun" / "lab")
     write_pyproject(to)
-    copy_folder(HOME / "labgrade", to / "labgrade")
 
 
-def write_packages(to: Path, omitted: Collection[Lab] = ()) -> None:
+def write_packages(to: Path, omitted: Collection[Lab], course_files: Iterable[Path]) -> None:
     """Write the packages without the reference solutions, and without the packages and tools of the `omitted` labs."""
-    for name in _packages_without(omitted):
-        copy_folder(HOME / name, to / name)
-    for package in {lab.tools_package for lab in omitted}:
-        shutil.rmtree(to.joinpath(*package.split(".")))
-    for solution in SOLUTIONS:
-        (to / solution).unlink(missing_ok=True)
+    unwanted = ["labgrade"]
+    for lab in omitted:
+        unwanted += [lab.package, lab.tools_package]
+    folders = tuple(package.replace(".", "/") + "/" for package in unwanted)
+    files = package_files(course_files)
+    copy_files({name: file for name, file in files.items() if not name.startswith(folders)}, to)
 
 
 def _packages_without(omitted: Collection[Lab]) -> list[str]:
@@ -72,10 +70,6 @@ def fill_in(name: str, **values: str) -> str:
 
 def template(name: str) -> str:
     return (TEMPLATES / f"{name}.in").read_text(encoding="utf-8")
-
-
-def copy_folder(folder: Path, to: Path) -> None:
-    shutil.copytree(folder, to, ignore=shutil.ignore_patterns(*EXCLUDED))
 
 
 def copy_files(files: Mapping[str, Path], to: Path) -> None:

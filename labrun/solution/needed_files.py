@@ -57,12 +57,12 @@ def with_modules(
     def files_of(name: str, importer: Path) -> list[Path]:
         package, *inner = steps = name.lstrip(".").split(".")
         if level := len(name) - len(name.lstrip(".")):
-            return [file for above in importer.parents[level - 1 : level] for file in _files_on_path(above, steps)]
+            return [file for above in importer.parents[level - 1 : level] for file in files_on_path(above, steps)]
         if name in BASES:
             return [BASES[name]]
         if package in aliases and ".".join(steps[:2]) not in LAB_MODULES:
-            return list(_files_on_path(programs[0].parent, inner))
-        return [] if package in of_lab else [file for folder in folders for file in _files_on_path(folder, steps)]
+            return list(files_on_path(programs[0].parent, inner))
+        return [] if package in of_lab else [file for folder in folders for file in files_on_path(folder, steps)]
 
     found, left = list(dict.fromkeys(programs)), MAX_NAMES
     for importer in found:  # the list grows meanwhile
@@ -73,7 +73,7 @@ def with_modules(
     return found
 
 
-def _files_on_path(folder: Path, steps: Sequence[str]) -> Iterator[Path]:
+def files_on_path(folder: Path, steps: Sequence[str]) -> Iterator[Path]:
     """Yield the files that Python executes to import a dotted name from a folder."""
     for step in steps:
         module, folder = folder / f"{step}.py", folder / step

@@ -11,11 +11,10 @@ import pytest
 
 from conftest import REPOSITORY
 from labgrade.__main__ import main
-from labgrade.base import policy
+from labgrade.base import package_files, policy
 from labgrade.base.course_solutions import copy_solution, find_solution, secret_files
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
-from labgrade.handout import lab_copy
 from labgrade.sandbox.kinds import choose
 from labgrade.store.outdated_results import changed_own_tests, describe_own_tests
 from labgrade.submissions.similar_submissions import OF_COURSE, REFERENCE, alike, outlines_of_solution
@@ -171,11 +170,12 @@ def test_nothing_for_students_has_the_solutions_or_their_paths(labgrade, tmp_pat
         ("classroom lab", "staff_bugs/mute.py", shutil.copy),
     ],
 )
-def test_solution_in_a_folder_that_is_copied_stops_the_command(labgrade, tmp_path, monkeypatch, command, file, put):
+def test_solution_that_the_skeleton_imports_stops_the_command(labgrade, tmp_path, monkeypatch, command, file, put):
     write(RAFT_COURSE)
-    for package in (*lab_copy.PACKAGES, "labgrade"):
-        lab_copy.copy_folder(REPOSITORY / package, tmp_path / "checkout" / package)
-    monkeypatch.setattr(lab_copy, "HOME", tmp_path / "checkout")
+    for package in package_files.ALL_PACKAGES:
+        shutil.copytree(REPOSITORY / package, f"checkout/{package}", ignore=shutil.ignore_patterns("__pycache__"))
+    monkeypatch.setattr(package_files, "HOME", tmp_path / "checkout")
+    Path("checkout/raft/skeleton.py").write_text("import raft.mine")
     put(tmp_path / file, "checkout/raft/mine.py")
     output = labgrade(f"{command} --policy policy.toml", status=2)
     assert re.search(rf"would reveal the course's {file} as (lab/)?raft/mine\.py", output)

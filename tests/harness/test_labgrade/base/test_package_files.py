@@ -1,0 +1,70 @@
+"""Tests that only the lab's files, and those that a course needs, leave the packages."""
+
+from __future__ import annotations
+
+import shutil
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY
+from labgrade.autograder import make_zip
+from labgrade.base import package_files
+from labgrade.base.package_files import ALL_PACKAGES, LIST
+from labgrade.base.policy import Grading
+from labgrade.handout.contents import Handout
+
+STRAYS = [
+    "raft/raft.py~",
+    "raft/.raft.py.swp",
+    "raft/raft_backup.py",
+    "raft/of_solution.py",
+    "raft/_harness/old.py",
+    "labrun/copy/__init__.py",
+    "labwatch/picture/notes.html",
+    "labgrade/policies/exam.toml",
+]
+
+
+@pytest.fixture
+def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    home = tmp_path / "checkout"
+    for package in ALL_PACKAGES:
+        shutil.copytree(REPOSITORY / package, home / package, ignore=shutil.ignore_patterns("__pycache__"))
+    monkeypatch.setattr(package_files, "HOME", home)
+    return home
+
+
+def write(folder: Path, files: dict[str, str]) -> None:
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+def test_list_has_the_files_of_the_packages() -> None:
+    files = [file for package in ALL_PACKAGES for file in (REPOSITORY / package).rglob("[!.]*[!~]")]
+    names = {file.relative_to(REPOSITORY).as_posix() for file in files if file.is_file()}
+    names = {name for name in names if "__pycache__" not in name}
+    command = f"git ls-files {' '.join(ALL_PACKAGES)} > {LIST.relative_to(REPOSITORY)}"
+    assert names == set(LIST.read_text().splitlines()), f"after `git add`, run: {command}"
+
+
+@pytest.mark.slow
+def test_stray_files_stay_out_and_needed_ones_go_in(checkout: Path, tmp_path: Path) -> None:
+    needed = {
+        "raft/skeleton.py": "from . import given",
+        "raft/given.py": "",
+        "labrpc/extra/__init__.py": "import labrpc.extra.cases",
+        "labrpc/extra/cases.py": "FILE = 'cases.json'",
+        "labrpc/extra/cases.json": "[]",
+    }
+    write(checkout, needed | dict.fromkeys(STRAYS, "") | {"raft/raft.py": "from . import of_solution"})
+    test = tmp_path / "test_mine.py"
+    test.write_text("from labrpc import extra\nimport raft.raft")
+    lines = Handout("2A", [test]).make(tmp_path / "lab")
+    assert [name for name in (*needed, *STRAYS) if (tmp_path / "lab" / name).exists()] == list(needed)
+    assert lines[-1].startswith("left out, because neither the lab nor a test needs them: labgrade/policies/exam.toml")
+    make_zip(tmp_path / "lab.zip", Grading(tests=[str(test)]))
+    with zipfile.ZipFile(tmp_path / "lab.zip") as archive:
+        assert [name for name in (*needed, *STRAYS) if f"lab/{name}" in archive.namelist()] == list(needed)
