@@ -56,7 +56,7 @@ def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int =
     try:
         with scratch_folder() as scratch:
             lab = scratch / "lab"
-            write_autograder(lab)
+            write_autograder(lab, grading.course_files().values())
             copy_files(grading.course_files(), scratch / "course")  # only for the check
             check_not_revealed(grading, scratch, "the autograder")
             with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as whole:
