@@ -20,6 +20,7 @@ import signal
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from typing import BinaryIO
 
 PREFIX = "labgrade-"
 SIGNATURE = b"A temporary folder of labgrade. It may be removed if no process has locked this file.\n"
@@ -94,7 +95,23 @@ def stopping_on_signals() -> Iterator[None]:
 
 
 def replace_file(file: Path, data: bytes) -> None:
-    """Write a file completely, or leave the old one."""
+    """Write a file completely, or leave the old one. A link is replaced, and its target stays. Raises OSError."""
     new = file.with_name(f"{file.name}.part")
-    new.write_bytes(data)
-    new.replace(file)
+    try:
+        with _create(new) as opened:
+            opened.write(data)
+        new.replace(file)
+    except OSError as e:
+        with contextlib.suppress(OSError):
+            new.unlink()
+        e.filename = e.filename or str(file)  # the error of a full disk names no file
+        raise
+
+
+def _create(file: Path) -> BinaryIO:
+    """Open a new file in place of an existing one, which may be a symbolic or a hard link to another file."""
+    try:
+        return file.open("xb")
+    except FileExistsError:
+        file.unlink()
+        return file.open("xb")

@@ -132,7 +132,7 @@ class Handout:
         try:
             with scratch_folder() as scratch:
                 self._write(scratch / "lab")
-                shutil.copytree(scratch / "lab", destination, dirs_exist_ok=True)
+                _copy_whole(scratch / "lab", destination)
         except OSError as e:
             raise GradingError(f"cannot write the handout: {e}") from None
         first, last = self.parts[0], self.parts[-1]
@@ -177,7 +177,7 @@ class Handout:
                 updated._write(scratch / "lab", rules)
                 return merge(scratch / "lab", destination, self._manifest, updated._solution_files)
         except OSError as e:
-            raise GradingError(f"{e.filename}: {e.strerror}: --update needs a folder made by handout") from None
+            raise GradingError(f"cannot update the handout: {e}. Mend that, and the same command goes on") from None
         except (ValueError, KeyError, TypeError):
             advice = f"make a new handout, and copy your {self.syllabus.piece.name}"
             raise GradingError(f"{destination / self._manifest} is damaged: {advice}") from None
@@ -275,6 +275,20 @@ class Handout:
 def handout(destination: Path) -> None:
     """Write a handout with the default contents. The first release had this function."""
     Handout().make(destination)
+
+
+def _copy_whole(folder: Path, to: Path) -> None:
+    """Copy a folder's files into an empty or new one. After an error it is empty, so that the same command works."""
+    files = {str(path.relative_to(folder)): path for path in folder.rglob("*") if path.is_file()}
+    try:
+        lab_copy.copy_files(files, to)
+    except BaseException:
+        for entry in folder.iterdir():
+            if entry.is_dir():
+                shutil.rmtree(to / entry.name, ignore_errors=True)
+            else:
+                (to / entry.name).unlink(missing_ok=True)
+        raise
 
 
 def _digests(folder: Path, omit: Collection[str]) -> dict[str, str]:

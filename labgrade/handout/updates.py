@@ -4,17 +4,22 @@ The manifest stores the lab's version, the rules of grading and a digest of each
 files that the student has not changed. It replaces these, or removes them if the new lab lacks them. The student's own
 files stay, and the new version of a changed file is written beside it as `NAME.new`. The files of the solution always
 belong to the student.
+
+The student controls the folder and its manifest, and the staff may run the update. So an update follows no link and no
+path of the manifest to change something outside the folder.
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
+import os
 import shutil
 from collections.abc import Collection
 from pathlib import Path
 from typing import Any
 
+from labgrade.base.errors import GradingError
 from labgrade.base.scratch import replace_file
 from labgrade.handout.lab_copy import TEMPLATES
 from labrpc.harness.wording import listed
@@ -26,35 +31,47 @@ def read_manifest(folder: Path, name: str) -> dict[str, Any]:
     manifest, labgrade = folder / name, folder / "labgrade"
     if not manifest.exists() and (labgrade / "plugin.py").exists() and not (labgrade / "__main__.py").exists():
         manifest = TEMPLATES / "first_release.json"
+    if not manifest.is_file():
+        raise GradingError(f"there is no file {manifest}: --update needs a folder made by handout")
     return dict(json.loads(manifest.read_text()))
 
 
 def merge(new: Path, old: Path, manifest: str, students_files: Collection[str]) -> list[str]:
-    """Update the folder `old` with the files of `new`. `manifest` is the path of the manifest in both."""
+    """Update the folder `old` with the files of `new`. `manifest` is the path of the manifest in both.
+
+    Raises OSError, and GradingError before any change if a file would be written outside `old`.
+    """
     stored = read_manifest(old, manifest)
     before, version = dict(stored["files"]), str(stored["lab"])
     files = [str(path.relative_to(new)) for path in sorted(new.rglob("*")) if path.is_file()]
     new_manifest = read_manifest(new, manifest)
+    untouched = {manifest, *(name for name in students_files if os.path.lexists(old / name))}
+    outdated = [name for name in files if name not in untouched and not _has_digest(old / name, digest_of(new / name))]
+    for name in (*outdated, manifest):
+        if not _lies_in(old, name):
+            raise GradingError(
+                f"a link leads from {(old / name).parent} out of {old}, so nothing was updated: replace the link with "
+                "a copy of its folder"
+            )
     updated, removed, kept = [], [], []
-    for name in files:
-        now = digest_of(old / name) if (old / name).is_file() else None
-        if name == manifest or now == digest_of(new / name) or (now and name in students_files):
-            continue
-        if now is None or is_unchanged(old, name, before):
+    for name in outdated:
+        if not (old / name).exists() or is_unchanged(old, name, before):
             (old / name).parent.mkdir(parents=True, exist_ok=True)
             replace_file(old / name, (new / name).read_bytes())
             updated.append(name)
         else:
             beside, ours = f"{name}.new", (before.get(name), digest_of(new / name))
-            while (old / beside).is_file() and digest_of(old / beside) not in ours:  # the student has changed it, too
+            while (old / beside).exists() and not _has_digest(old / beside, *ours):  # the student has changed it, too
                 beside += ".new"
             replace_file(old / beside, (new / name).read_bytes())
             kept.append(beside)
     for name in sorted(before.keys() - set(files)):
+        if not _lies_in(old, name):
+            continue
         if is_unchanged(old, name, before):
             (old / name).unlink()
             removed.append(name)
-            _remove_empty_folders((old / name).parent)
+            _remove_empty_folders((old / name).parent.resolve(), old.resolve())
         elif name.startswith("tests/test_") and (old / name).is_file():  # the next update must keep its helpers, too
             new_manifest["files"][name] = before[name]
     # Last, because the old one is needed to repeat an interrupted update
@@ -66,9 +83,19 @@ def merge(new: Path, old: Path, manifest: str, students_files: Collection[str]) 
     return [f"{old}: from lab {version} to {lab_version()}", *(lines or ["nothing has changed"])]
 
 
-def _remove_empty_folders(folder: Path) -> None:
-    """Remove a folder that has nothing but Python's cache, and then the folders above it that become empty."""
-    while not folder.is_symlink() and all(path.name == "__pycache__" for path in folder.iterdir()):
+def _lies_in(folder: Path, name: str) -> bool:
+    """Whether a path stays in a folder. Its last part may be any link, because an update changes only the link."""
+    parent = Path(os.path.realpath((folder / name).parent))
+    return parent.is_relative_to(folder.resolve())
+
+
+def _has_digest(file: Path, *digests: str | None) -> bool:
+    return file.is_file() and digest_of(file) in digests
+
+
+def _remove_empty_folders(folder: Path, top: Path) -> None:
+    """Remove a folder that has nothing but Python's cache, and then the folders below `top` that become empty."""
+    while top in folder.parents and all(path.name == "__pycache__" for path in folder.iterdir()):
         shutil.rmtree(folder)
         folder = folder.parent
 
