@@ -30,7 +30,7 @@ from labgrade.base.paths import DOCS, HARNESS_TESTS, lab_tests
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
-from labgrade.handout import lab_copy
+from labgrade.handout import lab_copy, workflow_files
 from labgrade.handout.handout_pages import for_handout
 from labgrade.handout.readme import README, Rules, readme_of_own_lab, readme_of_project
 from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manifest
@@ -61,6 +61,7 @@ class Handout:
     container: Container | None = field(default_factory=Container)  # None if the course does not use Gradescope
     kept: Collection[Lab] = ()  # the labs of this project that a student's folder has already
     kept_files: Mapping[str, Path] = field(default_factory=dict)  # of the course's tests in such a folder
+    workflow: bool = False  # include the GitHub workflow, which scores each push by `grading`
 
     @property
     def parts(self) -> list[str]:
@@ -172,15 +173,32 @@ class Handout:
             manifest = read_manifest(destination, self._manifest)
             stored = manifest.get("grading")
             rules = msgspec.convert(stored, Rules) if stored else Rules.in_readme(destination)
+            manifest["files"] = workflow_files.unlisted_digests(destination, rules) | dict(manifest["files"])
+            updated = self._keeping(destination, manifest["files"])
+            if workflow_files.POLICY in manifest["files"]:
+                updated = updated._with_workflow()
+            protected = updated._solution_files
+            if not self.grading:  # the workflow keeps its policy, as the README keeps its rules
+                protected.add(workflow_files.POLICY)
             with scratch_folder() as scratch:
-                updated = self._keeping(destination, dict(manifest["files"]))
                 updated._write(scratch / "lab", rules)
-                return merge(scratch / "lab", destination, self._manifest, updated._solution_files)
+                lines = merge(scratch / "lab", destination, self._manifest, manifest, protected)
+            if (destination / workflow_files.OLD_CLASSROOM).is_dir():
+                lines.append(f"the workflow in {workflow_files.OLD_CLASSROOM} is not updated: make a new template")
+            return lines + updated._describe_strays()
         except OSError as e:
             raise GradingError(f"cannot update the handout: {e}. Mend that, and the same command goes on") from None
         except (ValueError, KeyError, TypeError):
             advice = f"make a new handout, and copy your {self.syllabus.piece.name}"
             raise GradingError(f"{destination / self._manifest} is damaged: {advice}") from None
+
+    def _with_workflow(self) -> Handout:
+        """Return this handout as `classroom` makes it: with all graded tests, and without Gradescope's usual limits."""
+        graded = workflow_files.parts_of_labs(self.grading, self.names) if self.grading else []
+        container = None if self.container == Container() else self.container
+        return replace(
+            self, workflow=True, part=self.syllabus.in_order([*self.parts, *graded])[-1], container=container
+        )
 
     def _keeping(self, folder: Path, before: dict[str, str]) -> Handout:
         """Return this handout with the labs, parts and course's tests of a student's folder with the files `before`.
@@ -220,6 +238,10 @@ class Handout:
         for name, template in ((".gitignore", "gitignore.in"), ("conftest.py", "conftest.py.in")):
             if not (to / name).exists():
                 shutil.copyfile(lab_copy.TEMPLATES / template, to / name)
+        if self.workflow:
+            lab_copy.copy_files(workflow_files.PROGRAMS, to)
+            if self.grading:
+                workflow_files.write_policy(to, self.tests_folder, self.grading, self.names)
         if self.grading:
             check_not_revealed(self.grading, to, "the handout")
         harness, packages = digests_of_harness(), to / self._packages_folder

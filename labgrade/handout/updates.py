@@ -36,16 +36,17 @@ def read_manifest(folder: Path, name: str) -> dict[str, Any]:
     return dict(json.loads(manifest.read_text()))
 
 
-def merge(new: Path, old: Path, manifest: str, students_files: Collection[str]) -> list[str]:
+def merge(new: Path, old: Path, manifest: str, stored: dict[str, Any], protected: Collection[str]) -> list[str]:
     """Update the folder `old` with the files of `new`. `manifest` is the path of the manifest in both.
+
+    `stored` is the manifest of `old`. Existing `protected` files are neither replaced nor removed.
 
     Raises OSError, and GradingError before any change if a file would be written outside `old`.
     """
-    stored = read_manifest(old, manifest)
     before, version = dict(stored["files"]), str(stored["lab"])
     files = [str(path.relative_to(new)) for path in sorted(new.rglob("*")) if path.is_file()]
     new_manifest = read_manifest(new, manifest)
-    untouched = {manifest, *(name for name in students_files if os.path.lexists(old / name))}
+    untouched = {manifest, *(name for name in protected if os.path.lexists(old / name))}
     outdated = [name for name in files if name not in untouched and not _has_digest(old / name, digest_of(new / name))]
     for name in (*outdated, manifest):
         if not _lies_in(old, name):
@@ -68,7 +69,9 @@ def merge(new: Path, old: Path, manifest: str, students_files: Collection[str]) 
     for name in sorted(before.keys() - set(files)):
         if not _lies_in(old, name):
             continue
-        if is_unchanged(old, name, before):
+        if name in protected:
+            new_manifest["files"][name] = before[name]
+        elif is_unchanged(old, name, before):
             (old / name).unlink()
             removed.append(name)
             _remove_empty_folders((old / name).parent.resolve(), old.resolve())

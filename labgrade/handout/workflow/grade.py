@@ -47,12 +47,13 @@ def run(policy: dict[str, Any]) -> list[Record]:
         command = [sys.executable, "-m", "pytest", "-q", "--tb=no", "-n", "auto", "-m", policy["parts"], "--isolate"]
         command += [f"--{policy['mode']}"] if policy["mode"] != "real" else []
         command += [f"--paper-rules={policy['paper']}", f"--trials={policy['trials']}"]
-        command += [f"--extended-rules={policy['extended_rules']}"]
+        if "extended_rules" in policy:  # after an update, the policy may be an earlier release's, with fewer keys
+            command += [f"--extended-rules={policy['extended_rules']}"]
         command += [f"--seed={policy['seed']}", f"--report={report}"]
         command += [f"--timeout={0 if policy['mode'] != 'real' else policy['limit']}"]
-        if policy["left_out"]:
+        if policy.get("left_out"):
             command += ["-k", f"not ({' or '.join(policy['left_out'])})"]
-        subprocess.run([*command, *policy["files"]], stdout=sys.stderr)
+        subprocess.run([*command, *policy.get("files", [])], stdout=sys.stderr)
         file = Path(report, RECORDS)
         return [from_line(line) for line in file.read_bytes().splitlines()] if file.exists() else []
 

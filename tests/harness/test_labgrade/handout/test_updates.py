@@ -13,7 +13,7 @@ import pytest
 
 from labgrade.base.errors import GradingError
 from labgrade.handout.contents import Handout
-from labgrade.handout.updates import merge
+from labgrade.handout.updates import merge, read_manifest
 from labrun.lab_files import MANIFEST
 
 
@@ -35,7 +35,13 @@ def test_target_of_a_link_stays(tmp_path: Path, link, name: str) -> None:
     (tmp_path / "outside").write_text("old")
     (old / name).unlink(missing_ok=True)
     link(tmp_path / "outside", old / name)
-    merge(write_handout(tmp_path / "new", {"plain": "new", "edited": "new"}), old, MANIFEST, ())
+    merge(
+        write_handout(tmp_path / "new", {"plain": "new", "edited": "new"}),
+        old,
+        MANIFEST,
+        read_manifest(old, MANIFEST),
+        (),
+    )
     assert (tmp_path / "outside").read_text() == "old"
     assert (old / "plain").read_text() == (old / "edited.new").read_text() == "new"
 
@@ -45,7 +51,13 @@ def test_linked_folder_stops_the_update_before_any_change(tmp_path: Path) -> Non
     (tmp_path / "outside").mkdir()
     (old / "docs").symlink_to("../outside")
     with pytest.raises(GradingError, match="a link leads from"):
-        merge(write_handout(tmp_path / "new", {"a": "new", "docs/more/page": "new"}), old, MANIFEST, ())
+        merge(
+            write_handout(tmp_path / "new", {"a": "new", "docs/more/page": "new"}),
+            old,
+            MANIFEST,
+            read_manifest(old, MANIFEST),
+            (),
+        )
     assert (old / "a").read_text() == "old"
     assert not list((tmp_path / "outside").iterdir())
 
@@ -55,7 +67,7 @@ def test_nothing_outside_is_removed(tmp_path: Path) -> None:
     old = write_handout(tmp_path / "old", dict.fromkeys(names, "old"))
     (old / "docs").symlink_to((old / "docs").rename(tmp_path / "outside"))
     (tmp_path / "alias").symlink_to(old)
-    merge(write_handout(tmp_path / "new", {}), tmp_path / "alias", MANIFEST, ())
+    merge(write_handout(tmp_path / "new", {}), tmp_path / "alias", MANIFEST, read_manifest(old, MANIFEST), ())
     assert [name for name in names if not (old / name).exists()] == ["inner/gone"]
 
 

@@ -1,0 +1,46 @@
+"""Tests of the GitHub workflow: its updates and its exit status."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from labgrade.base.policy import Grading
+from labgrade.handout import lab_copy
+from labgrade.handout.classroom import make_classroom
+from labgrade.handout.contents import Handout
+from labgrade.handout.workflow_files import JOB, POLICY
+from labrun.lab_files import HOME, MANIFEST
+
+NEXT = Handout("2A", grading=Grading(parts="2B"), names={"TestBasicAgree2B": "2B"})
+
+
+@pytest.fixture(params=["listed", "unlisted"])
+def template(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> Path:
+    """A template without the harness, which takes long to copy. Earlier releases did not list the workflow."""
+    monkeypatch.setattr(lab_copy, "package_files", lambda _: {"raft/skeleton.py": HOME / "raft/skeleton.py"})
+    make_classroom(tmp_path, Grading(), {"TestReElection2A": "2A"})
+    if request.param == "unlisted":
+        manifest = json.loads((tmp_path / MANIFEST).read_text())
+        manifest["files"] = {name: digest for name, digest in manifest["files"].items() if ".github" not in name}
+        (tmp_path / MANIFEST).write_text(json.dumps(manifest))
+    return tmp_path
+
+
+def test_workflow_follows_the_policy(template: Path) -> None:
+    assert Handout("2A").update(template)[1:] == ["nothing has changed"]
+    NEXT.update(template)
+    policy = json.loads((template / POLICY).read_text())
+    assert list(policy["points"]) == ["TestBasicAgree2B"]
+    assert "tests/test_2b.py" in policy["files"]
+    assert not list(template.rglob("*.new"))
+
+
+def test_edited_workflow_stays(template: Path) -> None:
+    edits = {POLICY: (template / POLICY).read_text().replace('"trials": ', '"trials": 1'), JOB: "# mine"}
+    for name, text in edits.items():
+        (template / name).write_text(text)
+    assert NEXT.update(template)[-1].endswith(f": {POLICY}.new, {JOB}.new")
+    assert {name: (template / name).read_text() for name in edits} == edits
