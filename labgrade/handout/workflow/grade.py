@@ -24,21 +24,22 @@ def main() -> int:
     scoring = Scoring(policy["trials"], rule=policy["rule"], warning_cost=policy["warning_cost"])
     records = run(policy)
     rows = ["| test | points |", "| --- | --- |"]
-    total = 0.0
+    scores = {}
     for test, points in policy["points"].items():
         of_test = [record for record in records if record.test == test]
         score = points * scoring.share(Counted.of(of_test))
-        total += score
+        scores[test] = score
         rows.append(f"| {test} | {score:g} of {points:g} |")
         passed = f"{sum(record.passed for record in of_test)} of {scoring.trials} trials passed"
         warnings = [f"warning: {text}" for r in of_test if r.passed for text in (*r.warnings, *r.remarks)]
         print("\n".join([f"{test}: {score:g} of {points:g} points", passed, *warnings[:1], *repeat_lines(of_test), ""]))
+    total = sum(scores.values())
     most = sum(policy["points"].values())
     print(f"{total:g} of {most:g} points")
     if "GITHUB_STEP_SUMMARY" in os.environ:  # GitHub shows it on the run's page
         with open(os.environ["GITHUB_STEP_SUMMARY"], "a") as summary:
             summary.write("\n".join([f"**{total:g} of {most:g} points**", "", *rows, ""]))
-    return 0 if total == most else 1
+    return 0 if scores == policy["points"] else 1
 
 
 def run(policy: dict[str, Any]) -> list[Record]:

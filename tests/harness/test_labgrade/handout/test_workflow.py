@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from pathlib import Path
 
 import pytest
@@ -11,8 +12,10 @@ from labgrade.base.policy import Grading
 from labgrade.handout import lab_copy
 from labgrade.handout.classroom import make_classroom
 from labgrade.handout.contents import Handout
+from labgrade.handout.workflow import grade
 from labgrade.handout.workflow_files import JOB, POLICY
 from labrun.lab_files import HOME, MANIFEST
+from labrun.record import Record
 
 NEXT = Handout("2A", grading=Grading(parts="2B"), names={"TestBasicAgree2B": "2B"})
 
@@ -44,3 +47,15 @@ def test_edited_workflow_stays(template: Path) -> None:
         (template / name).write_text(text)
     assert NEXT.update(template)[-1].endswith(f": {POLICY}.new, {JOB}.new")
     assert {name: (template / name).read_text() for name in edits} == edits
+
+
+@pytest.mark.parametrize(("passed", "status"), [("abc", 0), ("ab", 1)])
+def test_rounding_does_not_decide_the_status(tmp_path: Path, monkeypatch, passed: str, status: int) -> None:
+    policy = {"trials": 1, "rule": "all", "warning_cost": 0, "points": {"a": 1.2, "b": 1.4, "c": 1.4}}
+    (tmp_path / "policy.json").write_text(json.dumps(policy))
+    records = [Record(nodeid="", test=test, trial=0, seed=1, mode="virtual", outcome="passed") for test in passed]
+    monkeypatch.delenv("GITHUB_STEP_SUMMARY", raising=False)
+    monkeypatch.setattr(grade, "__file__", str(tmp_path / "grade.py"))
+    monkeypatch.setattr(grade, "run", lambda policy: records)
+    monkeypatch.setattr(grade, "sum", math.fsum, raising=False)  # it rounds like the sum of Python 3.12
+    assert grade.main() == status
