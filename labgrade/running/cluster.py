@@ -34,6 +34,7 @@ from typing import Any
 import msgspec
 
 from labgrade.base.errors import GradingError
+from labgrade.base.package_files import package_files
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.running.block_runner import Runner
@@ -44,7 +45,6 @@ from labgrade.submissions.safe_copy import make_folder
 from labgrade.submissions.stored_form import from_fields
 from labgrade.submissions.submission import take
 from labgrade.worker.run_folder import Run, Stage
-from labrun import HOME
 from labrun.trial_id import Key
 from labrun.version import lab_version
 
@@ -85,10 +85,11 @@ class Done:
 
 @functools.cache
 def version() -> str:
-    """Return the version of the lab and a digest of the grader's files."""
+    """Return the version of the lab and a digest of the grader's files, the same in a wheel and in its checkout."""
     digest = hashlib.sha256()
-    for file in sorted((HOME / "labgrade").rglob("*.py")):
-        digest.update(file.relative_to(HOME).as_posix().encode() + b"\0" + file.read_bytes())
+    for name, file in package_files().items():
+        if name.startswith("labgrade/") and name.endswith(".py"):
+            digest.update(name.encode() + b"\0" + file.read_bytes())
     return f"{lab_version()}, grader {digest.hexdigest()[:12]}"
 
 
@@ -107,7 +108,8 @@ class Cluster:
             raise self._error('it needs Dask. In the folder of the lab, run: pip install -e ".[cluster]"') from None
         if not os.path.isfile(address) and not re.search(r"://|:\d+$", address):
             raise self._error("there is no such scheduler file, and an address looks like tcp://host:8786")
-        logging.getLogger("distributed").setLevel(logging.CRITICAL)  # users see a GradingError instead
+        for logger in ("distributed", "distributed.client"):  # Dask gives the second one a level of its own
+            logging.getLogger(logger).setLevel(logging.CRITICAL)  # users see a GradingError instead
         where: dict[str, Any] = {"scheduler_file": address} if os.path.isfile(address) else {"address": address}
         try:
             self._client = distributed.Client(**where, timeout=CONNECT_TIMEOUT, set_as_default=False)
@@ -131,7 +133,16 @@ class Cluster:
     def run(self, block: Block) -> None:
         """Run a block on a worker. If the worker is lost, no trial has a record, and the batch runs them again."""
         with block.graded.errors_as_trouble():
-            self._store(block, self._executor.submit(eval, RUN_BLOCK, {"job": self._job(block)}))
+            self._store(block, self._submit(self._job(block)))
+
+    def _submit(self, job: bytes) -> Future[Any]:
+        try:
+            future: Future[Any] = self._executor.submit(eval, RUN_BLOCK, {"job": job})
+        except Exception:  # a client that has closed itself raises no particular class
+            if self._client.status == "running":
+                raise
+            raise self._gone(self._client.status) from None
+        return future
 
     def _job(self, block: Block) -> bytes:
         """Return an encoded Job. Raises Refused if the submission can no longer be copied."""

@@ -104,6 +104,7 @@ def ended(grading: subprocess.Popen[str], status: int = 0) -> str:
     """Wait for the end of a grading, and return its output."""
     said, _ = grading.communicate()
     assert grading.returncode == status, said
+    assert "Traceback" not in said, said
     return said
 
 

@@ -14,6 +14,7 @@ from labgrade.base import package_files
 from labgrade.base.package_files import ALL_PACKAGES, LIST
 from labgrade.base.policy import Grading
 from labgrade.handout.contents import Handout
+from labgrade.running import cluster
 
 STRAYS = [
     "raft/raft.py~",
@@ -68,3 +69,13 @@ def test_stray_files_stay_out_and_needed_ones_go_in(checkout: Path, tmp_path: Pa
     make_zip(tmp_path / "lab.zip", Grading(tests=[str(test)]))
     with zipfile.ZipFile(tmp_path / "lab.zip") as archive:
         assert [name for name in (*needed, *STRAYS) if f"lab/{name}" in archive.namelist()] == list(needed)
+
+
+def test_grader_has_the_same_version_in_a_wheel(checkout: Path) -> None:
+    version = cluster.version.__wrapped__  # without its cache
+    in_checkout = version()
+    write(checkout, {"labgrade/harness_tests/conftest.py": "", "labgrade/docs/go.md": "", "labrun/lab/test_2a.py": ""})
+    assert version() == in_checkout
+    assert not package_files.stray_files()
+    write(checkout, {"labgrade/autograder.py": ""})
+    assert version() != in_checkout

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 import socket
 import sys
 from collections.abc import Iterator
@@ -128,6 +129,9 @@ def test_worker_with_another_lab_version_is_rejected(tmp_path: Path, monkeypatch
         with pytest.raises(cluster.GradingError, match="a worker has another version of the lab"):
             engine._store(block, engine._executor.submit(msgspec.msgpack.encode, {"answer": "of an older release"}))
         engine.close()
+        assert not logging.getLogger("distributed.client").isEnabledFor(logging.ERROR)
+        with pytest.raises(cluster.GradingError, match="the scheduler does not answer any more"):
+            engine.run(block)
     assert not (tmp_path / "runs").exists()
 
 
