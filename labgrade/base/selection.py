@@ -23,6 +23,7 @@ from labrun.solution.lab_of_tests import notes_on_file, replaces_lab
 from labrun.worker.exchange import Listing, worker_arguments
 
 MAX_OUTPUT = 1000  # characters of pytest's, in an error
+EXCEPTION = re.compile(r"^(?:INTERNALERROR> )?(\w+Error: .*)", re.MULTILINE)  # the last line of a traceback
 
 
 def pytest_arguments(g: Grading) -> list[str]:
@@ -108,14 +109,23 @@ def _list_tests(g: Grading) -> Listing:
     command += [f"{piece.option}={lab.home / (piece.files[0].skeleton or lab.parts[0].file)}"]  # it is not executed
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "COV"))}
     environment["PYTHONPATH"] = os.pathsep.join(map(str, [HOME, *additional_libraries()]))
-    with scratch_folder() as folder:
-        done = subprocess.run([*command, *worker_arguments(folder)], capture_output=True, text=True, env=environment)
-        if done.returncode == pytest.ExitCode.OK:
-            return Listing.read(folder)
+    try:
+        with scratch_folder() as folder:
+            command += worker_arguments(folder)
+            done = subprocess.run(command, capture_output=True, text=True, env=environment)
+            if done.returncode == pytest.ExitCode.OK:
+                return Listing.read(folder)
+    except OSError as e:
+        raise GradingError(f"the tests cannot be listed: {e}") from None
     output = (done.stderr or done.stdout)[-MAX_OUTPUT:].strip()
     if done.returncode == pytest.ExitCode.INTERRUPTED:
         raise GradingError(f"a file of tests cannot be collected:\n{output}")
-    raise GradingError(f"-m {g.parts!r} selects no tests: {output}")
+    if done.returncode == pytest.ExitCode.NO_TESTS_COLLECTED:
+        raise GradingError(f"-m {g.parts!r} selects no tests: {output}")
+    if done.returncode != pytest.ExitCode.USAGE_ERROR:  # pytest has crashed, as on a full disk
+        errors = EXCEPTION.findall(done.stdout + done.stderr)
+        output = errors[-1] if errors else f"pytest ended with status {done.returncode}. {output}".strip()
+    raise GradingError(f"the tests cannot be listed: {output}")
 
 
 def _defined_in(files: Iterable[Path]) -> set[str]:

@@ -255,3 +255,17 @@ def test_check_names_the_tests_without_a_verdict_and_is_not_done(lab: Lab) -> No
 def test_option_that_does_not_apply_says_so(lab: Lab, options: str, message: str) -> None:
     result = lab.run_quick("test_quick.py", "-q", *options.split(), source=PLAIN)
     pytest.LineMatcher([*result.outlines, *result.errlines]).fnmatch_lines([message])
+
+
+@pytest.mark.slow
+def test_missing_file_is_not_blamed_on_the_selection(tmp_path):
+    with pytest.raises(GradingError, match="^the tests cannot be listed: .*test_gone.py"):
+        collect(Grading(tests=[str(tmp_path / "test_gone.py")]))
+
+
+@pytest.mark.slow
+def test_full_disk_is_not_blamed_on_the_selection(tmp_path):
+    (tmp_path / "test_mine.py").touch()
+    (tmp_path / "conftest.py").write_text("def pytest_collection_finish(): raise OSError(28, 'No space')")
+    with pytest.raises(GradingError, match=r"^the tests cannot be listed: OSError: \[Errno 28\] No space$"):
+        collect(Grading(tests=[str(tmp_path / "test_mine.py")]))
