@@ -13,6 +13,8 @@ this:
   teardown of one of its fixtures raises an error.
 - If its test is given up (labgrade.running.give_up), the trial fails without running.
 - If the grading was stopped, the trial runs when the grading is started again.
+
+If a trial has not passed and a disk is full, no record of its process counts, and the grading stops.
 """
 
 from __future__ import annotations
@@ -20,6 +22,7 @@ from __future__ import annotations
 import errno
 import os
 import shutil
+import tempfile
 import threading
 import time
 from pathlib import Path
@@ -42,7 +45,7 @@ LAST_SECOND = 1.0  # s to end, for a process that has delivered all its records
 BACKSTOP = 10  # s of real time that a virtual trial may take for each second of processor time that it may use
 MAX_START = 600.0  # s to reach the first trial, and for any trial in virtual time, even on a busy machine
 JUDGE_START = 3.0  # s of processor time, in addition, for a judge that prepares the server processes in its first trial
-MIN_FREE = 1_000_000  # bytes on the disk; with less, the end of a process is not the submission's fault
+MIN_FREE = 1_000_000  # bytes on the disk; with less, a failure may not be the submission's fault
 
 
 class Runner:
@@ -87,6 +90,8 @@ class Runner:
         with self.processes.start(block, copy, run) as process:
             cause, reason = self._watch(process, block, run)
         self._collect(block, run)
+        if run.has_failure or block.left:
+            _discard_if_disk_is_full(run)
         can_be_forged = not (self.grading.isolated(block.stage) or self.grading.trusted)
         if run.skips and not can_be_forged:
             skip = next(iter(run.skips.values()))
@@ -94,8 +99,6 @@ class Runner:
         left = block.left
         if cause == "not_run" or not left or self._stop.is_set():  # a signal may have ended the process, too
             return
-        if shutil.disk_usage(folder).free < MIN_FREE:
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(folder))
         current = run.current()
         if current is None:  # the submission has not run yet
             raise RuntimeError(f"the process {reason} before the first trial: {process.last_line}")
@@ -170,3 +173,15 @@ class Runner:
             self.processes.plan(block, run, trials)
             run.add_failures(trials, "not_run", message)
             self._collect(block, run)
+
+
+def _discard_if_disk_is_full(run: Run) -> None:
+    """Discard a run whose process has ended, and raise OSError, if its disk or the temporary folder is full.
+
+    The folders of the run's servers are gone by now, so a submission that has filled them keeps its failures.
+    """
+    for folder in (str(run.folder), tempfile.gettempdir()):
+        usage = shutil.disk_usage(folder)
+        if usage.total and usage.free < MIN_FREE:  # a file system without a limit reports zeros
+            run.discard()
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), folder)

@@ -13,9 +13,11 @@ user, death with the parent, Landlock (files), seccomp (system calls). If a step
 
 from __future__ import annotations
 
+import errno
 import os
 import struct
 import sys
+import time
 from collections.abc import Sequence
 from typing import Any
 
@@ -130,9 +132,35 @@ class Forked:
     def __init__(self, rights: dict[str, Any]) -> None:
         self._rights = rights
         self._scratch = rights.pop("scratch", "")
+        self._began = time.time()
 
     def confine(self) -> None:
-        """Confine the current process, which has just been forked."""
+        """Confine the current process, which has just been forked. Raises OSError for trouble of the machine."""
+        # Now, because the process may become a user who cannot list them
+        others = os.listdir(self._scratch) if os.path.isdir(self._scratch) else []
+        try:
+            self._confine()
+        except OSError as e:
+            # Half of the limit, because in bubblewrap the copies of the submission take their space from it
+            allowance = self._rights["limits"]["RLIMIT_FSIZE"] // 2
+            if e.errno == errno.ENOSPC and sum(map(self._bytes_written, others)) > allowance:
+                sys.exit("the other processes of the submission have filled the temporary folder")
+            raise
+
+    def _bytes_written(self, process: str) -> int:
+        """Return the size of the files that a process has written. Its copy of the submission has older times."""
+        size = 0
+        for folder, _, names in os.walk(f"{self._scratch}/{process}"):
+            for name in names:
+                try:
+                    status = os.lstat(f"{folder}/{name}")
+                except OSError:  # the process has removed it meanwhile
+                    continue
+                if status.st_mtime > self._began:
+                    size += status.st_size
+        return size
+
+    def _confine(self) -> None:
         rights: dict[str, Any] = dict(self._rights)
         if rights.get("parent"):
             rights["parent"] = os.getppid()

@@ -6,6 +6,7 @@ rights, because it executes no line of the submission.
 
 from __future__ import annotations
 
+from collections.abc import Generator
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,7 @@ import pytest
 
 from labgrade.sandbox.kinds import Sandbox
 from labgrade.sandbox.process import Job, Limits, SandboxError
+from labrun.isolated.protocol.machine_errors import is_machine_error
 from labrun.worker.exchange import OPTION, Task
 
 
@@ -26,6 +28,17 @@ def describe_servers(sandbox: Sandbox, limits: Limits) -> dict[str, Any]:
 def pytest_configure(config: pytest.Config) -> None:
     if servers := Task.read(config.getoption(OPTION)).servers:
         start_servers_in_sandbox(config.invocation_params.dir, servers)
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Leave a trial without a verdict if the judge's machine has ended it. A server's errors arrive only as text."""
+    report = yield
+    if call.excinfo and report.failed and hasattr(report, "lab"):
+        error = call.excinfo.value
+        if is_machine_error(error) or is_machine_error(error.__cause__):  # the cause is from a thread of the test
+            vars(report)["lab"] = report.lab.changed(cause="load")
+    return report
 
 
 def start_servers_in_sandbox(submission: Path, servers: dict[str, Any]) -> None:

@@ -16,7 +16,7 @@ import signal
 import socket
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -29,6 +29,7 @@ from labrun.library_folders import library_folders
 
 PATIENCE = 60.0  # s for an answer of the fork server, which may have to start on a busy machine
 END_PATIENCE = 10.0  # s for its end
+MAX_ERRORS = 65_536  # bytes that are read at once
 
 # -I and -S: no environment variable, user's folder, .pth file or current folder decides what is imported.
 _PYTHON = [os.path.abspath(sys.executable), "-I", "-S", "-X", "utf8", "-c"]
@@ -81,6 +82,7 @@ class Launcher:
         self._start = start
         self._begin = b""
         self._server: _ForkServer | None = None
+        self._errors: list[str] = []  # of server processes that could not be started or prepared
 
     def prepare(self, begin: Begin) -> None:
         """Set the solution and the settings of the next server processes."""
@@ -93,15 +95,34 @@ class Launcher:
                 try:
                     return self._server.start(self._begin, connection, self.core)
                 except OSError:  # a submission has killed or stopped it
-                    self._server.close()
+                    self.close()
             self._server = _ForkServer(self._start, self._module)
             return self._server.start(self._begin, connection, self.core)
         except OSError as e:
+            self._errors.append(str(e))  # the harness may catch the exception, as in a thread of the test
             raise LauncherError(f"no process for a server could be started: {e}") from e
+
+    @contextlib.contextmanager
+    def blamed_for_failure(self) -> Iterator[None]:
+        """Replace a trial's failure with a LauncherError if one of its processes could not be started or prepared."""
+        self._take_errors()  # of earlier trials
+        try:
+            yield
+        except Exception as e:
+            if errors := self._take_errors():
+                raise LauncherError(f"no process for a server could be started: {errors[0]}") from e
+            raise
+
+    def _take_errors(self) -> list[str]:
+        errors = self._server.read_errors() if self._server else []
+        errors += self._errors
+        self._errors = []
+        return errors
 
     def close(self) -> None:
         """End the fork server. All server processes must have ended."""
         if self._server:
+            self._errors += self._server.read_errors()
             self._server.close()
             self._server = None
 
@@ -112,6 +133,9 @@ class _ForkServer:
     def __init__(self, start: Start, module: str) -> None:
         self._numbers = itertools.count()
         self._loaded = b""
+        self._errors, self._their_errors = socket.socketpair()
+        self._errors.setblocking(False)
+        self._their_errors.setblocking(False)
         self._socket, theirs = socket.socketpair()
         with theirs:
             self._socket.settimeout(PATIENCE)
@@ -121,7 +145,14 @@ class _ForkServer:
         if begin != self._loaded:
             self._ask(LOAD, len(begin), more=begin)
             self._loaded = begin
-        return Process(self, self._ask(START, core, (connection,))[1])
+        return Process(self, self._ask(START, core, (connection, self._their_errors.fileno()))[1])
+
+    def read_errors(self) -> list[str]:
+        """Return the errors that labrun.isolated.server.preparation has sent since the last call."""
+        try:
+            return self._errors.recv(MAX_ERRORS).decode(errors="replace").splitlines()
+        except BlockingIOError:
+            return []
 
     def command(self, command: bytes, process: int) -> tuple[bool, int]:
         try:
@@ -146,7 +177,8 @@ class _ForkServer:
         raise OSError("the process that starts them has ended")
 
     def close(self) -> None:
-        self._socket.close()
+        for end in (self._socket, self._errors, self._their_errors):
+            end.close()
         self._end()
 
 

@@ -405,6 +405,8 @@ class Server:
             case wire.Verdict():
                 first_line, _, rest = frame.text.partition("\n")
                 cause = frame.cause if frame.cause in CAUSES else "died"
+                if cause == "load":  # a process must not get its trial repeated
+                    cause = "died"
                 self._fail(LabFailure(f"{self.name}: {first_line}", rest.strip(), cause=cause))
             case wire.Died() | wire.Complaint():
                 self._reports += 1

@@ -133,7 +133,7 @@ class IsolatedTrial(WorldTrial):
         )
         launcher = _launcher(virtual=self.virtual)
         launcher.prepare(self._begin)
-        with one_core() if self.virtual else nullcontext(-1) as launcher.core:
+        with one_core() if self.virtual else nullcontext(-1) as launcher.core, launcher.blamed_for_failure():
             yield
 
     def _clock(self, scheduler: Scheduler) -> Clock:

@@ -6,7 +6,8 @@ processor time in ns instead of a status, or 0 if the system does not tell.
 
     load     prepare for another solution; the value is the size of the `turns.Begin` that follows
     start    fork a server process on the core `value` (see `processor`). The command brings the process's connection
-             to the judge, and the answer contains the process's number instead of a status
+             to the judge, and a socket for errors (labrun.isolated.server.preparation). The answer contains the
+             process's number instead of a status
     poll     tell whether the process with the number `value` has ended
     end      kill this process, and wait for its end
 """

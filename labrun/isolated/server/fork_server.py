@@ -26,6 +26,7 @@ import msgspec
 from labrun.isolated.protocol.fork_commands import ANSWER, COMMAND, END, LOAD, START
 from labrun.isolated.protocol.processor import use_core
 from labrun.isolated.protocol.turns import Begin
+from labrun.isolated.server import preparation
 
 
 class Forked(Protocol):
@@ -57,7 +58,7 @@ def serve(
     core = -1
     running: set[int] = set()
     while True:
-        data, files, _, _ = socket.recv_fds(judge, COMMAND.size, 1)
+        data, files, _, _ = socket.recv_fds(judge, COMMAND.size, 2)
         if not data:
             for process in running:  # the judge was killed
                 _wait_for(process, kill=True)
@@ -74,19 +75,9 @@ def serve(
             if value != core:
                 core = value
                 use_core(core)
-            status = os.fork()
-            if status == 0:
-                os.setsid()  # a group of its own, so that it can be killed together with what it has started
-                if sandbox:
-                    sandbox.confine()
-                nothing = os.open(os.devnull, os.O_RDWR)
-                for stream in (0, 1, 2):
-                    os.dup2(nothing, stream)
-                os.close(nothing)
-                become(socket.socket(fileno=files[0]))
+            connection, errors = files
+            status = _fork(connection, errors, become, sandbox)
             running.add(status)
-            for file in files:
-                os.close(file)
         else:
             ended, status = _wait_for(value, kill=command == END)
             if ended:
@@ -94,6 +85,28 @@ def serve(
                 if sandbox:
                     sandbox.ended(value)
         judge.sendall(ANSWER.pack(number, ended, status))
+
+
+def _fork(connection: int, errors: int, become: Callable[[socket.socket], NoReturn], sandbox: Forked | None) -> int:
+    """Start a server process, and return its number. An error ends the process in which it is raised."""
+    preparation.begin(errors)
+    try:
+        process = os.fork()
+        if process == 0:
+            os.setsid()  # a group of its own, so that it can be killed together with what it has started
+            if sandbox:
+                sandbox.confine()
+            nothing = os.open(os.devnull, os.O_RDWR)
+            for stream in (0, 1, 2):
+                os.dup2(nothing, stream)
+            os.close(nothing)
+            become(socket.socket(fileno=connection))
+    except Exception as e:
+        preparation.report(e)
+        raise
+    preparation.finish()
+    os.close(connection)
+    return process
 
 
 def _wait_for(process: int, *, kill: bool) -> tuple[bool, int]:

@@ -35,7 +35,7 @@ from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
 from labrun.isolated.protocol.frames import MAX_REPORT
 from labrun.isolated.protocol.turns import MAX_AHEAD, NEVER, Begin, Go, Idle
-from labrun.isolated.server import fork_server
+from labrun.isolated.server import fork_server, preparation
 from labrun.isolated.server.solution_server import SolutionServer, maker_class
 from labrun.solution.load import importable
 from labrun.solution.locate import Solution, SolutionError
@@ -284,7 +284,8 @@ class _Worlds:
                 with importable(solution):
                     self._world.begin_again(begin.load.seed, **_files(begin))
                     _run(self._world, Connection(connection, Go), begin)
-        except BaseException:
+        except BaseException as e:
+            preparation.report(e)
             traceback.print_exc()
             os._exit(70)  # EX_SOFTWARE of <sysexits.h>
         os._exit(0)
