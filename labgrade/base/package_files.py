@@ -59,8 +59,9 @@ def _needed_among(candidates: set[Path], listed_files: set[Path], course_files: 
     course_modules = [file for file in course_files if file.suffix == ".py"]
     importers = course_modules + [file for file in listed_files if file.suffix == ".py"]
     unseen = {file for file in candidates if file.suffix == ".py"}
+    module_names = {file.parent.name if file.stem == "__init__" else file.stem for file in unseen}
     while importers and unseen:
-        modules = unseen.intersection(_imported_files(importers.pop()))
+        modules = unseen.intersection(_imported_files(importers.pop(), module_names))
         unseen -= modules
         importers += modules
         course_modules += modules
@@ -69,10 +70,17 @@ def _needed_among(candidates: set[Path], listed_files: set[Path], course_files: 
     return candidates.intersection(with_data([*course_modules, *skeletons], HOME))
 
 
-def _imported_files(importer: Path) -> Iterator[Path]:
+def _imported_files(importer: Path, module_names: set[str]) -> Iterator[Path]:
+    """Yield the files of the imports that contain one of `module_names`. Looking for all files would take a second."""
     for name in imported_by(importer):
-        path = name.lstrip(".")
-        level = len(name) - len(path)
-        folders = importer.parents[level - 1 : level] if level else [HOME, importer.parent]
+        steps = name.lstrip(".").split(".")
+        if module_names.isdisjoint(steps):
+            continue
+        if level := len(name) - len(name.lstrip(".")):
+            folders = importer.parents[level - 1 : level]
+        elif steps[0] in ALL_PACKAGES:  # and not a copy of a solution beside the importer, which has the same name
+            folders = [HOME]
+        else:
+            folders = [importer.parent]
         for folder in folders:
-            yield from files_on_path(folder, path.split("."))
+            yield from files_on_path(folder, steps)

@@ -21,7 +21,8 @@ STRAYS = [
     "raft/.raft.py.swp",
     "raft/raft_backup.py",
     "raft/of_solution.py",
-    "raft/_harness/old.py",
+    "raft/_harness/raft.py",
+    "kvraft/raft.py",
     "labrun/copy/__init__.py",
     "labwatch/picture/notes.html",
     "labgrade/policies/exam.toml",
@@ -65,7 +66,7 @@ def test_stray_files_stay_out_and_needed_ones_go_in(checkout: Path, tmp_path: Pa
     test.write_text("from labrpc import extra\nimport raft.raft")
     lines = Handout("2A", [test]).make(tmp_path / "lab")
     assert [name for name in (*needed, *STRAYS) if (tmp_path / "lab" / name).exists()] == list(needed)
-    assert lines[-1].startswith("left out, because neither the lab nor a test needs them: labgrade/policies/exam.toml")
+    assert lines[-1].startswith("left out, because neither the lab nor a test needs them: kvraft/raft.py, ")
     make_zip(tmp_path / "lab.zip", Grading(tests=[str(test)]))
     with zipfile.ZipFile(tmp_path / "lab.zip") as archive:
         assert [name for name in (*needed, *STRAYS) if f"lab/{name}" in archive.namelist()] == list(needed)
