@@ -16,10 +16,11 @@ from typing import NamedTuple, get_args
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
-from labgrade.submissions.safe_copy import GRADERS_OWN, Refused
+from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Plan, Run, Stage
 from labrpc.harness.wording import shown
+from labrun.isolated.protocol.machine_errors import is_machine_error
 from labrun.record import COSTLY, Record
 from labrun.tally import Tally
 from labrun.trial_id import Key
@@ -134,7 +135,7 @@ class Graded:
         except GradingError:
             raise
         except Exception as e:
-            if isinstance(e, OSError) and e.errno in GRADERS_OWN:
+            if isinstance(e, OSError) and is_machine_error(e):
                 raise
             if not self.trouble:
                 self.not_judged = not isinstance(e, Refused)

@@ -21,7 +21,6 @@ from typing import IO, Any, Literal, NamedTuple, cast
 
 from labgrade.submissions.safe_copy import (
     ARCHIVE,
-    GRADERS_OWN,
     IMPOSSIBLE_NAME,
     PIECE,
     SLACK,
@@ -32,6 +31,7 @@ from labgrade.submissions.safe_copy import (
     is_ignored,
 )
 from labrpc.harness.wording import one_line
+from labrun.isolated.protocol.machine_errors import is_machine_error
 from labrun.solution.in_folder import PARTS_OF_ENVIRONMENT, SIGNS_OF_ENVIRONMENT
 
 Kind = Literal["zip", "tar", ""]
@@ -163,7 +163,7 @@ def _refusing_errors(copy: Copy) -> Iterator[None]:
     except _TooManyEntries:
         raise Refused(f"{copy.label} holds more than {SLACK * copy.limits.entries:,} entries: {copy.advice}") from None
     except DAMAGE as e:
-        if isinstance(e, OSError) and e.errno in GRADERS_OWN:
+        if is_machine_error(e):
             raise
         why = one_line((isinstance(e, OSError) and e.strerror) or str(e))
         raise Refused(f"{copy.label} cannot be unpacked ({why}): pack it again, and hand it in") from None

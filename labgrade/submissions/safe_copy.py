@@ -19,6 +19,7 @@ from typing import IO, Protocol
 
 from labrpc.harness.wording import one_line
 from labrun.catalog.record import Piece
+from labrun.isolated.protocol.machine_errors import is_machine_error
 from labrun.solution.in_folder import Folder, parts_of_environment
 
 MEGABYTE = 1_000_000
@@ -31,9 +32,6 @@ IGNORED = {  # folders and files that tools leave behind
     *("desktop.ini", "Desktop.ini", "Thumbs.db", "thumbs.db"),
 }
 SPECIAL = "a link or a special file"
-GRADERS_OWN = {errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EMFILE, errno.ENFILE}
-"""Errors that are the grader's trouble, not the submission's: a full disk, for example."""
-
 IMPOSSIBLE_NAME = {errno.ENAMETOOLONG, errno.EEXIST, errno.ENOTDIR, errno.EILSEQ, errno.EINVAL}
 SLACK = 10  # how many times the limits an archive may hold, because its ignored files must be read, too
 ARCHIVE = re.compile(r"\.(zip|tgz|tbz2?|txz|tzst|tar(\.(gz|bz2|xz|lzma|zst))?)\Z", re.IGNORECASE)
@@ -239,7 +237,7 @@ def open_file(path: Path, label: str) -> IO[bytes]:
     try:
         number = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY)
     except OSError as e:
-        if e.errno in GRADERS_OWN:
+        if is_machine_error(e):
             raise
         why = f"is {SPECIAL}" if e.errno == errno.ELOOP else f"cannot be read ({e.strerror})"
         raise Refused(f"{label} {why}: hand in a readable file") from None

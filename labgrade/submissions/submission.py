@@ -36,11 +36,12 @@ from labgrade.submissions.find_solution import Work, describe_choice, find_work
 from labgrade.submissions.installed_packages import foreign_imports, packages_for
 from labgrade.submissions.last_attempt import Attempt, last_attempt, split_downloads
 from labgrade.submissions.old_copies import OldCopy
-from labgrade.submissions.safe_copy import GRADERS_OWN, Copy, Refused
+from labgrade.submissions.safe_copy import Copy, Refused
 from labgrade.submissions.submission_copy import copy_submission
 from labrpc.harness.wording import one_line
 from labrun.catalog import DEFAULT_LAB
 from labrun.catalog.record import Piece
+from labrun.isolated.protocol.machine_errors import is_machine_error
 
 DEFAULT_PIECE = DEFAULT_LAB.subject
 
@@ -241,7 +242,7 @@ def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions, piec
         except Refused as e:
             s = replace(s, reason=str(e))
         except Exception as e:
-            if isinstance(e, OSError) and e.errno in GRADERS_OWN:
+            if is_machine_error(e):
                 raise
             what = f"{type(e).__name__}: {one_line(str(e))}"
             log = traceback.format_exc(limit=20).encode(errors="backslashreplace").decode()[-20_000:]
