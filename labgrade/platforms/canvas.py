@@ -53,6 +53,12 @@ class Canvas(Platform):
     def own_name(self, file: str) -> str:
         return UNIQUE_ENDING.sub("", file)
 
+    def repetition(self, file: str) -> int:
+        ending = UNIQUE_ENDING.search(file)
+        if ending is None:
+            return 0
+        return int(ending[1]) if ending[1].isdigit() else 100  # a UUID comes after all numbers
+
     def came_after(self, new: HandedInFile, old: HandedInFile) -> bool:
         return 0 < old.name.upload < new.name.upload
 

@@ -76,6 +76,10 @@ class Platform:
         """The student's name for a file that the platform calls `file`, apart from what it puts before the name."""
         return file
 
+    def repetition(self, file: str) -> int:
+        """A number that the platform raises in a file's name whenever a student uploads the same name again."""
+        return 0
+
     def came_after(self, new: HandedInFile, old: HandedInFile) -> bool:
         """Whether `new` was certainly uploaded or exported after `old`."""
         return False

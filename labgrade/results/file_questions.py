@@ -35,12 +35,12 @@ def doubtful_work(s: Submission, pieces: Iterable[Piece]) -> dict[Piece, Work]:
 
 def question_before_trials(s: Submission, pieces: Iterable[Piece], out: str) -> str:
     """The question about a submission in which no rule chooses a download or a piece; "" if there is none."""
-    answer = f"Choose with `regrade {out} {s.name} --file FILE`"
+    command = f"regrade {out} {s.name} --file"
     if s.undecided:
-        return f"nothing tells which of {listed(s.undecided)} came last. {answer}"
+        return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{command} FOLDER`"
     for piece, work in s.work_on(pieces).items():
         if work.others and not work.files:
-            return f"its {piece.name} may be in {listed(_uploaded_names(s, work.others))}. {answer}"
+            return f"its {piece.name} may be in {listed(_uploaded_names(s, work.others))}. Choose with `{command} FILE`"
     return ""
 
 

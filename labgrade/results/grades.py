@@ -24,6 +24,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.results.file_questions import describe_doubt, doubtful_work, question_after_trials, question_before_trials
 from labgrade.store.graded_class import GradedClass
+from labgrade.store.outdated_results import CHANGED
 from labgrade.store.trial_results import Graded
 from labgrade.students.lateness import why_lateness_is_open
 from labgrade.students.open_questions import open_question
@@ -31,7 +32,7 @@ from labgrade.students.score_column import scaled
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
-from labrpc.harness.wording import counted, listed, shown, shown_path
+from labrpc.harness.wording import counted, listed, one_line, shown, shown_path
 from labrun.catalog import part_in_name
 from labrun.catalog.record import Piece
 from labrun.record import Cause, Record, without_numbers
@@ -225,6 +226,9 @@ def _describe_files(s: Submission, graded: Mapping[Piece, Work]) -> str:
 def why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     """The reason to hold back a submission's score, however many points it has; "" if there is none."""
     s, out = graded.submission, shown_path(graded_class.out)
+    if graded.outdated == CHANGED and s.is_from_staff:
+        command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
+        return f"{one_line(shown_path(s.path))} has changed since you chose it. Name the right file with `{command}`"
     if graded.outdated:
         return f"{graded.outdated} since it was graded. Run `grade` again"
     if question := graded_class.question_about_list or open_question(s, graded_class.matches, shlex.quote(out)):

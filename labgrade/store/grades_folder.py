@@ -287,6 +287,8 @@ class GradesFolder:
     def _why_again(self, graded: Graded, before: Submission | None) -> str:
         """Why the results that the folder has of a submission do not count; "" if they do."""
         s = graded.submission
+        if before and set(s.decisions.overruled) - set(before.decisions.overruled):
+            return f"{s.name} is graded again, with the files that you have chosen"
         if before is None or not s.has_same_files(before):
             where = f" (now {shown_path(s.path)})" if before and before.path != s.path else ""
             is_decided = s.decisions.late is not None

@@ -80,8 +80,12 @@ def with_replaced_attempts(s: Submission, earlier_attempts: Iterable[Submission]
     """Add what `regrade --file` has replaced. Earlier releases stored only the upload's number, or not even that."""
     if s.has_substitute:
         replaced = [old for old in earlier_attempts if old.id == s.id and not old.has_substitute]
-    elif s.platform or s.receipt:
-        return s
+    elif s.platform:
+        replaced = [old for old in earlier_attempts if old.came_after(s)]
+    elif s.receipt:
+        replaced = [
+            old for old in earlier_attempts if old.came_after(s) or (old.receipt == s.receipt and old.path != s.path)
+        ]
     else:
         replaced = [old for old in earlier_attempts if old.path.name != s.path.name]
     upload = s.upload or max((old.upload for old in replaced), default=0)

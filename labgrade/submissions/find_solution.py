@@ -17,7 +17,7 @@ from labrpc.harness.wording import joined, listed, one_line
 from labrun.catalog import LABS, pieces_from
 from labrun.catalog.own import FILE_NAME
 from labrun.catalog.record import Piece
-from labrun.solution.in_folder import LAB, Folder, TooMuchSource
+from labrun.solution.in_folder import LAB, TooMuchSource
 
 RESERVED = LAB - {lab.package for lab in LABS if lab.yields_parts}
 """The names that mean the lab's modules in a submission. They never change, because stored gradings depend on them."""
@@ -34,7 +34,7 @@ class Work:
     outlines: tuple[str, ...] = ()  # of `files` (labgrade.submissions.similar_submissions)
     reason: str = ""  # why there are no `files`
     is_untouched: bool = False  # whether `files` are the lab's skeleton or reference solution
-    strays: tuple[str, ...] = ()  # files that define an entry point, but cannot run under their names: server_new.py
+    strays: tuple[str, ...] = ()  # files that define an entry point, but are no candidates, such as server_new.py
     twin: str = ""  # in an earlier release's copy: the name that the main file has in today's copy
 
     @property
@@ -55,21 +55,25 @@ def find_work(copy: Copy, chosen: Collection[str] = ()) -> dict[str, Work]:
     """Return the work on each piece, by the piece's key. `chosen` are main files that the staff has chosen."""
     work = {piece: _find_piece(copy, piece, chosen) for piece in pieces_from(copy.piece)}
     for piece, found in work.items():
-        if found.files and not piece.is_one_file:
-            work[piece] = replace(found, strays=_find_strays(copy.folder, piece, work))
+        if found.files and not copy.only_file:
+            work[piece] = replace(found, strays=_find_strays(copy, piece, work))
     return {piece.key: found for piece, found in work.items()}
 
 
-def _find_strays(folder: Folder, piece: Piece, work: Mapping[Piece, Work]) -> tuple[str, ...]:
-    """Return the student's other versions of a piece's entry files that belong to no candidate."""
+def _find_strays(copy: Copy, piece: Piece, work: Mapping[Piece, Work]) -> tuple[str, ...]:
+    """Return possible other versions of a piece, although their names or places make them no candidates."""
+    folder = copy.folder
     accounted_for: set[bytes] = set()
     for other, found in work.items():
         for main in found.candidates:
             accounted_for.update(map(folder.code, folder.modules(other, main)))
-    definition = re.compile(rf"^def ({'|'.join(entry.name for entry in piece.entry_points)})\(".encode(), re.MULTILINE)
+    entries = "|".join(entry.name for entry in piece.entry_points)
+    definition = re.compile(rf"^def ({entries})\(|^from .* as ({entries})\b".encode(), re.MULTILINE)
+    names = {*folder.without_tests(), *(name for name in copy.files if name.endswith(".txt"))}
+    names.update(name for name in folder.python if posixpath.basename(name) in piece.usual_files)
     strays = []
     with contextlib.suppress(TooMuchSource):
-        for name in folder.without_tests():
+        for name in sorted(names):
             code = folder.code(name)
             if code in accounted_for or not definition.search(code):
                 continue

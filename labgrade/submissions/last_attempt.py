@@ -123,7 +123,8 @@ def _without_replaced(files: Sequence[HandedInFile], attempt: Attempt) -> list[H
             namesakes[file.own_name].append(file)
     replaced: set[HandedInFile] = set()
     for uploads in namesakes.values():
-        if len(uploads) > 1:
+        repetitions = [attempt.platform.repetition(file.name.file) for file in uploads]
+        if len(uploads) > 1 and repetitions == sorted(repetitions):  # otherwise the numbers are the student's own
             winner = attempt.choose(list(map(_describe_upload, uploads)))
             replaced |= set(uploads) - set(winner.files)
     return [file for file in by_number.values() if file not in replaced]

@@ -177,6 +177,8 @@ class Copy:
         os.rename(self.root / old, self.root / new)
         self.files[new] = self.files.pop(old)
         self.origins[new] = self.origins[old]
+        if old in self.renamed:
+            self.renamed[new] = self.renamed.pop(old)
 
     def remove(self, name: str) -> None:
         """Remove a file or a folder."""

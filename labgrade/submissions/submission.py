@@ -34,7 +34,7 @@ from labgrade.submissions.export_names import (
 from labgrade.submissions.file_stamps import stamp_of
 from labgrade.submissions.find_solution import Work, describe_choice, find_work
 from labgrade.submissions.installed_packages import foreign_imports, packages_for
-from labgrade.submissions.last_attempt import Attempt, last_attempt, split_downloads
+from labgrade.submissions.last_attempt import Attempt, last_attempt, newest_upload, split_downloads
 from labgrade.submissions.old_copies import OldCopy
 from labgrade.submissions.safe_copy import Copy, Refused
 from labgrade.submissions.submission_copy import copy_submission
@@ -124,6 +124,11 @@ class Submission:
         return bool(self.platform) and not self.export_name.platform
 
     @property
+    def is_from_staff(self) -> bool:
+        """Whether `regrade --file` has put this file in the place of those that `grade` finds."""
+        return self.has_substitute or (bool(self.decisions.overruled) and not self.platform)
+
+    @property
     def upload(self) -> int:
         """Canvas's number for the student's newest file, even if the staff has replaced it; 0 for other files."""
         return max(self.export_name.upload, self.decisions.replaced_upload) if self.platform.numbers_uploads else 0
@@ -169,6 +174,17 @@ class Submission:
     def deciding(self, **changes: Any) -> Submission:
         """A copy with changes to the fields of its `Decisions`."""
         return replace(self, decisions=replace(self.decisions, **changes))
+
+    def came_after(self, other: Submission) -> bool:
+        """Whether the platform's numbers or times show that these files are from a later attempt than the other's."""
+        if self.receipt and other.receipt and self.receipt.time and other.receipt.time:
+            return self.receipt.time > other.receipt.time
+        if self.has_substitute or other.has_substitute or self.platform is not other.platform:
+            return False  # the time of a mailed file says nothing
+        if self.platform.numbers_uploads:
+            return self.export_name.upload > other.export_name.upload
+        mine, others = ([file for file in s.handed_in if file.path.exists()] for s in (self, other))
+        return bool(mine and others) and self.platform.came_after(newest_upload(mine), newest_upload(others))
 
     def has_same_files(self, other: Submission) -> bool:
         """Whether the student has handed in the same files for another submission."""

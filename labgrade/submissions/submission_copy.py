@@ -39,7 +39,7 @@ from labgrade.submissions.safe_copy import (
 from labrpc.harness.wording import one_line
 
 MAX_NESTING = 8  # of archives in archives; an archive can contain itself
-UNSUPPORTED = (".rar", ".7z")
+UNSUPPORTED = (".rar", ".7z", ".py.gz", ".py.bz2", ".py.xz")
 
 
 class _Archive(NamedTuple):
@@ -140,7 +140,7 @@ def name_modules(copy: Copy) -> None:
         if _is_module(name) and not name.endswith(".py"):
             module = copy.free_name(f"{without_python_suffix(name)}.py")
             copy.rename(name, module)
-            copy.renamed[module] = name
+            copy.renamed.setdefault(module, name)
 
 
 def _unpack_archives(copy: Copy) -> None:

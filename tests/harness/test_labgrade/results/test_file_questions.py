@@ -49,6 +49,8 @@ NAMES_MINE = {"labrpc/__init__.py": "", "pyproject.toml": '[tool.pytest.ini_opti
         ({"raft.py": SKELETON}, "although it is an unchanged file of the lab"),
         ({"raft.py": FAILS, "raft.py.txt": PASSES}, "left out: raft.py.txt"),
         ({"raft.py": FAILS, "final.zip": b"PK\3\4"}, "left out: final.zip"),
+        ({"raft.py": FAILS, "raft.txt": PASSES, "tests/raft.py": OLD}, "left out: raft.txt, tests/raft.py"),
+        ({"raft.py": FAILS, "final.py": "from impl import build as Make"}, "left out: final.py"),
         ({"raft.py": FAILS, "final.7z": "7z"}, "left out: final.7z"),
         ({"raft.py": FAILS, "caf\udce9.py": PASSES}, "left out: caf"),
         ({"mine.py": FAILS, "raft/raft.py": PASSES, **NAMES_MINE}, "left out: raft/raft.py"),

@@ -37,6 +37,7 @@ def test_newer_file_is_graded_and_named(course: SmallCourse, old: str, new: str)
     [
         ("in/bosada_12_9001_raft.py", "in/bosada_12_9002_final.py", "final.py"),
         ("in/bosada_12_9001_raft.py", "in/bosada_12_9500_raft.zip", "raft.zip"),
+        ("in/bosada_12_9002_raft-1.py", "in/bosada_12_9001_raft-2.py", "raft-2.py"),
         ("in/bosada_12_9001_raft.py", "in/bosada_12_9500_raft-20261201.py", "raft-20261201.py"),
         ("in/bosada_12_9001_lab.zip", "in/bosada_12_9500_mine.py", "in/bosada_12_9500_mine.py"),
         (f"in/{ADA}_raft.py", f"in/{ADA}_final.py", "final.py"),
