@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from labgrade.results.grades import Grade
+from labgrade.results.pages.rendering import state
 from labgrade.results.texts import describe_submission, describe_test
 
 
@@ -16,7 +17,7 @@ def gradescope_results(g: Grade, rule: str) -> dict[str, Any]:
             "number": str(number),
             "score": t.score,
             "max_score": t.max_score,
-            "status": "passed" if t.score == t.max_score else "failed",
+            "status": "passed" if state(t) == "good" else "failed",
             "output": "\n".join(describe_test(t, rule)),
             "output_format": "text",
             "tags": sorted({f.cause for f in t.failures if f.cause}),

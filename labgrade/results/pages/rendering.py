@@ -68,8 +68,11 @@ def load_templates() -> Environment:
 
 
 def state(t: TestGrade) -> str:
-    """One of STATES."""
-    return "good" if t.score == t.max_score else "part" if t.score else "bad"
+    """One of STATES. The points alone do not tell it, because a test may be worth none."""
+    has_failed = any(failure.cause != "not_run" for failure in t.failures)  # the policy may leave missing trials out
+    if t.passed and not has_failed and t.score == t.max_score:
+        return "good"
+    return "part" if t.score else "bad"
 
 
 def _score(g: Grade) -> str:

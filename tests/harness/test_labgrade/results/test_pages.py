@@ -11,6 +11,7 @@ import pytest
 
 from labgrade.base.policy import Grading
 from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade
+from labgrade.results.gradescope_results import gradescope_results
 from labgrade.results.pages import rendering, write_pages
 from labgrade.results.texts import Agenda, Message
 from labwatch.picture import source_hash
@@ -60,3 +61,16 @@ def test_missing_jinja2_is_reported_before_any_trial(course: SmallCourse, monkey
     printed = course.run("grade", "in/ada.py", "--out", "out", status=2)
     assert printed == "labgrade: the pages need Jinja2. In the folder of the lab, run: pip install -e .\n"
     assert not Path("out").exists()
+
+
+@pytest.mark.parametrize(
+    ("passed", "causes", "status"),
+    [(2, [], "passed"), (1, ["not_run"], "passed"), (1, ["lab"], "failed"), (0, ["not_run"], "failed")],
+)
+def test_trials_tell_whether_a_test_of_0_points_has_passed(tmp_path: Path, passed: int, causes, status: str) -> None:
+    failures = [Failure("no leader", [], "", cause=cause) for cause in causes]
+    grade = Grade("ada", "ada.py", 0, 0, tests=[TestGrade("TestX2A", passed, 2, 0, 0, failures)])
+    pages = written(tmp_path, [grade], Agenda())
+    assert f">{status}</span>" in pages["ada/feedback.html"]
+    assert f"1 {status}" in pages["index.html"]
+    assert gradescope_results(grade, "all")["tests"][0]["status"] == status
