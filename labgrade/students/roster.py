@@ -26,7 +26,7 @@ from labgrade.platforms.common import NO_PLATFORM, Status
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header
-from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after
+from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after, is_late_by
 from labrpc.harness.wording import listed, shown
 
 MAX_MEGABYTES, MAX_ROWS, MAX_COLUMNS = 20, 50_000, 5_000
@@ -244,7 +244,7 @@ class Roster:
                 raise GradingError(f"{self.file}, row {row + 1}: {e}") from None
             return all(is_after(time, deadline) for deadline in deadlines)
         if delay := self._date_cells(row, "lateness"):
-            return bool(re.search("[1-9]", delay[0]))  # "00:00:00" is in time
+            return is_late_by(delay[0])
         return self.platform.is_late(self, row)
 
 

@@ -51,17 +51,26 @@ def _zone(date: re.Match[str]) -> timezone | None:
 
 
 def is_after(time: datetime, deadline: datetime) -> bool:
-    """Compare two times of one table. If only one of them has a zone, it applies to both."""
+    """Whether a time is late. A deadline includes its whole minute: 23:59:20 is in time for 23:59.
+
+    If only one of the two has a zone, it applies to both.
+    """
+    time = time.replace(second=0, microsecond=0)
     if not (time.tzinfo and deadline.tzinfo):
         return time.replace(tzinfo=None) > deadline.replace(tzinfo=None)
     return time > deadline
 
 
+def is_late_by(delay: str) -> bool:
+    """Whether a delay in the form H:M:S is late. Seconds do not count, as in `is_after`."""
+    hours_and_minutes = "".join(delay.split(":")[:2])
+    return bool(re.search("[1-9]", hours_and_minutes))
+
+
 def misses(moment: datetime, deadlines: Sequence[datetime]) -> bool | None:
     """Whether a time with a zone is after all deadlines; None if that depends on a zone that a deadline lacks."""
-    minute = moment.replace(second=0, microsecond=0)
     answers = {
-        all(minute > deadline.replace(tzinfo=deadline.tzinfo or zone) for deadline in deadlines)
+        all(is_after(moment, deadline.replace(tzinfo=deadline.tzinfo or zone)) for deadline in deadlines)
         for zone in (FIRST_ZONE, LAST_ZONE)
     }
     return answers.pop() if len(answers) == 1 else None
