@@ -26,7 +26,7 @@ from labgrade.platforms.common import NO_PLATFORM, Status
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header
-from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after, is_late_by
+from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after, is_late_by, means_no_date
 from labrpc.harness.wording import listed, shown
 
 MAX_MEGABYTES, MAX_ROWS, MAX_COLUMNS = 20, 50_000, 5_000
@@ -57,7 +57,9 @@ class Student:
     group_cell: str = ""  # `group`, or a platform's own name for a group that is called "Solo" or the like
     time: str = ""  # of the attempt that `late` describes, as the class list writes it
     submission: str = ""  # Gradescope's number for that attempt
-    deadlines: tuple[datetime, ...] = ()  # the due date and the extension; empty if one of them cannot be read
+    deadlines: tuple[datetime, ...] = ()  # the due date and the extension, as far as they can be read
+    unread_deadlines: tuple[str, ...] = ()  # the cells of the others, as in "'Friday' under Extension"
+    unread_times: tuple[str, ...] = ()  # the same for the column Submitted
 
     @property
     def who(self) -> object:
@@ -129,7 +131,7 @@ class Roster:
         self.students = [student for row in rows if (student := self._student(row))]
         if not self.students:
             raise GradingError(f"{self.file} has a header and no students")
-        self.notes += self._notes_on_groups()
+        self.notes += [*self._notes_on_groups(), *self._notes_on_dates()]
 
     @classmethod
     def read(cls, file: Path, meanings: Meanings = NO_MEANINGS) -> Roster:
@@ -152,6 +154,13 @@ class Roster:
         if not (shared := listed([repr(cell) for cell, count in counts.items() if cell and count > 1])):
             return []
         return [f"{self.file}: students with {shared} in the column Group have no group; rename a real group"]
+
+    def _notes_on_dates(self) -> list[str]:
+        """Name the cells that should be dates. labgrade.students.lateness asks if a score depends on one."""
+        cells = dict.fromkeys(cell for x in self.students for cell in (*x.unread_deadlines, *x.unread_times))
+        if not cells:
+            return []
+        return [f"{self.file}: cannot read {listed(list(cells))}; write dates like 2026-12-31 23:59"]
 
     def _decode(self, data: bytes) -> str:
         if data.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
@@ -202,6 +211,8 @@ class Roster:
             return None
         canvas_ids = [self.cell(row, c) for c in self.columns if letters(self.titles[c]) == self.platform.user_column]
         group = self._group_cell(row)
+        deadlines, unread_deadlines = self._read_dates(row, "due", "extension")
+        _, unread_times = self._read_dates(row, "submitted")
         return Student(
             row=row,
             name=name,
@@ -217,7 +228,9 @@ class Roster:
             status=self.platform.status(self, row),
             time=self.platform.time_of_attempt(self, row),
             submission=_without_decimals("".join(self.cells(row, "submission")[:1])),
-            deadlines=self._deadlines(row),
+            deadlines=deadlines,
+            unread_deadlines=unread_deadlines,
+            unread_times=unread_times,
         )
 
     def _group_cell(self, row: int) -> str:
@@ -229,10 +242,18 @@ class Roster:
         """A cell without a digit, such as "-" or "none", contains no date."""
         return [cell for cell in self.cells(row, *kinds) if re.search(r"\d", cell)]
 
-    def _deadlines(self, row: int) -> tuple[datetime, ...]:
-        with contextlib.suppress(ValueError):
-            return tuple(self._dates.read(cell, END_OF_DAY) for cell in self._date_cells(row, "due", "extension"))
-        return ()
+    def _read_dates(self, row: int, *kinds: str) -> tuple[tuple[datetime, ...], tuple[str, ...]]:
+        """The dates in the columns of some kinds, and a description of each cell there that cannot be read."""
+        dates = []
+        unread = []
+        for column in (c for c, kind in self.columns.items() if kind in kinds):
+            cell = " ".join(self.cell(row, column).split())
+            try:
+                dates.append(self._dates.read(cell, END_OF_DAY))
+            except ValueError:
+                if not means_no_date(cell):
+                    unread.append(f"{shown(cell, NAME)!r} under {self.titles[column]}")
+        return tuple(dates), tuple(unread)
 
     def _is_late(self, row: int) -> bool | None:
         submitted, due = self._date_cells(row, "submitted"), self._date_cells(row, "due", "extension")

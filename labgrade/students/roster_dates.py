@@ -7,6 +7,8 @@ import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta, timezone
 
+from labgrade.base.spelling import letters
+
 DATE = re.compile(
     r"(\d+)([-./])(\d+)\2(\d+)(?:[ T,]+(\d+):(\d\d)(?::\d\d(?:\.\d+)?)?(?: ?([AP])M)?"
     r"(?P<zone> ?(?:GMT|UTC|Z|(?=[-+]))(?:(?P<sign>[-+])(?P<hours>\d\d?):?(?P<minutes>\d\d)?)?)?)?",
@@ -14,6 +16,11 @@ DATE = re.compile(
 )
 FIRST_ZONE, LAST_ZONE = timezone(timedelta(hours=14)), timezone(timedelta(hours=-12))  # in which a day begins
 END_OF_DAY = (23, 59)
+NO_DATE = re.compile(
+    "na|nan|nat|null|nil|none|no?|false|never|missing|noextension|nosubmission|notsubmitted|notapplicable|"
+    "nein|keine?|falsch|fehlt|nichtabgegeben|non|aucune?|faux|ninguna|nao|nenhuma|nessuna|falso|nee|geen|nej|ingen|なし"
+)
+"""The words for "there is no such date", in the form of `letters`."""
 
 
 class Dates:
@@ -41,6 +48,11 @@ class Dates:
                     day, month = (second, first) if month_first else (first, second)
                     return datetime(third, month, day, hour, minute, tzinfo=_zone(found))
         raise ValueError(f"write the date {text!r} like 2026-12-31 23:59")
+
+
+def means_no_date(cell: str) -> bool:
+    """Whether a cell is empty, a dash, "none" or the like. A tick or a question mark says something else."""
+    return not cell.strip("-\u2013\u2014./_ ") or bool(NO_DATE.fullmatch(letters(cell)))
 
 
 def _zone(date: re.Match[str]) -> timezone | None:
