@@ -10,7 +10,9 @@ import unicodedata
 @functools.cache
 def words(text: str) -> tuple[str, ...]:
     """The words of a name without accents and case, so that "Bos, Björn" and "bjorn_bos" have the same."""
-    plain = "".join(c for c in unicodedata.normalize("NFKD", text.casefold()) if not unicodedata.combining(c))
+    plain = unicodedata.normalize("NFKD", text.casefold())
+    if not plain.isascii():
+        plain = "".join(c for c in plain if not unicodedata.combining(c))
     return tuple(re.findall(r"[^\W_]+", plain))
 
 

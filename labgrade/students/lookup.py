@@ -16,7 +16,6 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -25,7 +24,7 @@ from labgrade.base.spelling import letters, words
 from labgrade.platforms.common import ExportName
 from labgrade.platforms.gradescope import Submitter
 from labgrade.students.roster import Roster, Student
-from labgrade.students.roster_columns import KINDS
+from labgrade.students.student_index import group_key
 from labgrade.submissions.export_names import GENERAL, general_names, names_a_person, without_suffix
 from labgrade.submissions.submission import Submission
 
@@ -44,31 +43,15 @@ class Clue(NamedTuple):
 
 
 class Lookup:
-    """The students of a class list, by the texts that can stand for them."""
+    """Searches a class list. It is cheap to make, because the list keeps the index."""
 
     def __init__(self, roster: Roster) -> None:
         self._roster = roster
-        self._by_words: dict[tuple[str, ...], list[Student]] = defaultdict(list)
-        self._by_letters: dict[str, list[Student]] = defaultdict(list)
-        self._by_group: dict[str, list[Student]] = defaultdict(list)
-        self._by_group_cell: dict[str, list[Student]] = defaultdict(list)  # Canvas writes "team1" for "Team 1"
-        self._by_user_number: dict[str, list[Student]] = defaultdict(list)
-        self._has_user_numbers = any(student.canvas_id for student in roster.students)
-        for student in roster.students:
-            for name in student.names_in_files:
-                self._by_words[name].append(student)
-            for joined in set(map("".join, student.names_in_files)):
-                self._by_letters[joined].append(student)
-            for number in {student.canvas_id} if self._has_user_numbers else set(student.ids):
-                self._by_user_number[number].append(student)
-            if student.group:
-                self._by_group[_group_key(student.group)].append(student)
-            if student.group_cell:
-                self._by_group_cell[letters(student.group_cell)].append(student)
+        self._index = roster.index
 
     def called(self, text: str) -> list[Student]:
         """The students who have this ID, e-mail address or name."""
-        return _with_same_accents(self._by_letters.get(letters(text), []), text)
+        return _with_same_accents(self._index.by_letters.get(letters(text), []), text)
 
     def support(self, name: ExportName) -> int:
         """How well the class list supports a reading of a file's name.
@@ -76,11 +59,11 @@ class Lookup:
         The result is 2 if its name and its number point to one student, 1 if one of them points to somebody, or else 0.
         """
         if not name.platform:
-            return int(self._has_user_numbers or bool(self._in_text(without_suffix(name.file))))
+            return int(self._index.has_user_numbers or bool(self._in_text(without_suffix(name.file))))
         named = {student.who for student in (*self.called(name.student), *self._members(name.student, name.id))}
         users = self._participants(name.id) if name.platform.numbers_groups else self._users(name.id)
-        is_user = bool(users) and self._has_user_numbers
-        may_be_group = is_user and not self._by_group_cell and not name.is_unusual  # the groups are not known
+        is_user = bool(users) and self._index.has_user_numbers
+        may_be_group = is_user and not self._index.by_group_cell and not name.is_unusual  # the groups are not known
         return 2 if may_be_group or any(user.who in named for user in users) else int(is_user or bool(named))
 
     def clues(self, s: Submission) -> list[Clue]:
@@ -123,7 +106,7 @@ class Lookup:
         """A list from Canvas has Canvas's numbers. An ID in another list may be equal to one of them by chance."""
         number = Clue(s.id, self._users(s.id))
         group = self._exported_group(s, number.students)
-        if self._has_user_numbers:
+        if self._index.has_user_numbers:
             named = group or self._whole(s.student)
             return [*named, number] if named or number.students else []
         named = group or self._in_text(s.student)
@@ -134,21 +117,24 @@ class Lookup:
         return [*named, number]
 
     def _participants(self, number: str) -> list[Student]:
-        return [x for x in self._roster.students if number and re.sub(r"\D", "", x.participant) == number]
+        return self._index.by_participant_number.get(number, [])
 
     def _users(self, number: str) -> list[Student]:
-        return self._by_user_number.get(number, [])
+        return self._index.by_user_number.get(number, [])
 
     def _members(self, group: str, number: str) -> list[Student]:
         """The members of the groups that a platform spells so. An anonymous file has neither a name nor a number."""
-        return self._by_group_cell.get(letters(group), []) if group or number.isdigit() else []
+        return self._index.by_group_cell.get(letters(group), []) if group or number.isdigit() else []
 
     def _exported_group(self, s: Submission, senders: Sequence[Student]) -> list[Clue]:
         """The group after which a platform has named a file. `senders` are the students with the file's user number.
 
         Several groups and students may have the same name in a file. Only the sender tells them apart.
         """
-        members, namesakes = self._members(s.student, s.id), self.called(s.student)
+        members = self._members(s.student, s.id)
+        if not members:
+            return []
+        namesakes = self.called(s.student)
         if namesakes:  # the name is a student's, so it does not show that "Solo" is a real group
             members = [member for member in members if member.group]
         if own := {member.group_cell for member in members if member in senders}:
@@ -164,7 +150,7 @@ class Lookup:
         return self._whole(text) or self._among_other_words(text, general) or self._part_of_name(text, general)
 
     def _whole(self, text: str) -> list[Clue]:
-        members = self._by_group.get(_group_key(text), [])
+        members = self._index.by_group_key.get(group_key(text), [])
         found = [*self.called(text), *members]
         return [Clue(text, found, is_personal=not members)] if found else []
 
@@ -172,10 +158,10 @@ class Lookup:
         all_words = words(text)
         ends = range(len(all_words) + 1)
         spans = [range(first, end) for first in ends for end in ends if first < end]
-        known = {span: part for span in spans if (part := all_words[span.start : span.stop]) in self._by_words}
+        known = {span: part for span in spans if (part := all_words[span.start : span.stop]) in self._index.by_words}
         known = {span: part for span, part in known.items() if len(" ".join(part)) >= MIN_LENGTH}
         longest = [part for span, part in known.items() if not any(set(span) < set(other) for other in known)]
-        clues = [Clue(" ".join(part), _with_same_accents(self._by_words[part], text)) for part in longest]
+        clues = [Clue(" ".join(part), _with_same_accents(self._index.by_words[part], text)) for part in longest]
         if any(set(words(x.name)) <= set(all_words) for clue in clues for x in clue.students if x.name):
             return clues
         # Beside an ID or an address, a first or last name is a clue, too
@@ -185,7 +171,7 @@ class Lookup:
 
     def _part_of_name(self, text: str, general: set[str]) -> list[Clue]:
         part = set(words(text)) - general
-        found = [student for student in self._roster.students if part and part <= set(words(student.name))]
+        found = self._index.with_words_in_name(part)
         is_guess = any(part != set(words(student.name)) for student in found)
         return [Clue(text, _with_same_accents(found, text), is_guess=is_guess)] if found else []
 
@@ -203,7 +189,7 @@ def each_once(clues: Iterable[Clue]) -> list[Student]:
 
 def _with_same_accents(students: list[Student], text: str) -> list[Student]:
     """Among students whose names differ only in accents, those whose name is in the text exactly; or else all."""
-    if len({frozenset(words(student.name)) for student in students}) > 1:
+    if len(students) < 2 or len({frozenset(words(student.name)) for student in students}) > 1:
         return students
     written = unicodedata.normalize("NFC", text).lower()
     names = {
@@ -218,15 +204,13 @@ def _is_named_by_moodle(student: Student, s: Submission) -> bool:
     In an anonymous assignment, it is "Participant". In group assignments of earlier versions of Moodle, the group's
     name comes before it.
     """
+    in_file = letters(s.student) + s.id
+    if letters(student.name) in in_file:  # the usual case needs no other spellings
+        return True
     named = replace(student, ids=(student.participant,), email="")  # "b@x.example" would be in "Team Bos"
-    return not student.name or any("".join(name) in letters(f"{s.student} {s.id}") for name in named.names_in_files)
+    return any("".join(name) in in_file for name in named.names_in_files)
 
 
 def _shares_a_word(student: Student, name: str) -> bool:
     """Whether a name without spaces may be another spelling of the student's. A student without a name fits any."""
     return not student.name or any(len(word) >= MIN_WORD and word in letters(name) for word in words(student.name))
-
-
-def _group_key(group: str) -> str:
-    """The same text for "Group 7", "team7" and "7"."""
-    return re.sub(r"^\D+(?=\d)", lambda found: "" if KINDS.get(found[0]) == "group" else found[0], letters(group))

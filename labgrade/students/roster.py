@@ -27,6 +27,7 @@ from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header
 from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after, is_late_by, means_no_date
+from labgrade.students.student_index import StudentIndex
 from labrpc.harness.wording import listed, shown
 
 MAX_MEGABYTES, MAX_ROWS, MAX_COLUMNS = 20, 50_000, 5_000
@@ -86,7 +87,7 @@ class Student:
         names = (self.name, name, re.sub("['\u2019]", "", name), last_first, hyphenated)
         return list(filter(None, map(words, (*self.ids, self.email, self.email.partition("@")[0], *names))))
 
-    @functools.cached_property
+    @property
     def names_in_files(self) -> set[tuple[str, ...]]:
         """The names, beginning with each of their words. Canvas calls Ada Maria Bos Cruz "boscruzadamaria".
 
@@ -128,7 +129,7 @@ class Roster:
         self._has_platforms_groups = self.platform.lists_groups or is_group_set
         rows = range(self.header + 1, len(self.rows))
         self._dates = Dates(cell for row in rows for cell in self.cells(row, "submitted", "due", "extension"))
-        self.students = [student for row in rows if (student := self._student(row))]
+        self.set_students([student for row in rows if (student := self._student(row))])
         if not self.students:
             raise GradingError(f"{self.file} has a header and no students")
         self.notes += [*self._notes_on_groups(), *self._notes_on_dates()]
@@ -139,6 +140,11 @@ class Roster:
             return cls(read_course_file(file, "a list of students", MAX_MEGABYTES), file.name, meanings)
         except OSError as e:
             raise GradingError(f"{file}: {e.strerror}") from None
+
+    def set_students(self, students: list[Student]) -> None:
+        """Replace the students, and the index that all searches in this list share."""
+        self.students = students
+        self.index = StudentIndex(students)
 
     def unknown_columns(self, assignment: str) -> list[str]:
         """A note about the columns that are not understood, if there are any. Platforms have many of their own."""
