@@ -30,6 +30,7 @@ from labgrade.submissions.submission import Submission
 
 MIN_LENGTH = 4  # characters of an ID or name in step 2; a shorter ID may be the number of something else
 MIN_WORD = 3  # characters of a single word that counts as a part of a name
+NO_NAMES = {"assignment", "code", "copy", "final", "fixed", "homework", "late", "new", "old", "part", "project"}
 
 
 class Clue(NamedTuple):
@@ -39,7 +40,7 @@ class Clue(NamedTuple):
     students: Sequence[Student]
     is_group: bool = False  # whether a platform has named the file after the group of these students
     is_personal: bool = True  # whether the text stands for the students themselves, and not for their group
-    is_guess: bool = False  # whether the text is only a part of their names
+    is_guess: bool = False  # whether the text is only a part of their names; without students, it may be no name
 
 
 class Lookup:
@@ -162,12 +163,17 @@ class Lookup:
         known = {span: part for span, part in known.items() if len(" ".join(part)) >= MIN_LENGTH}
         longest = [part for span, part in known.items() if not any(set(span) < set(other) for other in known)]
         clues = [Clue(" ".join(part), _with_same_accents(self._index.by_words[part], text)) for part in longest]
-        if any(set(words(x.name)) <= set(all_words) for clue in clues for x in clue.students if x.name):
+        names = [set(words(student.name)) for student in each_once(clues)]
+        if not clues or any(len(name) > 1 and name <= set(all_words) for name in names):
             return clues
-        # Beside an ID or an address, a first or last name is a clue, too
+        # Beside an ID, an address or a single name, a first or last name is a clue, too
         rest = [word for word in all_words if len(word) >= MIN_WORD and not any(word in part for part in longest)]
-        more = [clue for word in rest if clues for clue in self._part_of_name(word, general)]
-        return [*clues, *(clue._replace(is_guess=False) for clue in more)]
+        more = [clue._replace(is_guess=False) for word in rest for clue in self._part_of_name(word, general)]
+        is_single_name = len(clues) == 1 and any(clues[0].text in name for name in names)
+        if is_single_name and not more:  # "martin_ott" may be from somebody whom the list lacks, and not from Martin
+            unknown = [word for word in rest if word.isalpha() and word not in general | NO_NAMES]
+            more = [Clue(word, [], is_guess=True) for word in unknown]
+        return [*clues, *more]
 
     def _part_of_name(self, text: str, general: set[str]) -> list[Clue]:
         part = set(words(text)) - general

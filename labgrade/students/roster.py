@@ -206,10 +206,9 @@ class Roster:
         return [shown(cell, NAME) for cell in found if words(cell)]
 
     def _student(self, row: int) -> Student | None:
-        names = self.cells(row, "name")[:1] or [*self.cells(row, "first"), *self.cells(row, "last")]
         ids = list(map(_without_decimals, self.cells(row, "id", "participant")))
         emails = self.cells(row, "email")
-        name = " ".join(names)
+        name = self._name(row)
         whole = " ".join([name, *ids, *emails]).strip()
         if not whole or name == "Points Possible" or self.platform.is_test_student(name):
             return None
@@ -238,6 +237,28 @@ class Roster:
             unread_deadlines=unread_deadlines,
             unread_times=unread_times,
         )
+
+    def _name(self, row: int) -> str:
+        """Beside only a first name, the column Name may have the last name, and the other way round."""
+        name = self.cells(row, "name")[:1]
+        first = self.cells(row, "first")
+        last = self.cells(row, "last")
+        if name and self._has_whole_names:
+            return name[0]
+        return " ".join([*first, *name, *last])
+
+    @functools.cached_property
+    def _has_whole_names(self) -> bool:
+        """Whether the column Name repeats the other columns of names. Most rows decide, because some have nicknames."""
+        if {"first", "last"} <= set(self.columns.values()):
+            return True
+        repeats = []
+        for row in range(self.header + 1, len(self.rows)):
+            name = set(words(" ".join(self.cells(row, "name")[:1])))
+            part = set(words(" ".join(self.cells(row, "first", "last"))))
+            if name and part:
+                repeats.append(part <= name)
+        return 2 * sum(repeats) >= len(repeats)
 
     def _group_cell(self, row: int) -> str:
         """A group's name need not have a letter or digit, but a dash or the like is an empty cell."""

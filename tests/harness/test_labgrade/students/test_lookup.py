@@ -1,0 +1,27 @@
+"""A score goes to a student only if the name of the file fits nobody else."""
+
+import pytest
+
+from support.course.small_course import PASSES
+from support.course.small_course import course as course
+
+
+@pytest.mark.parametrize(
+    ("rows", "file", "student"),
+    [
+        (["Name,Vorname", "Ott,Martin", "Martin,Eva"], "martin_ott.py", "Martin Ott"),
+        (["Name,Surname", "Martin,Ott", "Eva,Martin"], "eva_martin.py", "Eva Martin"),
+        (["Nom,Prénom", "Ott,Martin", "Martin,Eva"], "martin_ott.py", "Martin Ott"),
+        (["Name,First name", "Martin Ott,Marty", "Eva Martin,Eva"], "martin_ott.py", "Martin Ott"),
+        (["Name,Etunimi", "Ott,Martin", "Martin,Eva"], "martin_ott.py", ""),
+        (["Name,Email", "Eva Martin,martin@example.org"], "martin_ott.py", ""),
+        (["Name", "Martin"], "martin_ott.py", ""),
+        (["Name", "Martin", "Ott"], "martin_raft_final_v2.py", "Martin"),
+    ],
+)
+def test_file_is_matched_by_all_parts_of_a_name(course, rows, file, student):
+    course.write("class.csv", "\n".join(rows))
+    course.write(f"in/{file}", PASSES)
+    printed = course.grade("--roster=class.csv")
+    assert [grade["names"] for grade in course.grades().values()] == [student]
+    assert ("questions" in printed) == (not student)
