@@ -1,0 +1,115 @@
+"""The model of a term for test_grade_term.py: what students hand in, and the score that each of them has earned.
+
+It uses nothing of the grader.
+"""
+
+import gzip
+import io
+import tarfile
+from dataclasses import dataclass, replace
+
+from support.course.instant_judge import SKELETON
+from support.course.submissions import zipped
+
+TESTS = {"TestOne2A": 1, "TestTwo2A": 2, "TestFour2A": 4}  # with their points
+ALL_POINTS = 7
+PENALTY = 0.1
+MAX_BYTES = 100_000  # stands for the grader's limit
+
+
+def raft(points, comment):
+    """A Raft for the instant judge, which passes the tests that it names."""
+    passed = [test for test, worth in TESTS.items() if points & worth]
+    return f"def Make(*arguments):\n    return {passed}  # {comment}\n"
+
+
+def pack(form, files):
+    """Return the uploads for some files."""
+    if form == "loose":
+        return files
+    if form == "zip":
+        return {"lab.zip": zipped(io.BytesIO(), {"/": "", **files}).getvalue()}
+    if form == "zip in a tar":
+        files = pack("zip", files)
+    data = io.BytesIO()
+    with tarfile.open(fileobj=data, mode="w:gz") as archive:
+        for name, text in files.items():
+            content = text.encode() if isinstance(text, str) else text
+            info = tarfile.TarInfo(name)
+            info.size = len(content)
+            archive.addfile(info, io.BytesIO(content))
+    return {"lab.tar.gz": data.getvalue()}
+
+
+FORMS = ["loose", "zip", "tar", "zip in a tar"]
+CLEAR_LAYOUTS = {  # the grader has nothing to ask. The work is the first file
+    "alone": lambda work, backup: {"raft.py": work},
+    "with data": lambda work, backup: {"raft.py": f"{work}# reads settings.json", "settings.json": "{}"},
+    "with a log": lambda work, backup: {"raft.py": work, "run.log.gz": gzip.compress(b"term 1", mtime=0)},
+    "with a copy": lambda work, backup: {"raft.py": work, "copy.py": work},
+    "saved as text": lambda work, backup: {"raft.py.txt": work, "skeleton.py": SKELETON},
+}
+LAYOUTS = CLEAR_LAYOUTS | {
+    "with a backup": lambda work, backup: {"raft.py": work, "raft_old.py": backup},
+    "with a packed backup": lambda work, backup: {
+        "raft.py": work,
+        "old.zip": pack("zip", {"raft.py": backup})["lab.zip"],
+    },
+    "with a huge log": lambda work, backup: {"raft.py": work, "debug.log": bytes(MAX_BYTES + 1)},
+    "backup in its place": lambda work, backup: {"final.py": work, "raft.py": backup},
+    "no usual name": lambda work, backup: {"two.py": work, "one.py": backup},
+    "unreadable": lambda work, backup: {"work.rar": work, "raft.py": backup},
+    "beside the skeleton": lambda work, backup: {"work.pdf": work, "raft.py": SKELETON},
+}
+
+
+@dataclass(frozen=True)
+class Attempt:
+    number: int
+    points: int
+    layout: str
+    form: str
+    is_mixed: bool = False  # whether its download was unpacked over an earlier attempt
+
+    @property
+    def files(self):
+        return LAYOUTS[self.layout](raft(self.points, self.number), raft(self.points // 2, f"old {self.number}"))
+
+    @property
+    def work(self):
+        return next(iter(self.files))
+
+
+@dataclass(frozen=True)
+class Standing:
+    """What the staff has told the grader about a student."""
+
+    attempt: Attempt | None = None
+    download: str = ""  # the folder of the attempt
+    sent_points: int | None = None  # of a file that counts in its place
+    is_answered: bool = False
+    is_removed: bool = False
+    is_late: bool | None = None
+
+    def score(self, has_extension):
+        """The true score; None if the student must have none."""
+        if self.attempt is None or self.is_removed:
+            return None
+        points = self.attempt.points if self.sent_points is None else self.sent_points
+        is_late = not has_extension if self.is_late is None else self.is_late
+        return round(points * (1 - PENALTY), 2) if is_late else points
+
+    def needs_no_answer(self):
+        if self.is_answered or self.sent_points is not None:
+            return True
+        has_all_points = self.attempt.work == "raft.py" and self.attempt.points == ALL_POINTS
+        return not self.attempt.is_mixed and (self.attempt.layout in CLEAR_LAYOUTS or has_all_points)
+
+    def after_reading(self, attempt, download):
+        """The possible standings after the grader has seen an attempt. Decisions hold until the files change."""
+        unchanged = replace(self, attempt=attempt, download=download)
+        changed = Standing(attempt, download, is_late=self.is_late)
+        if attempt == self.attempt:
+            return {unchanged}
+        has_only_lost_old_files = self.attempt and attempt.number == self.attempt.number
+        return {unchanged, self, changed} if has_only_lost_old_files else {changed}
