@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 import traceback
 import zlib
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, get_args
 
 import msgspec
@@ -160,7 +160,13 @@ class Record:
         return getattr(self, field)
 
     def changed(self, **fields: Any) -> Record:
-        return replace(self, **fields)
+        """Like `dataclasses.replace`, but several times as fast. The grader changes each record that it reads."""
+        if unknown := fields.keys() - vars(self).keys():
+            raise TypeError(f"a record has no field {min(unknown)}")
+        record = object.__new__(type(self))
+        vars(record).update(vars(self), **fields)
+        record.__post_init__()
+        return record
 
 
 class Kind(NamedTuple):

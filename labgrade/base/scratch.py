@@ -18,7 +18,7 @@ import os
 import shutil
 import signal
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import BinaryIO
 
@@ -106,6 +106,22 @@ def replace_file(file: Path, data: bytes) -> None:
             new.unlink()
         e.filename = e.filename or str(file)  # the error of a full disk names no file
         raise
+
+
+def update_file(file: Path, data: bytes) -> None:
+    """Like `replace_file`, but leave an equal file alone. A command changes few of a large class's pages."""
+    with contextlib.suppress(OSError):
+        if file.read_bytes() == data:
+            return
+    replace_file(file, data)
+
+
+def keep_only(folder: Path, names: Iterable[str]) -> None:
+    """Make a folder, or remove all from it except the files with these names. Raises OSError."""
+    folder.mkdir(exist_ok=True)
+    for name in set(os.listdir(folder)).difference(names):
+        shutil.rmtree(folder / name, ignore_errors=True)
+        (folder / name).unlink(missing_ok=True)
 
 
 def _create(file: Path) -> BinaryIO:

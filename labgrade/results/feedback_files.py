@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shutil
 import zipfile
 from collections.abc import Sequence
 from pathlib import Path
 
+from labgrade.base.scratch import keep_only, update_file
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, own_file
 from labgrade.students.matching import Matches
 from labgrade.students.roster import Student
@@ -16,15 +16,15 @@ from labgrade.submissions.submission import Submission
 def write_feedback(out: Path, submissions: Sequence[Submission], matches: Matches) -> list[str]:
     """Copy the pages of these submissions. Return the submissions whose page the zip has. Raises OSError."""
     folder, archive = own_file(out, FEEDBACK), own_file(out, FEEDBACK_ZIP)
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir(exist_ok=True)
+    keep_only(folder, [f"{s.name}.html" for s in submissions])
     names = {s.name: _name_in_zip(s, matches.students.get(s.name, ())) for s in submissions}
     unfinished = archive.with_name(f"{archive.name}.part")  # a zip with only some of the pages would look complete
     with zipfile.ZipFile(unfinished, "w", zipfile.ZIP_DEFLATED) as whole:
         for submission, name in names.items():
-            page = shutil.copyfile(out / submission / "feedback.html", folder / f"{submission}.html")
+            page = (out / submission / "feedback.html").read_bytes()
+            update_file(folder / f"{submission}.html", page)
             if name and name not in whole.NameToInfo:
-                whole.write(page, name)
+                whole.writestr(name, page)
     unfinished.replace(archive)
     if not whole.namelist():
         archive.unlink()

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
-from labgrade.base.scratch import replace_file
+from labgrade.base.scratch import replace_file, update_file
 from labgrade.results.gradebooks import write_csv
 from labgrade.results.grades import Grade, TestGrade, as_stored, could_not_be_graded, grade, is_finished, paper_summary
 from labgrade.results.gradescope_results import gradescope_results
@@ -72,8 +72,8 @@ def _grade_with_files(graded_class: GradedClass, graded: Graded) -> Grade:
 
 
 def _write_texts(folder: Path, g: Grade, rule: str) -> None:
-    replace_file(folder / "results.json", json.dumps(gradescope_results(g, rule), indent=1).encode())
-    replace_file(folder / "feedback.txt", ("\n".join(describe_grade(g, rule)) + "\n").encode(errors="replace"))
+    update_file(folder / "results.json", json.dumps(gradescope_results(g, rule), indent=1).encode())
+    update_file(folder / "feedback.txt", ("\n".join(describe_grade(g, rule)) + "\n").encode(errors="replace"))
 
 
 def _keep_files(folder: Path, g: Grade) -> None:

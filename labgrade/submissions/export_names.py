@@ -56,6 +56,7 @@ def without_suffix(file: str) -> str:
     return re.sub(r"(\.tar)?\.\w+$", "", file)
 
 
+@functools.cache
 def general_names(piece: Piece) -> set[str]:
     """The names of files that any student may use for a piece, in lower case and without suffixes."""
     return GENERAL | {Path(file).stem.lower() for file in piece.usual_files}

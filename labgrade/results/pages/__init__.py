@@ -17,14 +17,13 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import shutil
 import statistics
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from labgrade.base.policy import MODES, Grading
-from labgrade.base.scratch import replace_file
+from labgrade.base.scratch import keep_only, update_file
 from labgrade.platforms import platform_called
 from labgrade.results.grades import Grade, has_score, on_class_scale
 from labgrade.results.pages.anonymous import anonymize
@@ -61,15 +60,14 @@ def write_pages(out: Path, grades: Sequence[Grade], grading: Grading, agenda: Ag
     grades = list(map(on_class_scale, grades))
     for g in grades:
         files = _logs_and_pictures(g, out / g.name, grading)
-        replace_file(out / g.name / "feedback.html", _feedback(g, grading, files))
-    replace_file(out / "index.html", _class_page(grades, grading, agenda))
+        update_file(out / g.name / "feedback.html", _feedback(g, grading, files))
+    update_file(out / "index.html", _class_page(grades, grading, agenda))
     anonymous = out / "anonymous"
-    shutil.rmtree(anonymous, ignore_errors=True)
-    anonymous.mkdir()
     hidden = anonymize(grades, grading.syllabus.piece)
+    keep_only(anonymous, [f"{g.name}.html" for g in hidden])
     for g in hidden:
-        replace_file(anonymous / f"{g.name}.html", _feedback(g, grading, {}))
-    replace_file(anonymous / "index.html", _class_page(hidden, grading, None))
+        update_file(anonymous / f"{g.name}.html", _feedback(g, grading, {}))
+    update_file(anonymous / "index.html", _class_page(hidden, grading, None))
 
 
 def _feedback(g: Grade, grading: Grading, files: Mapping[str, str]) -> bytes:

@@ -31,12 +31,14 @@ def _hide(g: Grade, own: str, piece: Piece) -> Grade:
     names |= {word for word in re.split(r"\W+", f"{g.student} {g.names}") if len(word) > 2}
     personal = [name for name in names if names_a_person(name, piece)]
     found = "|".join(map(re.escape, sorted(personal, key=len, reverse=True))) or r"(?!)"
-    whole_words = re.compile(rf"(?<![^\W_])(?:{found})(?![^\W_])", re.IGNORECASE)  # an underscore separates words
+    whole_words = rf"(?<![^\W_])(?:{found})(?![^\W_])"  # an underscore separates words
 
     def hidden(text: str) -> str:
-        if g.reason and text == g.reason:
+        if not text:  # most grades have no text, and compiling the pattern takes long
+            return ""
+        if text == g.reason:
             return f"no {piece.name} could be read from this submission"
-        return FILE.sub(piece.usual_files[0], whole_words.sub(own, text))
+        return FILE.sub(piece.usual_files[0], re.sub(whole_words, own, text, flags=re.IGNORECASE))
 
     tests = []
     for t in g.tests:
