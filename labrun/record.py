@@ -161,7 +161,7 @@ class Record:
 
     def changed(self, **fields: Any) -> Record:
         """Like `dataclasses.replace`, but several times as fast. The grader changes each record that it reads."""
-        if unknown := fields.keys() - vars(self).keys():
+        if unknown := fields.keys() - self.__dataclass_fields__.keys():
             raise TypeError(f"a record has no field {min(unknown)}")
         record = object.__new__(type(self))
         vars(record).update(vars(self), **fields)
