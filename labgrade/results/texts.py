@@ -216,7 +216,9 @@ def _address(m: Message) -> str:
 def ungraded_submissions(grades: Iterable[Grade], matches: Matches) -> list[Message]:
     """The messages for the submissions that could not be graded, or whose solution cannot start."""
     found = []
-    for g in filter(could_not_be_graded, grades):
+    for g in grades:
+        if g.withheld or not could_not_be_graded(g):  # the staff answers a question first
+            continue
         emails = tuple(student.email for student in matches.students.get(g.name, ()) if student.email)
         text = f"Your submission could not be graded: {(g.reason or first_failure(g)).rstrip('.')}."
         found.append(Message(g.name, matches.names(g.name) or g.student or g.name, emails, text))

@@ -75,7 +75,7 @@ def kind_of_archive(file: IO[bytes], name: str) -> Kind:
     file.seek(0)
     if head[:4] in (b"PK\x03\x04", b"PK\x05\x06"):
         return "zip"
-    if head[257:262] == b"ustar" or any(map(head.startswith, MAGIC)):
+    if _is_plain_tar(head) or any(map(head.startswith, MAGIC)):
         return "tar"
     return kind_by_name(name)
 
@@ -105,6 +105,7 @@ class _Member(NamedTuple):
     size: int
     is_folder: bool
     open: Callable[[], IO[bytes]] | None  # None for a link or a special file
+    original: str = ""  # of a hard link: the path of an earlier member
 
 
 def list_members(copy: Copy, file: IO[bytes], kind: Kind) -> list[str]:
@@ -132,7 +133,16 @@ def unpack(copy: Copy, file: IO[bytes], kind: Kind, paths: Sequence[str], below:
                 continue
             parts = _safe_parts(member.path)
             if parts and not any(map(is_ignored, parts)):
-                _add_member(copy, member, below + "/".join(parts), origin)
+                _add_member(copy, _resolve_link(copy, member, below), below + "/".join(parts), origin)
+
+
+def _resolve_link(copy: Copy, member: _Member, below: str) -> _Member:
+    """Turn a hard link to a file of the copy into an ordinary member, as it is in a folder."""
+    original = below + "/".join(_safe_parts(member.original))
+    if original not in copy.files:
+        return member
+    path = copy.root / original
+    return member._replace(size=path.stat().st_size, open=lambda: path.open("rb"))
 
 
 def _safe_parts(path: str) -> list[str]:
@@ -217,16 +227,29 @@ def _name_of(info: zipfile.ZipInfo) -> str:
 
 
 def _members_of_tar(copy: Copy, file: IO[bytes]) -> Iterator[_Member]:
-    head = file.read(6)
-    file.seek(0)
-    content = next((decompress(file) for magic, decompress in MAGIC.items() if head.startswith(magic)), file)
-    stream = _Bounded(content, copy)
+    before = copy.decompressed
+    stream = _Bounded(_decompressed(file), copy)
     with tarfile.open(mode="r|", fileobj=cast(IO[bytes], stream)) as whole:
         while (info := whole.next()) is not None:
             whole.members = []  # type: ignore[attr-defined]  # tarfile would keep them all
             opener: Any = functools.partial(whole.extractfile, info) if info.isreg() else None
-            yield _Member(info.name, info.size, info.isdir(), opener)
+            yield _Member(info.name, info.size, info.isdir(), opener, info.linkname if info.islnk() else "")
     _verify_checksum(stream)
+    bytes_after_members = copy.decompressed - before - whole.offset
+    if 0 < bytes_after_members < tarfile.BLOCKSIZE:  # tarfile takes a part of a header for the end
+        raise EOFError("unexpected end of data")
+
+
+def _decompressed(file: IO[bytes]) -> Reader:
+    head = file.read(tarfile.BLOCKSIZE)
+    file.seek(0)
+    if _is_plain_tar(head):  # it begins with a name, which may look like a sign of compression
+        return file
+    return next((decompress(file) for magic, decompress in MAGIC.items() if head.startswith(magic)), file)
+
+
+def _is_plain_tar(head: bytes) -> bool:
+    return head[257:262] == b"ustar"
 
 
 def _verify_checksum(stream: Reader) -> None:

@@ -22,6 +22,7 @@ from labrun.solution.in_folder import LAB, TooMuchSource
 RESERVED = LAB - {lab.package for lab in LABS if lab.yields_parts}
 """The names that mean the lab's modules in a submission. They never change, because stored gradings depend on them."""
 
+_TEXT_FILE = re.compile(r"\.txt$|\.py\.\w+$")  # may have Python in it: raft.txt, raft.py.new
 _YIELDING = {lab.package for lab in LABS if lab.sign_of_package}  # packages that a student's module may replace
 
 
@@ -69,7 +70,7 @@ def _find_strays(copy: Copy, piece: Piece, work: Mapping[Piece, Work]) -> tuple[
             accounted_for.update(map(folder.code, folder.modules(other, main)))
     entries = "|".join(entry.name for entry in piece.entry_points)
     definition = re.compile(rf"^def ({entries})\(|^from .* as ({entries})\b".encode(), re.MULTILINE)
-    names = {*folder.without_tests(), *(name for name in copy.files if name.endswith(".txt"))}
+    names = {*folder.without_tests(), *(name for name in copy.files if _TEXT_FILE.search(name))}
     names.update(name for name in folder.python if posixpath.basename(name) in piece.usual_files)
     strays = []
     with contextlib.suppress(TooMuchSource):
@@ -94,7 +95,7 @@ def _find_piece(copy: Copy, piece: Piece, chosen: Collection[str]) -> Work:
     folder, entry = copy.folder, piece.entry_points[0].name
     try:
         found = folder.find(piece)
-        if copy.unreadable and not found.is_own:  # the work may be in there
+        if copy.unreadable and not found.candidates:  # the work may be in there
             return Work(reason=copy.unreadable[0])
         if not found.candidates:
             return Work(reason=_why_missing(copy, piece))
@@ -109,8 +110,9 @@ def _find_piece(copy: Copy, piece: Piece, chosen: Collection[str]) -> Work:
         return Work(others=others, reason=f"{copy.label} holds {several}: hand in only your own {piece.name}")
     if piece.is_one_file and (problem := folder.problem(piece, main)):
         where = one_line(copy.own_name) or f"{one_line(main)} in {copy.label}"
-        is_open = others and main not in chosen
-        return Work(others=(main, *others) if is_open else (), reason=f"{where} {problem}")
+        if others and main not in chosen:
+            return Work(others=(main, *others), reason=f"{where} {problem} (left out: {listed(others)})")
+        return Work(reason=f"{where} {problem}")
     files = folder.modules(piece, main)
     outlines = []
     for name in files:

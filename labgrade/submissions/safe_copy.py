@@ -110,7 +110,7 @@ class Copy:
 
     def skip(self, name: str, reason: str) -> None:
         """Note a file that the copy lacks. If the submission loses points, the grader asks about it."""
-        self.skipped.append(one_line(name))
+        self.skipped.append(name)
         self.note(f"left out {one_line(name)}: {reason}")
 
     def store(self, name: str, file: Reader, size: int, origin: Path) -> None:

@@ -270,7 +270,7 @@ def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions, piec
         digest=copy.digest(),
         only_file=copy.digest_of_only_file(),
         content=copy.digest_of_only_file() or copy.digest(),
-        skipped=tuple(copy.skipped),
+        skipped=tuple(one_line(name) for name in copy.skipped if not copy.folder.is_of_lab(name)),
         renamed=copy.renamed,
         notes=copy.notes(),
         doubts=(*s.doubts, *copy.unreadable),

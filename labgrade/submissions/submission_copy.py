@@ -37,6 +37,7 @@ from labgrade.submissions.safe_copy import (
     without_python_suffix,
 )
 from labrpc.harness.wording import one_line
+from labrun.solution.in_folder import Folder
 
 MAX_NESTING = 8  # of archives in archives; an archive can contain itself
 UNSUPPORTED = (".rar", ".7z", ".py.gz", ".py.bz2", ".py.xz")
@@ -147,6 +148,8 @@ def _unpack_archives(copy: Copy) -> None:
     examined: set[str] = set()
     for _ in range(MAX_NESTING):
         archives = _find_archives(copy, sorted(copy.files.keys() - examined))
+        if not archives:
+            break
         examined = copy.files.keys() - {archive.name for archive in archives}
         if len(archives) == 1 and not any(map(_is_module, examined)):
             _unpack_in_place(copy, archives[0])
@@ -160,14 +163,16 @@ def _find_archives(copy: Copy, names: Collection[str]) -> list[_Archive]:
     is_alone = len(copy.files) == 1
     has_modules = any(map(_is_module, copy.files))
     label = copy.label
+    folder = Folder(copy.root, copy.files)
     archives = []
     for name in names:
         if name.lower().endswith(UNSUPPORTED):
             copy.skip(name, "the grader unpacks only zips and tars")
         # Beside modules, a wheel or a document is data, although it is a zip
-        may_be_archive = is_alone or not has_modules or kind_by_name(name)
+        has_other_suffix = posixpath.splitext(name)[1] and not kind_by_name(name)
+        may_be_archive = is_alone or not (has_modules and has_other_suffix)
         kind = _kind_of(copy, name) if may_be_archive else ""
-        if not kind:
+        if not kind or folder.is_of_lab(name):  # the lab's own tests have archives
             continue
         copy.label = _describe(kind, name)
         try:
@@ -199,7 +204,7 @@ def _describe(kind: Kind, name: str) -> str:
 
 
 def _note_unreadable(copy: Copy, name: str, refusal: Refused) -> None:
-    copy.skipped.append(one_line(name))
+    copy.skipped.append(name)
     copy.unreadable.append(str(refusal))
 
 

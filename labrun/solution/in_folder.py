@@ -69,7 +69,7 @@ class Folder:
         """`max_file` and `max_total` limit the bytes that are parsed."""
         self.root = root
         self._all = {name for name in files if name.endswith(".py")}
-        self.python = sorted(name for name in self._all if not self._is_of_lab(name))
+        self.python = sorted(name for name in self._all if not self.is_of_lab(name))
         self._max_file = max_file
         self._left = max_total
         self._parsed: dict[bytes, ParsedFile] = {}
@@ -79,7 +79,7 @@ class Folder:
         """The files in a student's folder, without those of tools."""
         return cls(root, itertools.islice(_list_files(root), MAX_FILES))
 
-    def _is_of_lab(self, name: str) -> bool:
+    def is_of_lab(self, name: str) -> bool:
         """Whether a file belongs to the harness, the tools or the tests in a copy of the lab or of one package."""
         path = PurePosixPath(name)
         for folder, part in zip(reversed(path.parents), path.with_suffix("").parts, strict=True):

@@ -51,6 +51,9 @@ NAMES_MINE = {"labrpc/__init__.py": "", "pyproject.toml": '[tool.pytest.ini_opti
         ({"raft.py": FAILS, "final.zip": b"PK\3\4"}, "left out: final.zip"),
         ({"raft.py": FAILS, "raft.txt": PASSES, "tests/raft.py": OLD}, "left out: raft.txt, tests/raft.py"),
         ({"raft.py": FAILS, "final.py": "from impl import build as Make"}, "left out: final.py"),
+        ({"raft.py": SKELETON, "final.zip": b"PK\3\4"}, "left out: final.zip"),
+        ({"raft.py": FAILS, "raft.py.new": PASSES}, "left out: raft.py.new"),
+        ({"raft.py": FAILS, "final": zipped(io.BytesIO(), {"mine.py": PASSES}).getvalue()}, "/mine.py"),
         ({"raft.py": FAILS, "final.7z": "7z"}, "left out: final.7z"),
         ({"raft.py": FAILS, "caf\udce9.py": PASSES}, "left out: caf"),
         ({"mine.py": FAILS, "raft/raft.py": PASSES, **NAMES_MINE}, "left out: raft/raft.py"),
@@ -99,3 +102,21 @@ def test_accepting_all_files_counts_no_draft_and_a_choice_keeps_an_accepted_draf
     assert "is 'draft'" in course.run("accept", "out", "--all")
     assert "left out: final.py. Confirm" in course.run("accept", "out", "ada")
     assert "question" not in course.run("regrade", "out", "ada", "--file=final.py")
+
+
+def test_links_and_archives_of_the_labs_own_tests_cause_no_question(course):
+    folder(Path("in/ada"), {"raft/raft.py": FAILS, "labrpc/__init__.py": "", "tests/lab.zip": b"PK\3\4"})
+    Path("in/ada/tests/link.py").symlink_to("lab.zip")
+    course.grade()
+    assert not withheld(course)
+
+
+@pytest.mark.parametrize("file", ["./raft.py", "shardctrler/server_new.py", "in/ada/shardctrler/server_new.py"])
+def test_one_file_cannot_replace_a_submission_of_several_pieces(course, monkeypatch, file):
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestBasic": "4A"})
+    folder(Path("in/ada"), {"raft.py": PASSES, **CONTROLLER, "shardctrler/server_new.py": f"{SERVER}NEW = 1"})
+    course.write("raft.py", FAILS)
+    course.grade()
+    assert "copy the submission into a new folder" in course.run("regrade", "out", "ada", "--file", file, status=2)
+    course.run("return", "out")
+    assert course.scores() == {"ada": 10}

@@ -51,7 +51,7 @@ def test_person_chooses_if_nothing_tells_the_order(course: SmallCourse, first: s
     course.write(second, PASSES)
     assert "hoose with `regrade out " in course.grade(files="in*/*")
     assert not [*Path("out").glob("[mc]*.csv"), *Path("out").glob("feedback.zip"), *Path("out/feedback").iterdir()]
-    assert "has no such Raft" in course.run("regrade", "out", "12", "--file", "other.py", status=2)
+    assert "has no such candidate" in course.run("regrade", "out", "12", "--file", "other.py", status=2)
     course.run("regrade", "out", "12", "--file", answer)
     assert "questions" not in course.grade(files="in*/*")  # the decision is kept
     assert list(course.scores().values()) == [10]

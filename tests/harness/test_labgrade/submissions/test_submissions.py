@@ -835,3 +835,14 @@ def test_paths_of_any_bytes_get_unique_names(names: list[bytes]) -> None:
     found = look([os.fsdecode(b"/nonexistent/" + name) for name in names])
     assert len({s.name.casefold() for s in found}) == len(names)
     assert all(s.reason.isprintable() or s.name == "nonexistent" for s in found if s.reason)
+
+
+def test_tar_may_have_hard_links_and_any_first_name_but_no_cut_header(tmp_path):
+    source = folder(tmp_path / "BZhang", {"backup": MAKE})
+    (source / "raft.py").hardlink_to(source / "backup")
+    with tarfile.open(tmp_path / "whole.tar", "w", format=tarfile.USTAR_FORMAT) as archive:
+        archive.add(source, source.name)
+    (tmp_path / "cut.tar").write_bytes((tmp_path / "whole.tar").read_bytes()[: 3 * tarfile.BLOCKSIZE + 100])
+    whole, cut = look([tmp_path / "whole.tar", tmp_path / "cut.tar"])
+    assert whole.how == "BZhang/raft.py in the tar whole.tar"
+    assert "unexpected end of data" in cut.reason
