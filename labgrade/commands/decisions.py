@@ -120,6 +120,8 @@ def assign(folder: GradesFolder, name: str, student: str) -> None:
         who = listed(list(found.values())) or "nobody in the class list"
         raise GradingError(f"{one_line(student)} fits {who}: write the student's whole ID, e-mail address or name")
     folder.news.append(f"{s.name} is from {found.popitem()[1]} from now on")
+    if s.receipt and s.decisions.assigned:
+        s = s.deciding(assigned_before=(*s.decisions.assigned_before, s.decisions.assigned))
     return_class(folder, roster, [s.deciding(assigned=student)])
 
 

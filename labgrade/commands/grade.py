@@ -39,7 +39,7 @@ from labgrade.store.grades_folder import (
 )
 from labgrade.store.intake import with_facts
 from labgrade.store.kept_roster import is_kept, keep_roster
-from labgrade.store.resubmissions import examine_again
+from labgrade.store.resubmissions import examine_again, with_receipt
 from labgrade.students.matching import match
 from labgrade.students.open_questions import open_question
 from labgrade.students.readings import NameReader
@@ -99,7 +99,7 @@ def prepare_regrade(stored: Submission, read: NameReader, roster: Roster | None,
     s = examine_again(stored, read)
     if s is not None:
         receipt = read_receipts([s.path]).get(s.path, s.receipt)
-        s = by_todays_rules(replace(s, receipt=receipt))
+        s = by_todays_rules(with_receipt(s, receipt))
     elif file:
         s = stored
     else:

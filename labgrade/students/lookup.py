@@ -30,6 +30,7 @@ from labgrade.submissions.submission import Submission
 
 MIN_LENGTH = 4  # characters of an ID or name in step 2; a shorter ID may be the number of something else
 MIN_WORD = 3  # characters of a single word that counts as a part of a name
+YEAR = re.compile(r"20\d\d")
 NO_NAMES = {"assignment", "code", "copy", "final", "fixed", "homework", "late", "new", "old", "part", "project"}
 
 
@@ -78,10 +79,12 @@ class Lookup:
         text = stem if names_a_person(stem, s.piece) else s.path.parent.name
         return self._whole(s.path.name) or self._in_text(text, general_names(s.piece))
 
-    def clues_about(self, submitter: Submitter) -> list[Clue]:
+    def clues_about(self, submitter: Submitter, s: Submission) -> list[Clue]:
         """The clues in Gradescope's record of a student. A class list need not have all three, or spell them alike."""
         id, email, name = (Clue(text, self.called(text)) for text in (submitter.id, submitter.email, submitter.name))
         found = [clue for clue in (id, email, name) if clue.students]
+        if found == [name] and not s.release and _may_be_namesake(submitter, name.students[0]):
+            return [name, id, email]
         is_stranger = submitter.name and not any(_shares_a_word(student, submitter.name) for student in id.students)
         return [id, name] if found == [id] and is_stranger else found  # the same number may be a coincidence
 
@@ -170,7 +173,9 @@ class Lookup:
         rest = [word for word in all_words if len(word) >= MIN_WORD and not any(word in part for part in longest)]
         more = [clue._replace(is_guess=False) for word in rest for clue in self._part_of_name(word, general)]
         is_single_name = len(clues) == 1 and any(clues[0].text in name for name in names)
-        if is_single_name and not more:  # "martin_ott" may be from somebody whom the list lacks, and not from Martin
+        is_year = all(YEAR.fullmatch(clue.text) for clue in clues)
+        # "martin_ott" may be from somebody whom the list lacks, and not from Martin
+        if (is_single_name or is_year) and not more:
             unknown = [word for word in rest if word.isalpha() and word not in general | NO_NAMES]
             more = [Clue(word, [], is_guess=True) for word in unknown]
         return [*clues, *more]
@@ -220,3 +225,9 @@ def _is_named_by_moodle(student: Student, s: Submission) -> bool:
 def _shares_a_word(student: Student, name: str) -> bool:
     """Whether a name without spaces may be another spelling of the student's. A student without a name fits any."""
     return not student.name or any(len(word) >= MIN_WORD and word in letters(name) for word in words(student.name))
+
+
+def _may_be_namesake(submitter: Submitter, student: Student) -> bool:
+    """Whether both have an ID and an address, so that one of these should fit beside the name."""
+    ids = set(student.ids) - {student.participant, student.canvas_id, student.email}
+    return all((submitter.id, submitter.email, ids, student.email))

@@ -61,6 +61,7 @@ class Student:
     deadlines: tuple[datetime, ...] = ()  # the due date and the extension, as far as they can be read
     unread_deadlines: tuple[str, ...] = ()  # the cells of the others, as in "'Friday' under Extension"
     unread_times: tuple[str, ...] = ()  # the same for the column Submitted
+    name_cell: str = ""  # the column Name alone, which may have only a part of `name`
 
     @property
     def who(self) -> object:
@@ -84,7 +85,7 @@ class Student:
         name = " ".join(reversed(self.name.split(", ", 1)))  # "Bos, Ada"; for "Ada Bos, Jr." `self.name` is right
         last_first = " ".join([*words(name)[-1:], *words(name)[:-1]])
         hyphenated = " ".join(reversed(name.rpartition(" ")))  # "Al-Sayed Fatima", not "Sayed Fatima Al"
-        names = (self.name, name, re.sub("['\u2019]", "", name), last_first, hyphenated)
+        names = (self.name, name, re.sub("['\u2019]", "", name), last_first, hyphenated, self.name_cell)
         return list(filter(None, map(words, (*self.ids, self.email, self.email.partition("@")[0], *names))))
 
     @property
@@ -132,7 +133,7 @@ class Roster:
         self.set_students([student for row in rows if (student := self._student(row))])
         if not self.students:
             raise GradingError(f"{self.file} has a header and no students")
-        self.notes += [*self._notes_on_groups(), *self._notes_on_dates()]
+        self.notes += [*self._notes_on_groups(), *self._notes_on_similar_rows(), *self._notes_on_dates()]
 
     @classmethod
     def read(cls, file: Path, meanings: Meanings = NO_MEANINGS) -> Roster:
@@ -160,6 +161,18 @@ class Roster:
         if not (shared := listed([repr(cell) for cell, count in counts.items() if cell and count > 1])):
             return []
         return [f"{self.file}: students with {shared} in the column Group have no group; rename a real group"]
+
+    def _notes_on_similar_rows(self) -> list[str]:
+        """Say how the grader reads rows that may or may not mean the same student or group."""
+        notes = []
+        rows_by_name = Counter(student.name for student in self.students if not (student.ids or student.email))
+        if names := [name for name, count in rows_by_name.items() if count > 1]:
+            notes.append(f"{self.file}: rows with the same name count as one student ({listed(names)}); add IDs")
+        groups = sorted({student.group for student in self.students})
+        spellings = Counter(map(str.casefold, groups))
+        if similar := [repr(group) for group in groups if spellings[group.casefold()] > 1]:
+            notes.append(f"{self.file}: {listed(similar)} count as different groups; spell a group in one way")
+        return notes
 
     def _notes_on_dates(self) -> list[str]:
         """Name the cells that should be dates. labgrade.students.lateness asks if a score depends on one."""
@@ -221,6 +234,7 @@ class Roster:
         return Student(
             row=row,
             name=name,
+            name_cell="".join(self.cells(row, "name")[:1]),
             ids=tuple(ids),
             email=next(iter([*emails, *filter(EMAIL.fullmatch, ids)]), ""),
             group="" if means_no_group(group) else group,

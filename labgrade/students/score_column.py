@@ -23,7 +23,7 @@ class ScoreColumn:
         self.title = "".join(roster.titles[self.index : self.index + 1]) or assignment or "Score"
 
     def is_excused(self, student: Student) -> bool:
-        return self._roster.cell(student.row, self.index) in ("EX", "N/A")
+        return self._roster.cell(student.row, self.index).upper() in ("EX", "EXCUSED", "N/A")
 
     def is_locked(self, student: Student) -> bool:
         """Whether the platform's import will skip the student's score."""

@@ -166,3 +166,50 @@ def test_entry_without_submitters_and_a_quote_in_the_first_column_are_read(expor
     export.write(METADATA, f"submission_2001:\n{output}  :submitters:\n{ADA}submission_102:\n  :submitters: \n")
     assert "cannot be read" not in export.grade("--roster", "class.csv")
     assert export.upload() == {"Ada Bos": "10"}
+
+
+EARLY, LATER = "2026-12-01 10:00:00 Z", "2026-12-30 10:00:00 Z"
+NICKNAMES = "  - :name: Addy\n  - :name: Benny\n"
+
+
+def test_each_unclear_submitter_takes_one_assign_until_the_group_changes(export):
+    export.write(METADATA, entry(2001, CY + NICKNAMES))
+    export.grade("--roster=class.csv")
+    assert "does not get the score" in export.run("assign", "out", "fox", "0101")
+    assert "does not get the score" not in export.run("assign", "out", "fox", "102")
+    assert len(export.upload()) == 3
+    export.write(METADATA, entry(102, CY, LATER))
+    export.grade()
+    assert export.upload() == {"Cý Fox": "0"}
+
+
+def test_namesake_with_another_id_and_address_is_asked_about(export):
+    export.write(METADATA, entry(2001, ADA.replace("0101", "7777").replace("ada@", "abos2@")))
+    assert "'7777' fits nobody" in export.grade("--roster=class.csv")
+    assert export.upload() == {}
+
+
+@pytest.mark.parametrize(("folder", "time", "points"), [("in", EARLY, "10"), ("b", LATER, "10"), ("b", EARLY, "0")])
+def test_earlier_attempt_counts_again_if_a_later_export_lists_it(export, folder, time, points):
+    export.grade("--roster=class.csv")
+    export.write(f"{folder}/submission_7/raft.py", PASSES)
+    export.write(f"{folder}/submission_metadata.yml", entry(7, CY, EARLY) + entry(2001, ADA + BEN, time))
+    export.grade(files=f"{folder}/*")
+    assert export.upload()["Cý Fox"] == points
+
+
+def test_older_attempt_of_a_group_counts_for_its_other_member(export):
+    export.grade("--roster=class.csv", files="in/*102")
+    export.write(METADATA, entry(2001, ADA + CY, EARLY))
+    export.grade()
+    assert export.upload()["Ada Bos"] == "10"
+    assert export.upload().get("Cý Fox") != "0"
+
+
+def test_new_partner_shares_the_file_that_the_staff_has_chosen(export):
+    export.grade("--roster=class.csv", files="in/*102")
+    export.write("sent.py", PASSES)
+    export.run("regrade", "out", "fox", "--file=sent.py")
+    export.write(METADATA, entry(102, CY + ADA))
+    export.grade()
+    assert export.upload() == {"Ada Bos": "10", "Cý Fox": "10"}

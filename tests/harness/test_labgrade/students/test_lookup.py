@@ -15,6 +15,10 @@ from support.course.small_course import course as course
         (["Name,First name", "Martin Ott,Marty", "Eva Martin,Eva"], "martin_ott.py", "Martin Ott"),
         (["Name,Etunimi", "Ott,Martin", "Martin,Eva"], "martin_ott.py", ""),
         (["Name,Email", "Eva Martin,martin@example.org"], "martin_ott.py", ""),
+        (["Name,Vorname", "Schmidt,Eva"], "lab2_schmidt.py", "Eva Schmidt"),
+        (["Name,Vorname", "Martin,Eva"], "martin_ott.py", ""),
+        (["Name,ID", "Tim Wu,2026"], "zoe_king_2026.py", ""),
+        (["Name,ID", "Tim Wu,2026"], "raft_2026.py", "Tim Wu"),
         (["Name", "Martin"], "martin_ott.py", ""),
         (["Name", "Martin", "Ott"], "martin_raft_final_v2.py", "Martin"),
     ],
@@ -25,3 +29,13 @@ def test_file_is_matched_by_all_parts_of_a_name(course, rows, file, student):
     printed = course.grade("--roster=class.csv")
     assert [grade["names"] for grade in course.grades().values()] == [student]
     assert ("questions" in printed) == (not student)
+
+
+def test_rows_and_groups_that_the_staff_may_mean_otherwise_get_a_note(course):
+    course.write("class.csv", "Name,Group\nWei Li,Team 1\nWei Li,2\nAda Bos,team 1\n")
+    course.write("groups.csv", "Name,Group\nAda Bos,3\n")
+    course.write("in/ada_bos.py", PASSES)
+    printed = course.grade("--roster=class.csv", "--groups=groups.csv")
+    assert "count as one student (Wei Li)" in printed
+    assert "'Team 1', 'team 1' count as different groups" in printed
+    assert "the groups in groups.csv count, although class.csv has others" in printed
