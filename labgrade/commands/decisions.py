@@ -7,6 +7,7 @@ from collections.abc import Collection, Sequence
 from labgrade.base.errors import GradingError
 from labgrade.commands.grade import return_class
 from labgrade.platforms.common import NOT_HANDED_IN, Status
+from labgrade.platforms.gradescope import Submitter
 from labgrade.results.file_questions import doubtful_work
 from labgrade.results.grades import grade, pieces_in_question, why_withheld
 from labgrade.store.graded_class import GradedClass
@@ -16,6 +17,7 @@ from labgrade.students.lookup import Lookup
 from labgrade.students.matching import find, match
 from labgrade.students.readings import NameReader, choices
 from labgrade.students.roster import Roster
+from labgrade.students.student import Student
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, one_line
 
@@ -119,10 +121,31 @@ def assign(folder: GradesFolder, name: str, student: str) -> None:
     if len(found) != 1:
         who = listed(list(found.values())) or "nobody in the class list"
         raise GradingError(f"{one_line(student)} fits {who}: write the student's whole ID, e-mail address or name")
-    folder.news.append(f"{s.name} is from {found.popitem()[1]} from now on")
-    if s.receipt and s.decisions.assigned:
-        s = s.deciding(assigned_before=(*s.decisions.assigned_before, s.decisions.assigned))
-    return_class(folder, roster, [s.deciding(assigned=student)])
+    label = found.popitem()[1]
+    if submitters := _submitters_meant(s, called[0], Lookup(roster)):
+        partners = dict(s.decisions.partners) | {submitter.key: student for submitter in submitters}
+        s = s.deciding(partners=tuple(partners.items()), assigned="")
+        names = listed([submitter.label for submitter in submitters])
+        folder.news.append(f"in {s.name}, {label} stands for {names} from now on")
+    else:
+        s = s.deciding(assigned=student)
+        folder.news.append(f"{s.name} is from {label} from now on")
+    return_class(folder, roster, [s])
+
+
+def _submitters_meant(s: Submission, student: Student, lookup: Lookup) -> list[Submitter]:
+    """Return the unclear submitters from Gradescope for whom `assign` names a student."""
+    submitters = s.receipt.submitters if s.receipt else ()
+    unclear = [submitter for submitter in submitters if not lookup.students_for(submitter, s)]
+    answers = dict(s.decisions.partners)
+    for submitter in unclear:
+        if student in lookup.called(answers.get(submitter.key, "")):  # the command is a repetition
+            return [submitter]
+    unanswered = [submitter for submitter in unclear if submitter.key not in answers]
+    if not unanswered:  # the command corrects the last answer
+        return unclear[-1:]
+    is_member = any(student in lookup.students_for(submitter, s) for submitter in submitters)
+    return unanswered if is_member else unanswered[:1]
 
 
 def _with_senders(s: Submission, senders: dict[str, str]) -> Submission:

@@ -32,7 +32,8 @@ def read_manifest(folder: Path, name: str) -> dict[str, Any]:
     if not manifest.exists() and (labgrade / "plugin.py").exists() and not (labgrade / "__main__.py").exists():
         manifest = TEMPLATES / "first_release.json"
     if not manifest.is_file():
-        raise GradingError(f"there is no file {manifest}: --update needs a folder made by handout")
+        advice = "--update needs a folder made by handout; for a lab of your own, add --lab"
+        raise GradingError(f"there is no file {manifest}: {advice}")
     return dict(json.loads(manifest.read_text()))
 
 

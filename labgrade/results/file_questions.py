@@ -36,6 +36,8 @@ def doubtful_work(s: Submission, pieces: Iterable[Piece]) -> dict[Piece, Work]:
 def question_before_trials(s: Submission, pieces: Iterable[Piece], out: str) -> str:
     """The question about a submission in which no rule chooses a download or a piece; "" if there is none."""
     command = f"regrade {out} {s.name} --file"
+    if s.undecided and s.release:
+        return "an earlier version could not choose among its files. Run `grade` again"
     if s.undecided:
         return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{command} FOLDER`"
     for piece, work in s.work_on(pieces).items():

@@ -19,9 +19,10 @@ from labgrade.base.scratch import replace_file
 from labgrade.platforms.common import Platform, Score
 from labgrade.results.grades import Grade
 from labgrade.students.matching import Matches
-from labgrade.students.roster import Roster, Student
+from labgrade.students.roster import Roster
 from labgrade.students.roster_columns import IDENTIFYING
 from labgrade.students.score_column import ScoreColumn, scaled
+from labgrade.students.student import Student
 
 
 def write_csv(file: Path, header: Sequence[str], rows: Iterable[Iterable[object]], encoding: str = "utf-8") -> None:

@@ -22,7 +22,8 @@ from labgrade.results.grades import (
     read_grades,
 )
 from labgrade.students.matching import Matches, joined_names
-from labgrade.students.roster import Roster, Student
+from labgrade.students.roster import Roster
+from labgrade.students.student import Student
 from labrpc.harness.wording import counted, listed, shown_seeds
 from labrun.catalog.record import Piece
 from labrun.command_line import shell

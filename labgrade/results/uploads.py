@@ -23,8 +23,9 @@ from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, S
 from labgrade.students.lateness import questions_about_lateness
 from labgrade.students.matching import Matches
 from labgrade.students.open_questions import questions_about_groups
-from labgrade.students.roster import Roster, Student
+from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
+from labgrade.students.student import Student
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import alike
 from labgrade.submissions.submission import Submission

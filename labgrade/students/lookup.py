@@ -14,16 +14,18 @@ if the class list is not from the same platform.
 
 from __future__ import annotations
 
+import itertools
 import re
 import unicodedata
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 from labgrade.base.spelling import letters, words
 from labgrade.platforms.common import ExportName
 from labgrade.platforms.gradescope import Submitter
-from labgrade.students.roster import Roster, Student
+from labgrade.students.roster import Roster
+from labgrade.students.student import Student
 from labgrade.students.student_index import group_key
 from labgrade.submissions.export_names import GENERAL, general_names, names_a_person, without_suffix
 from labgrade.submissions.submission import Submission
@@ -55,6 +57,10 @@ class Lookup:
         """The students who have this ID, e-mail address or name."""
         return _with_same_accents(self._index.by_letters.get(letters(text), []), text)
 
+    def assigned(self, text: str) -> list[Student]:
+        """The students whom a stored `assign` means. An earlier release may have stored only a part of the name."""
+        return self.called(text) or self._index.by_name_cell.get(words(text), [])
+
     def support(self, name: ExportName) -> int:
         """How well the class list supports a reading of a file's name.
 
@@ -77,7 +83,16 @@ class Lookup:
         stem = without_suffix(s.path.name)
         # A folder such as "ada.bos" has no suffix, so its whole name comes first
         text = stem if names_a_person(stem, s.piece) else s.path.parent.name
-        return self._whole(s.path.name) or self._in_text(text, general_names(s.piece))
+        clues = self._whole(s.path.name) or self._in_text(text, general_names(s.piece))
+        if s.release and not clues:  # the score stays with the student whom that release has found, with a question
+            cells = self._index.by_name_cell
+            clues = [Clue(" ".join(part), cells[part], is_guess=True) for part in _longest_parts(text, cells)]
+        return clues
+
+    def students_for(self, submitter: Submitter, s: Submission) -> list[Student]:
+        """The rows of the only student who fits Gradescope's record; none if that is unclear."""
+        students = fitting_all(self.clues_about(submitter, s))
+        return students if len({student.who for student in students}) == 1 else []
 
     def clues_about(self, submitter: Submitter, s: Submission) -> list[Clue]:
         """The clues in Gradescope's record of a student. A class list need not have all three, or spell them alike."""
@@ -90,7 +105,7 @@ class Lookup:
 
     def _assigned_clues(self, s: Submission) -> list[Clue]:
         """The staff has named a student. If the file's name fits several groups, that also tells which one it is."""
-        student = Clue(s.decisions.assigned, self.called(s.decisions.assigned))
+        student = Clue(s.decisions.assigned, self.assigned(s.decisions.assigned))
         group = self._exported_group(s, student.students) if s.platform else []
         return [*group, student] if group and group != self._exported_group(s, ()) else [student]
 
@@ -160,11 +175,7 @@ class Lookup:
 
     def _among_other_words(self, text: str, general: set[str]) -> list[Clue]:
         all_words = words(text)
-        ends = range(len(all_words) + 1)
-        spans = [range(first, end) for first in ends for end in ends if first < end]
-        known = {span: part for span in spans if (part := all_words[span.start : span.stop]) in self._index.by_words}
-        known = {span: part for span, part in known.items() if len(" ".join(part)) >= MIN_LENGTH}
-        longest = [part for span, part in known.items() if not any(set(span) < set(other) for other in known)]
+        longest = _longest_parts(text, self._index.by_words)
         clues = [Clue(" ".join(part), _with_same_accents(self._index.by_words[part], text)) for part in longest]
         names = [set(words(student.name)) for student in each_once(clues)]
         if not clues or any(len(name) > 1 and name <= set(all_words) for name in names):
@@ -185,6 +196,17 @@ class Lookup:
         found = self._index.with_words_in_name(part)
         is_guess = any(part != set(words(student.name)) for student in found)
         return [Clue(text, _with_same_accents(found, text), is_guess=is_guess)] if found else []
+
+
+def _longest_parts(text: str, keys: Container[tuple[str, ...]]) -> list[tuple[str, ...]]:
+    """The sequences of words in a text that are among `keys`, except those inside a longer one."""
+    all_words = words(text)
+    parts = {}  # by the positions of their words
+    for first, end in itertools.combinations(range(len(all_words) + 1), 2):
+        part = all_words[first:end]
+        if part in keys and len(" ".join(part)) >= MIN_LENGTH:
+            parts[frozenset(range(first, end))] = part
+    return [part for positions, part in parts.items() if not any(positions < other for other in parts)]
 
 
 def fitting_all(clues: Sequence[Clue]) -> list[Student]:

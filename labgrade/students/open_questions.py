@@ -9,7 +9,7 @@ from labgrade.base.spelling import letters, words
 from labgrade.platforms.common import NOT_HANDED_IN, ExportName
 from labgrade.students.matching import Matches
 from labgrade.students.readings import choices
-from labgrade.students.roster import Student
+from labgrade.students.student import Student
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, one_line
 

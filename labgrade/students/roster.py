@@ -14,7 +14,6 @@ import itertools
 import re
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
@@ -27,6 +26,7 @@ from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header
 from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after, is_late_by, means_no_date
+from labgrade.students.student import Student
 from labgrade.students.student_index import StudentIndex
 from labrpc.harness.wording import listed, shown
 
@@ -38,64 +38,6 @@ SUMMARY = re.compile(
     "durchschnitt|moyenne|somme|promedio|suma|media|somma|gemiddelde|totaal)s?(score|grade|mark|point)?s?"
 )
 """The label of a row that is no student's, in the form of `letters`."""
-
-
-@dataclass(frozen=True)
-class Student:
-    """A row of the class list."""
-
-    row: int  # its place in the table, from 0
-    name: str  # as the class list has it; "" if it has only IDs
-    ids: tuple[str, ...]  # also login names
-    email: str
-    group: str  # "" if the student has none
-    late: bool | None  # None if the class list does not tell
-    participant: str = ""  # Moodle's identifier, such as "Participant 1234", which is also one of the `ids`
-    canvas_id: str = ""  # Canvas's number for the user, if the class list is from there; also one of the `ids`
-    has_due_date: bool = False
-    has_extension: bool = False
-    status: Status = ""
-    group_cell: str = ""  # `group`, or a platform's own name for a group that is called "Solo" or the like
-    time: str = ""  # of the attempt that `late` describes, as the class list writes it
-    submission: str = ""  # Gradescope's number for that attempt
-    deadlines: tuple[datetime, ...] = ()  # the due date and the extension, as far as they can be read
-    unread_deadlines: tuple[str, ...] = ()  # the cells of the others, as in "'Friday' under Extension"
-    unread_times: tuple[str, ...] = ()  # the same for the column Submitted
-    name_cell: str = ""  # the column Name alone, which may have only a part of `name`
-
-    @property
-    def who(self) -> object:
-        """Identify the student. A class list may have a row for each group that the student is in."""
-        return self.name, self.ids or self.email
-
-    @property
-    def label(self) -> str:
-        return self.name or self.email or self.ids[0]
-
-    @property
-    def label_with_row(self) -> str:
-        return f"{self.label} (row {self.row + 1})"
-
-    @functools.cached_property
-    def names(self) -> list[tuple[str, ...]]:
-        """The words of the IDs, the e-mail address, the part before its @, and the name in both orders.
-
-        Moodle omits apostrophes in file names: "John OBrien".
-        """
-        name = " ".join(reversed(self.name.split(", ", 1)))  # "Bos, Ada"; for "Ada Bos, Jr." `self.name` is right
-        last_first = " ".join([*words(name)[-1:], *words(name)[:-1]])
-        hyphenated = " ".join(reversed(name.rpartition(" ")))  # "Al-Sayed Fatima", not "Sayed Fatima Al"
-        names = (self.name, name, re.sub("['\u2019]", "", name), last_first, hyphenated, self.name_cell)
-        return list(filter(None, map(words, (*self.ids, self.email, self.email.partition("@")[0], *names))))
-
-    @property
-    def names_in_files(self) -> set[tuple[str, ...]]:
-        """The names, beginning with each of their words. Canvas calls Ada Maria Bos Cruz "boscruzadamaria".
-
-        `labgrade.students.matching.find` ignores them: a middle name would make the beginning of another student's
-        ambiguous.
-        """
-        return {(*name[first:], *name[:first]) for name in self.names for first in range(len(name))}
 
 
 class Roster:

@@ -7,7 +7,8 @@ import math
 import re
 
 from labgrade.base.errors import GradingError
-from labgrade.students.roster import Roster, Student
+from labgrade.students.roster import Roster
+from labgrade.students.student import Student
 
 
 class ScoreColumn:

@@ -5,13 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
 from labgrade.base.spelling import letters, words
 from labgrade.students.roster_columns import KINDS
-
-if TYPE_CHECKING:
-    from labgrade.students.roster import Student
+from labgrade.students.student import Student
 
 MAX_TEAM = 8  # students; a larger group is a section of the course, whose members hand in individually
 
@@ -35,6 +33,10 @@ class StudentIndex:
     @cached_property
     def by_letters(self) -> dict[str, list[Student]]:
         return self._table(lambda student: map("".join, student.names_in_files))
+
+    @cached_property
+    def by_name_cell(self) -> dict[tuple[str, ...], list[Student]]:
+        return self._table(lambda student: [words(student.name_cell)])
 
     @cached_property
     def by_participant_number(self) -> dict[str, list[Student]]:

@@ -13,7 +13,7 @@ class Decisions:
 
     late: bool | None = None  # `--late` or `--on-time`; None if the staff has not decided
     assigned: str = ""  # `assign`: the ID, e-mail address or name of its author
-    assigned_before: tuple[str, ...] = ()  # earlier values of `assigned`; a group from Gradescope may need several
+    partners: tuple[tuple[str, str], ...] = ()  # `assign`: unclear submitters (Submitter.key), each with a student
     senders: tuple[tuple[str, str], ...] = ()  # `assign`: file names with several readings, each with the chosen sender
     rejected: tuple[str, ...] = ()  # `regrade --file`: keys of versions that lost (labgrade.submissions.last_attempt)
     chosen: tuple[tuple[str, str], ...] = ()  # `regrade --file`, `accept`: main files, each with Submission.digest

@@ -22,7 +22,7 @@ from labrun.solution.in_folder import LAB, TooMuchSource
 RESERVED = LAB - {lab.package for lab in LABS if lab.yields_parts}
 """The names that mean the lab's modules in a submission. They never change, because stored gradings depend on them."""
 
-_TEXT_FILE = re.compile(r"\.txt$|\.py\.\w+$")  # may have Python in it: raft.txt, raft.py.new
+_TEXT_FILE = re.compile(r"\.txt$|\.py(\.\w+|~)$")  # may have Python in it: raft.txt, raft.py.new
 _YIELDING = {lab.package for lab in LABS if lab.sign_of_package}  # packages that a student's module may replace
 
 

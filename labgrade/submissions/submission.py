@@ -290,7 +290,7 @@ def take(submission: Submission, destination: Path) -> None:
     A process that starts there finds the solution with its option and `submission.solution`. Raises Refused if
     the submission has changed since `look`.
     """
-    if submission.release:
+    if submission.release and submission.digest:
         is_unchanged = rebuild_old_copy(submission, submission.handed_in, destination) is not None
     else:
         copy = Copy(destination, submission.piece)

@@ -23,7 +23,7 @@ from typing import NamedTuple
 
 from labrun.catalog import LABS, PIECES
 from labrun.catalog.record import Piece
-from labrun.lab_files import HOME, LAB_MODULES, PACKAGES, SOLUTIONS, STUDENT_PACKAGES, has_references, module_of
+from labrun.lab_files import HOME, LAB_MODULES, PACKAGES, SOLUTIONS, STUDENT_PACKAGES, TOOLS, has_references, module_of
 from labrun.solution.needed_files import imported_by, with_modules
 from labrun.solution.parsed_file import ParsedFile, outline_of
 from labrun.toml_text import parse_toml
@@ -84,6 +84,8 @@ class Folder:
         path = PurePosixPath(name)
         for folder, part in zip(reversed(path.parents), path.with_suffix("").parts, strict=True):
             if part in LAB and part not in STUDENT_PACKAGES and self._is_lab(folder):
+                return True
+            if part == TOOLS and self._is_lab(folder / TOOLS):  # in the handout of a course's own lab
                 return True
             if part in _HARNESS and (folder.name in STUDENT_PACKAGES or self._has(folder, "api.py", "config.py")):
                 return True

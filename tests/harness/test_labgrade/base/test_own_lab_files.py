@@ -156,7 +156,15 @@ def test_copy_of_the_solution_is_noted_but_not_a_module_that_all_students_get(co
 @needs_sandbox
 def test_class_is_graded_without_a_word_about_raft(course, capsys):
     reads = f"assert open({str(course / 'counters/counter.py')!r}).read()\n"
-    write(course, {"ann.py": COUNTER, "ben/counter.py": FILES["start.py"], "cy.py": reads + COUNTER, "dan.py": "x = 1"})
+    write(
+        course,
+        {
+            "ann.py": COUNTER,
+            "ben/counter.py": FILES["start.py"] + "\nBEGUN = 1\n",
+            "cy.py": reads + COUNTER,
+            "dan.py": "x = 1",
+        },
+    )
     command = ["grade", "ann.py", "ben", "cy.py", "dan.py", "--policy", "policy.toml", "--out", "out", "-n", "1"]
     assert main(command) == 0
     assert main(["explain", "out", "ben"]) == main(["status", "out"]) == main(["return", "out"]) == 0
@@ -167,7 +175,7 @@ def test_class_is_graded_without_a_word_about_raft(course, capsys):
     text = "\n".join([output, *pages, (course / "out/grades.csv").read_text()])
     assert "Counters, parts one and more" in text
     assert not OF_RAFT.findall(re.sub(r"sha256-\S+|\S*/\S*", "", text))
-    assert main(["grade", "ann.py", "--out", "out", "--sim", "--seed", "1"]) == 2  # not with another lab
+    assert main(["grade", "ann.py", "--out", "out", "--policy", "2A"]) == 2  # not with another lab
 
 
 @pytest.mark.slow

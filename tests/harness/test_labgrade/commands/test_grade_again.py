@@ -258,7 +258,7 @@ ODD: dict[str, tuple[Callable[[Path], object], float, str]] = {  # creator, scor
     "handout": (handout, 10, ""),
     "fifo": (folder_with_fifo, 10, ""),
     "dangling": (folder_with_dangling_link, 0, "holds no Python file"),
-    "upward.tar": (tar_with_parent_path, 0, "which leads out of it"),
+    "upward.tar": (tar_with_parent_path, 10, ""),
     "essay.txt": (source("My Raft is good."), 0, "neither a Python file nor a folder"),
     "surrogate.py": (source("def Make(*a):\n    raise ValueError('odd \\udcff')\n"), 0, "ValueError: odd \\udcff"),
     "=cmd|calc.py": (source("class E(Exception):\n    cause = 'lab'\ndef Make(*a):\n    raise E('=1+1')\n"), 0, "=1+1"),

@@ -175,8 +175,10 @@ NICKNAMES = "  - :name: Addy\n  - :name: Benny\n"
 def test_each_unclear_submitter_takes_one_assign_until_the_group_changes(export):
     export.write(METADATA, entry(2001, CY + NICKNAMES))
     export.grade("--roster=class.csv")
-    assert "does not get the score" in export.run("assign", "out", "fox", "0101")
-    assert "does not get the score" not in export.run("assign", "out", "fox", "102")
+    for student, questions in [("0101", 1), ("ada@x.example", 1), ("103", 0), ("102", 0), ("102", 0)]:
+        assert export.run("assign", "out", "fox", student).count("does not get the score") == questions
+    export.write(METADATA, entry(2001, CY.replace("Fox", "M. Fox") + NICKNAMES))
+    export.grade()
     assert len(export.upload()) == 3
     export.write(METADATA, entry(102, CY, LATER))
     export.grade()
@@ -193,8 +195,11 @@ def test_namesake_with_another_id_and_address_is_asked_about(export):
 def test_earlier_attempt_counts_again_if_a_later_export_lists_it(export, folder, time, points):
     export.grade("--roster=class.csv")
     export.write(f"{folder}/submission_7/raft.py", PASSES)
+    export.write(f"{folder}/submission_2001/raft.py", PASSES)
     export.write(f"{folder}/submission_metadata.yml", entry(7, CY, EARLY) + entry(2001, ADA + BEN, time))
     export.grade(files=f"{folder}/*")
+    assert export.upload()["Cý Fox"] == points
+    export.grade()
     assert export.upload()["Cý Fox"] == points
 
 

@@ -52,6 +52,7 @@ NAMES_MINE = {"labrpc/__init__.py": "", "pyproject.toml": '[tool.pytest.ini_opti
         ({"raft.py": FAILS, "raft.txt": PASSES, "tests/raft.py": OLD}, "left out: raft.txt, tests/raft.py"),
         ({"raft.py": FAILS, "final.py": "from impl import build as Make"}, "left out: final.py"),
         ({"raft.py": SKELETON, "final.zip": b"PK\3\4"}, "left out: final.zip"),
+        ({"raft.py": FAILS, "raft.py~": PASSES}, "left out: raft.py~"),
         ({"raft.py": FAILS, "raft.py.new": PASSES}, "left out: raft.py.new"),
         ({"raft.py": FAILS, "final": zipped(io.BytesIO(), {"mine.py": PASSES}).getvalue()}, "/mine.py"),
         ({"raft.py": FAILS, "final.7z": "7z"}, "left out: final.7z"),
@@ -104,8 +105,9 @@ def test_accepting_all_files_counts_no_draft_and_a_choice_keeps_an_accepted_draf
     assert "question" not in course.run("regrade", "out", "ada", "--file=final.py")
 
 
-def test_links_and_archives_of_the_labs_own_tests_cause_no_question(course):
+def test_files_of_the_labs_own_tests_and_tools_cause_no_question(course):
     folder(Path("in/ada"), {"raft/raft.py": FAILS, "labrpc/__init__.py": "", "tests/lab.zip": b"PK\3\4"})
+    folder(Path("in/ben"), {"mine.py": FAILS, "labtools/labrpc/__init__.py": "", "labtools/raft/raft.py": OLD})
     Path("in/ada/tests/link.py").symlink_to("lab.zip")
     course.grade()
     assert not withheld(course)

@@ -60,3 +60,10 @@ def test_older_upload_does_not_replace_a_newer_one_that_is_gone(course):
     shutil.rmtree("in2")
     course.grade(files="in1/*")
     assert course.scores() == {"ada_12": 10}
+
+
+@pytest.mark.parametrize("file", ["raft.py.bak", "in/ada/raft.py.bak"])
+def test_file_that_is_no_module_is_refused(course, file):
+    folder(Path("in/ada"), {"raft.py": FAILS, "raft.py.bak": PASSES})
+    course.grade()
+    assert "cannot run under this name" in course.run("regrade", "out", "ada", "--file", file, status=2)

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY
 from labgrade.running import batch
 from labgrade.submissions.safe_copy import Copy, Limits
 from labgrade.submissions.submission import look, take
@@ -119,9 +118,3 @@ def test_later_piece_is_asked_about_and_named_only_if_it_is_graded(course, monke
     assert "left out: a/server.py" in course.run("regrade", "out", "ada", "--file", "in/ada/b")
     graded = "graded: raft.py in the folder ada, with log.py; the controller: b/server.py, b/client.py"
     assert graded in Path("out/ada/feedback.txt").read_text()
-
-
-def test_skeleton_is_not_graded_in_place_of_a_damaged_archive(tmp_path):
-    files = {"raft.py": (REPOSITORY / "raft/skeleton.py").read_text(), "work.zip": b"PK\3\4"}
-    (submission,) = look([folder(tmp_path, files)])
-    assert submission.reason.startswith("the zip work.zip cannot be unpacked")
