@@ -52,6 +52,7 @@ class Server:
     starts: list[j.Start] = field(default_factory=list)
     crashes: dict[int, float] = field(default_factory=dict)  # by incarnation, s
     saves: list[j.Saved] = field(default_factory=list)
+    late_saves: list[j.Saved] = field(default_factory=list)  # after a crash; they matter only if they race with it
     connected: list[tuple[float, bool]] = field(default_factory=list)  # s; false also in the minority of a partition
 
     def was_connected(self, since: float, until: float) -> bool:
@@ -138,7 +139,11 @@ class TrialModel(ABC, Generic[CallType, ServerType]):
         self._cut_off.discard(e.server)
 
     def see_saved(self, e: j.Saved) -> None:
-        self.servers[e.server].saves.append(e)
+        server = self.servers[e.server]
+        if e.incarnation in server.crashes:
+            server.late_saves.append(e)
+        else:
+            server.saves.append(e)
 
     def see_died(self, e: j.Died) -> None:
         self.errors.append(e.what)

@@ -15,7 +15,7 @@ Variable = tuple[str, ...]
 """The attributes on the way to a value, without indices and keys: ("peers", "next") for `self.peers[i].next`."""
 
 Guard = tuple[Line, bool]
-"""An `if` or a `while`, and the outcome that its condition must have."""
+"""An `if` or a `while`, and the outcome that its condition must have; or a `for`, which must have an item."""
 
 Span = tuple[int, int, int, int]
 """The line and column at which an expression begins, and at which it ends."""
@@ -54,7 +54,9 @@ class Code:
         """The operands of a line's condition, without `self.`. Constants and the whole condition are left out."""
         test = _condition_of(self._statement(line))
         whole = test.operand if isinstance(test, ast.UnaryOp) else test
-        parts = (part for part in operands_of(test) if part is not whole) if test else ()
+        parts = [part for part in operands_of(test) if part is not whole] if test else []
+        if test and self.is_for(line):
+            parts = operands_of_loop(test)
         return {span_of(part): ast.unparse(part).replace("self.", "") for part in parts if not name_of(part).isupper()}
 
     def parts_of_condition(self, line: Line) -> dict[str, Line]:
@@ -122,7 +124,10 @@ class Code:
     def is_wait(self, line: Line) -> bool:
         """Whether a line calls `wait_for` with a lambda."""
         statement = self._statement(line)
-        return not hasattr(statement, "test") and _condition_of(statement) is not None
+        return (
+            not isinstance(statement, ast.If | ast.While | ast.Assert | ast.For)
+            and _condition_of(statement) is not None
+        )
 
     def is_setting(self, line: Line) -> bool:
         """Whether a condition reads no argument or local variable, as `if DEBUG:` does.
@@ -139,6 +144,16 @@ class Code:
 
     def is_loop(self, line: Line) -> bool:
         return isinstance(self._statement(line), ast.While)
+
+    def is_for(self, line: Line) -> bool:
+        return isinstance(self._statement(line), ast.For)
+
+    def local_writers(self, line: Line) -> list[Line]:
+        """The earlier lines that assign the local variables which a line reads, even if none has run."""
+        names = self.names_read(line)
+        nodes = (node for function in self._source.functions_at(line)[:1] for node in ast.walk(function))
+        stores = (node for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store))
+        return [self._lines[node] for node in stores if node.id in names and node.lineno < line.number]
 
     def variables_read(self, line: Line) -> list[Variable]:
         """The fields that a line reads: first itself, then through its helpers and local variables."""
@@ -214,6 +229,8 @@ class Code:
                 if isinstance(node, ast.stmt) and node in block:
                     if isinstance(parent, ast.If | ast.While):
                         before.append((self._lines[parent], block is parent.body))
+                    elif isinstance(parent, ast.For) and block is parent.body:
+                        before.append((self._lines[parent], True))
                     before += [guard for earlier in block[: block.index(node)] for guard in self._exits(earlier)]
             found = before + found
         return found
@@ -291,9 +308,11 @@ def _nodes_in_head(statement: ast.stmt | None) -> list[ast.AST]:
 
 
 def _condition_of(statement: ast.stmt | None) -> ast.expr | None:
-    """The test of a statement, or the predicate that it passes to `wait_for` as a lambda."""
+    """The test of a statement, the items of a `for`, or the predicate that it passes to `wait_for` as a lambda."""
     if isinstance(statement, ast.If | ast.While | ast.Assert):
         return statement.test
+    if isinstance(statement, ast.For):
+        return statement.iter
     for call in _nodes_in_head(statement):
         match call:
             case ast.Call(func=ast.Attribute(attr="wait_for"), args=[ast.Lambda(body=predicate), *_]):
@@ -313,6 +332,16 @@ def operands_of(test: ast.expr) -> list[ast.expr]:
         case ast.Constant() | ast.Starred():
             return []
     return [test] if hasattr(test, "lineno") else []  # the race detector adds nodes without a place
+
+
+def operands_of_loop(items: ast.expr) -> list[ast.expr]:
+    """Return the expressions that decide how many items a `for` has, such as the limits of a `range` or a slice."""
+    match items:
+        case ast.Call(func=ast.Name(), args=arguments):
+            return [operand for argument in arguments for operand in operands_of_loop(argument)]
+        case ast.Subscript(slice=ast.Slice(lower, upper)):
+            return [operand for limit in (lower, upper) if limit for operand in operands_of(limit)]
+    return operands_of(items)
 
 
 def span_of(node: ast.expr) -> Span:

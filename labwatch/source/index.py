@@ -14,6 +14,7 @@ from __future__ import annotations
 import ast
 import functools
 import os
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -67,6 +68,15 @@ class Source:
             whole._names[path] = own, short_name(own, whole._paths)
         own, name = whole._names[path]
         return Line(own, number, function, name)
+
+    def lines_named_in(self, text: str) -> list[Line]:
+        """Return the lines that a message names as FILE:LINE, so that a report can show each line that it speaks of."""
+        lines = []
+        for path in self._paths:
+            name = re.escape(self.line(path, 0).name)
+            for number in re.findall(rf"(?<![\w/]){name}:(\d+)", text):
+                lines.append(self.enclosed(self.line(path, int(number))))
+        return lines
 
     # --- nodes ---
 

@@ -35,7 +35,8 @@ __tracebackhide__ = True
 MAX_STACK = 6  # lines of an Origin
 VARIABLE_DEPTH = 3  # of the copies of local variables
 
-_HOOKS = ("wrote", "changed", "called", "built", "read", "decided", "waited", "raised")
+_HOOKS = ("wrote", "changed", "called", "built", "read", "decided", "looped", "waited", "raised")
+_REPORTED = (0, 0, 0, 0), None  # ends the operands of a loop whose beginning has been recorded
 _RAISE = f"{PREFIX}raise"  # the attribute in which an exception carries its Raise
 _EVENTS_WITH_ORIGIN = (j.Sent, j.Began, j.Ended, j.Delivered, j.Saved, j.Said, j.Took, j.MadeSnapshot)
 _WRAPPER = inspect.CO_NESTED | inspect.CO_VARARGS  # the flags of a function like `def wrapper(*args)`
@@ -272,12 +273,24 @@ class Recorder:
         return result
 
     def _decided(self, target: object, outcome: bool, operands: list[tuple[Span, Value]]) -> None:
-        owner = _owner_of(self._nodes.get(id(target)))
-        if owner is not None and not self._is_setting(line := self._line(next(self._frames()))):
-            self._refresh(owner, line)
-            time, changes = self._now(), len(self.recording.changes)
-            decision = Decision(owner, time, self._journal.count, self._thread()[1], line, outcome, changes, operands)
+        if decision := self._decision(target, outcome, operands):
             self.recording.decisions.append(decision)
+
+    def _looped(self, target: object, has_item: bool, operands: list[tuple[Span, Value]]) -> None:
+        """A `for` calls this before each round and at its end. The first call tells whether the loop is empty."""
+        if operands and operands[-1] is _REPORTED:
+            return
+        if decision := self._decision(target, has_item, operands.copy()):
+            self.recording.loops.append(decision)
+        operands.append(_REPORTED)
+
+    def _decision(self, target: object, outcome: bool, operands: list[tuple[Span, Value]]) -> Decision | None:
+        owner = _owner_of(self._nodes.get(id(target)))
+        if owner is None or self._is_setting(line := self._line(next(self._frames()))):
+            return None
+        self._refresh(owner, line)
+        changes = len(self.recording.changes)
+        return Decision(owner, self._now(), self._journal.count, self._thread()[1], line, outcome, changes, operands)
 
     @_guarded
     def _compare(self, node: Node, name: str | None, appended: bool = False, parts_too: bool = False) -> None:

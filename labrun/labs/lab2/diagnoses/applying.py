@@ -139,7 +139,7 @@ def _restored_sizes(server: RaftServer, incarnation: int) -> set[int]:
     The harness copies the saved state shortly after a crash, so a later save of the old instance may be lost.
     """
     sizes = {0}
-    for saved in server.saves:
+    for saved in sorted([*server.saves, *server.late_saves], key=lambda saved: saved.number):
         if saved.incarnation < incarnation:
             is_certain = saved.time < server.crashes.get(saved.incarnation, math.inf)
             sizes = {saved.snapshot} if is_certain else sizes | {saved.snapshot}

@@ -157,7 +157,8 @@ def has_committed_entries(instance: Instance, track: Track[Any]) -> Iterator[boo
 
 def has_snapshots(instance: Instance, track: Track[Any]) -> Iterator[bool]:
     """The field only gets snapshots, and never becomes empty."""
-    sizes = {saved.snapshot for server in instance.history.servers.values() for saved in server.saves} - {0}
+    servers = instance.history.servers.values()
+    sizes = {saved.snapshot for server in servers for saved in (*server.saves, *server.late_saves)} - {0}
     settled = (edit for edit in track.edits if edit.change.time + SETTLING_TIME < instance.end)
     return (type(edit.after) is bytes and len(edit.after) in sizes for edit in settled)
 

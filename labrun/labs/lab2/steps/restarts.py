@@ -158,7 +158,8 @@ def _readers(server: Instance) -> list[Line]:
 
 def _last_save(old: Instance) -> j.Saved | None:
     """The Save from which the next instance starts; None if that is uncertain, as after a Save during the crash."""
-    saves = [saved for saved in old.history.servers[old.me].saves if saved.incarnation == old.owner.incarnation]
+    server = old.history.servers[old.me]
+    saves = [saved for saved in (*server.saves, *server.late_saves) if saved.incarnation == old.owner.incarnation]
     return saves[-1] if old.saves and old.saves[-1] is saves[-1] else None
 
 
