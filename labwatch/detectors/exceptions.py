@@ -12,7 +12,7 @@ from labwatch import journal as j
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact, describe_place
 from labwatch.findings.finding import CONTEXT, STALL, Finding, detects
-from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
+from labwatch.findings.state_index import MAX_VALUES, StateIndex, is_constant, is_opaque
 from labwatch.source import Line, Source
 from labwatch.source.code import Variable
 from labwatch.state.recording import Owner, Raise
@@ -37,7 +37,7 @@ def exception(trial: AnyTrial) -> Iterator[Finding]:
     said, question = f"the exception was raised {where}{start and f'; its thread {start}'}" if where else "", ""
     if start and line is None and "argument after * must be an iterable" in error.text:
         said = f"the thread {start}"
-        question = "is `args` a tuple? With one argument it needs a comma, as in `args=(peer,)`"
+        question = "is `args` a tuple, which with one argument needs a comma, as in `args=(peer,)`?"
     facts = list(_state_at(state, raised, error.text)) if state and raised else []
     yield Finding(said, question, facts=facts, quoted=line or source.first(starts), explains=(STALL,))
 
@@ -58,7 +58,11 @@ def _state_at(state: StateIndex[Any], raised: Raise, error: str) -> Iterator[Fac
     names = [name for name in state.code.names_read(origin.stack[0]) if name in variables and name != "self"]
     local = _describe([(name, variables[name]) for name in names])
     text = f"raised the exception{', with ' if local else ''}{local}"
-    yield Fact(origin.time, owner, text, origin.stack, callers=len(origin.stack))  # helpers may lie before the mistake
+    fields_read = state.describe_values(owner, used, raised.changes)[:MAX_VALUES] if owner else []
+    values = ", ".join(filter(None, [local, *fields_read]))
+    note = f"raised the exception: {values}" if values else text
+    callers = len(origin.stack)  # helpers may lie before the mistake
+    yield Fact(origin.time, owner, text, origin.stack, callers=callers, notes=(note,))
     if fields := _describe_fields(state, raised, [*used, *by_callers]):
         yield Fact(origin.time, owner, f"had {fields}")
     if request := _request(state, raised):

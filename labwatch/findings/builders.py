@@ -19,11 +19,11 @@ def request_built(state: StateIndex[Any], sent: j.Sent, field: Variable) -> Iter
     origin = _last_built(state, owner, sent.number, sent.request.args_type.__name__, request_fields(sent))
     if origin is None:
         return
-    text = f"built {quote_sent(sent)} for server {sent.to}"
+    text = note = f"built {quote_sent(sent)} for server {sent.to}"
     for name, line in state.code.local_sources(origin.stack[0]).items():
         if field and any(read[: len(field)] == field for read in state.code.variables_read(line)):
             text += f"; {name} is at {line}"
-    yield Fact.at(origin, owner, text)
+    yield Fact(origin.time, owner, text, origin.stack, notes=(note,))
     if decision := state.decision_before(owner, origin, state.position_at(origin.time)):
         yield state.decided(decision)
 

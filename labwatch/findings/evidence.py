@@ -31,6 +31,7 @@ class Evidence:
     complaints: Sequence[Complaint] = ()  # of labgob
     durable: bool = False  # whether servers must save their state before they answer
     has_busy_loop: bool = False  # whether a loop of the solution never waits
+    has_endless_loop: bool = False  # whether the trial was stopped because a thread computed for seconds
     standstills: Sequence[tuple[float, float]] = ()  # periods (s) in which the machine did not let the process run
     trusts_base: bool = False  # whether the first piece is the lab's reference solution, below a user's piece
     harness: Any = None  # the Trial of the lab's harness, whose records only that lab's detectors know

@@ -15,7 +15,8 @@ from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.fact import Fact
 from labwatch.findings.state_index import StateIndex
-from labwatch.source import Line, Source
+from labwatch.messages import sent_fields
+from labwatch.source import Source
 from labwatch.source.code import Variable
 from labwatch.trial_model import Call, CallType, PlainModel, Server, ServerType, TrialModel
 
@@ -55,10 +56,6 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
         """The field that holds a variable of a Finding, or () if it is unknown."""
         return ()
 
-    def writers(self, variable: str) -> list[Line]:
-        """The lines that assign a variable of a Finding, one for each function."""
-        return []
-
     def action(self, event: j.OfServer) -> Iterator[Fact]:
         """Describe what a server did in one of the lab's own events, with the line that did it."""
         return iter(())
@@ -66,6 +63,12 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
     def round_of(self, call: CallType) -> Hashable:
         """A key that is equal for the Calls with which a server may mean to reach all of its peers."""
         return call.sent.request.method, call.sent.server, call.sent.incarnation
+
+    def replies(self) -> Iterator[tuple[str, bytes]]:
+        """Yield each reply that has arrived and can have fields, after its method, such as "Store.Get"."""
+        for call in self.calls.values():
+            if call.delivered and sent_fields(call.sent.request.reply_type):
+                yield call.sent.request.method, call.delivered.reply
 
     def is_refusal(self, call: CallType) -> bool:
         return False

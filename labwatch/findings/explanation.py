@@ -5,6 +5,10 @@ from __future__ import annotations
 import traceback
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from labwatch.findings.leads import Lead
 
 
 @dataclass(frozen=True)
@@ -15,8 +19,9 @@ class Explanation:
     fact_ranks: tuple[int, ...] = ()  # for each fact: 0 for the most telling one, and so on
     fact_code: tuple[str, ...] = ()  # for each fact: its line as "LINE | CODE", or ""
     code: str = ""  # the line that the main finding blames, as "FILE:LINE | CODE"
-    fact_seed: int | None = None  # if the facts come from another run: its seed
+    leads: tuple[Lead, ...] = ()  # the lines to show
     mistake: str = ""  # the kind and the line of the main finding, which are equal in all failures that it causes
+    brief_cause: str = ""  # the beginning of the cause that `leads` belong to, without the names of its functions
 
 
 def no_cause(error: Exception) -> str:

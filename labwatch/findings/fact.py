@@ -27,7 +27,9 @@ class Fact:
     heading: str = ""  # such as "first wrong step"; a fact with one is shown above the others
     callers: int = 1  # that are named
     is_earlier: bool = False  # whether it happened at some time before `time`, when the recording began
-    has_code: bool = False  # whether the text quotes its line
+    has_code: bool = False  # whether the text quotes its condition
+    is_routine: bool = False  # whether correct runs have it, too: a first value, or an early `return` not taken
+    notes: tuple[str, ...] = ()  # stand for `text` below the line's code, the most telling one first
 
     @classmethod
     def at(cls, origin: Origin, owner: Owner | None, text: str) -> Fact:
@@ -79,7 +81,8 @@ def first_facts(facts: Iterable[Fact]) -> list[Fact]:
         seen.append((fact.position, fact.stack))
         if key in chosen:
             first, second = sorted((chosen[key], fact), key=lambda each: each.position)
-            chosen[key] = replace(first, text=f"{first.text}; {second.text}", heading=chosen[key].heading)
+            notes = (*(first.notes or [first.text]), *(second.notes or [second.text]))
+            chosen[key] = replace(first, text=f"{first.text}; {second.text}", notes=notes, heading=chosen[key].heading)
         elif len(chosen) == MAX_FACTS:
             break
         else:

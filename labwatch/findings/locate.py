@@ -46,8 +46,24 @@ def functions_of(finding: Finding, trial: AnyTrial) -> list[Line]:
         return _having_run(finding.places, trial)
     calls = (trial.calls.get(event.call) for event in reversed(finding.events) if isinstance(event, j.Began | j.Ended))
     handlers = [trial.source.head(call.sent.method_name) for call in calls if call]
-    writers = trial.writers(finding.variables[0]) if finding.variables else []
-    return _having_run([*handlers, *writers], trial)
+    return _having_run([*handlers, *_writers_behind(finding, trial)], trial)
+
+
+def _writers_behind(finding: Finding, trial: AnyTrial) -> list[Line]:
+    """The lines that gave the main variable its values in the last and the first event. Only a recording tells them."""
+    state = trial.state
+    if state is None or not finding.variables:
+        return []
+    field = trial.field(finding.variables[0])
+    actions = [_action_in(state, event) for event in finding.events if isinstance(event, j.OfServer)]
+    lines: list[Line] = []
+    for action in (*actions[-1:], *actions[:1]):
+        if action.owner.server != actions[-1].owner.server:
+            continue
+        for change in state.last_changes(action.owner, [field], action.time):
+            if not is_constant(change):
+                lines += change.origin.stack[:2]
+    return lines
 
 
 def _having_run(lines: Iterable[Line | None], trial: AnyTrial) -> list[Line]:
@@ -97,6 +113,10 @@ def _changes_behind(
     """Show how the fields came to have their values in the last action, and then which ones they had in the first."""
     first, context, last = actions[0], actions[1:-1], actions[-1]
     main, others = fields[:1], fields[1:]
+    if first is last and last.handled and last.handled.began and main:
+        since = last.handled.began.time
+        if not state.between(last.owner, main, since, last.time):  # the handler should have changed the field
+            yield from islice(state.unchanged(last.owner, main[0], since, last.time), 1)
     yield from _describe(trial, state, last, fields[0] if fields else ())
     if isinstance(first.event, j.Applied | j.AppliedSnapshot) and first.owner == last.owner:  # their order is wrong
         yield from islice(_describe(trial, state, first), 1)

@@ -34,7 +34,8 @@ class Obstacles:
     ) -> Obstacle | None:
         """Return the likeliest obstacle among some decisions. Before `since`, only permanent obstacles count.
 
-        An obstacle is likelier if it is near the line, and if it is permanent. Of equal ones, the last tested one wins.
+        An obstacle is likelier if it is near the line, if it is permanent, and if a thread has met it after `since`.
+        Of equal ones, the last tested one wins.
         """
         by_line: dict[tuple[str, int], list[Decision]] = {}  # in the order of their last decisions
         for decision in tested:
@@ -44,7 +45,9 @@ class Obstacles:
         order = list(by_line)
 
         def likelihood(obstacle: Obstacle) -> tuple[int, int]:
-            return (1 if obstacle.is_permanent else 0) - obstacle.callers, order.index(obstacle.decisions[0].line[:2])
+            last = obstacle.decisions[-1]
+            is_recent = last.time >= since
+            return obstacle.is_permanent + is_recent - obstacle.callers, order.index(last.line[:2])
 
         return max(self._search(list(lines), by_line, since, max_callers), key=likelihood, default=None)
 

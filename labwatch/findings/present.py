@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import linecache
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import chain
 from typing import TypeVar
@@ -11,8 +11,9 @@ from typing import TypeVar
 from labrpc.harness.wording import one_line, servers_named_in
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.explanation import Explanation, no_cause, no_facts
-from labwatch.findings.fact import first_facts, in_order_of_time
+from labwatch.findings.fact import Fact, first_facts, in_order_of_time
 from labwatch.findings.finding import Detector, Family, Finding
+from labwatch.findings.leads import find_leads
 from labwatch.findings.locate import functions_of, locate
 from labwatch.source import Line
 from labwatch.source.lines import describe
@@ -30,15 +31,16 @@ def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
     worded = (finding for finding in findings if finding.observation)
     shown = sorted(worded, key=lambda finding: finding.kind == "exception")[:MAX_CAUSES]  # its reason says more
     try:
-        headed = [fact for finding in findings for fact in finding.facts if fact.heading]
-        ranked = first_facts(chain(headed, (fact for finding in findings for fact in locate(finding, trial))))
-        ranked[1:] = sorted(ranked[1:], key=lambda fact: not fact.has_code)  # a condition says why
+        ranked = _choose_facts(findings, trial)
         in_order = in_order_of_time(ranked)
         facts, ranks = list(map(str, in_order)), tuple(map(ranked.index, in_order))
         fact_code = tuple(quote(f.stack[0], trial) if f.stack and not f.has_code else "" for f in in_order)
         line = next((finding.blamed or finding.quoted for finding in shown), None)
         code = quote(line, trial, str(line)) if line else ""
-        found = Explanation(tuple(facts), (), (), ranks, fact_code, code, mistake=_name_mistake(findings, trial))
+        leads = find_leads(next(iter(shown), None), ranked, trial)
+        found = Explanation(tuple(facts), (), (), ranks, fact_code, code, leads, _name_mistake(findings, trial))
+        if shown:
+            found = replace(found, brief_cause=word_briefly(shown[0], trial))
     except Exception as e:
         found = Explanation((no_facts(e),))
     causes = []
@@ -48,6 +50,22 @@ def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
         except Exception as e:
             causes.append(no_cause(e))
     return replace(found, causes=tuple(causes), kinds=tuple(finding.kind for finding in shown))
+
+
+def _choose_facts(findings: Sequence[Finding], trial: AnyTrial) -> list[Fact]:
+    """Return the facts to show, the most telling one first. After a proved wrong step, these are only its own."""
+    main = _main_finding(findings)
+    if main and main.certainty == "proved" and any(locate(main, trial)):
+        findings = [main]
+    headed = [fact for finding in findings for fact in finding.facts if fact.heading]
+    facts = first_facts(chain(headed, (fact for finding in findings for fact in locate(finding, trial))))
+    facts[1:] = sorted(facts[1:], key=lambda fact: not fact.has_code)  # a condition says why
+    return facts
+
+
+def _main_finding(findings: Iterable[Finding]) -> Finding | None:
+    """Return the first finding that explains the failure."""
+    return next((finding for finding in findings if finding.family not in (Family.CONTEXT, Family.HINT)), None)
 
 
 def quote(line: Line, trial: AnyTrial, place: str = "") -> str:
@@ -60,7 +78,7 @@ def quote(line: Line, trial: AnyTrial, place: str = "") -> str:
 
 def _name_mistake(findings: Iterable[Finding], trial: AnyTrial) -> str:
     """Return the kind and the line of the first finding that explains the failure, or "" if none does."""
-    main = next((finding for finding in findings if finding.family not in (Family.CONTEXT, Family.HINT)), None)
+    main = _main_finding(findings)
     if main is None:
         return ""
     lines = chain(
@@ -102,9 +120,16 @@ def _has_happened(finding: Finding, trial: AnyTrial) -> bool:
 
 def word(finding: Finding, trial: AnyTrial) -> str:
     """Say what was observed, ask the finding's question, and name the functions to look at."""
-    text = f"{finding.observation}: {finding.question}" if finding.question else finding.observation
-    if not _has_happened(finding, trial):
-        text += f"{'' if text.endswith('?') else '.'} Does that line run?"
+    text = word_briefly(finding, trial)
     if functions := describe(functions_of(finding, trial)[:MAX_FUNCTIONS]):
         text += f" See {functions}" if text.endswith("?") else f"; see {functions}"
+    return text
+
+
+def word_briefly(finding: Finding, trial: AnyTrial) -> str:
+    """Word a finding for a report that shows its functions."""
+    text = f"{finding.observation}: {finding.question}" if finding.question else finding.observation
+    if not _has_happened(finding, trial):
+        is_question = text.endswith("?")
+        text = f"{text[:-1]}, and does that line run?" if is_question else f"{text}: does that line run?"
     return text

@@ -7,7 +7,7 @@ import math
 import re
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Any, Generic
@@ -92,7 +92,7 @@ class StateIndex(Generic[CallType]):
 
     @functools.cached_property
     def _obstacles(self) -> Obstacles:
-        return Obstacles(self.source, self.code, self.recording.decisions)
+        return Obstacles(self.source, self.code, [*self.recording.decisions, *self.recording.loops])
 
     @functools.cached_property
     def _changed(self) -> dict[Variable, None]:
@@ -184,7 +184,15 @@ class StateIndex(Generic[CallType]):
     def fact(self, change: Change) -> Fact:
         text, stack = describe_change(change), change.origin.stack
         is_earlier = change.is_initial and not stack and self.recording.since > 0
-        return Fact(change.time, change.owner, text, stack, self.position[change], is_earlier=is_earlier)
+        return Fact(
+            change.time,
+            change.owner,
+            text,
+            stack,
+            self.position[change],
+            is_earlier=is_earlier,
+            is_routine=is_constant(change),
+        )
 
     def facts(self, changes: Iterable[Change]) -> Iterator[Fact]:
         return map(self.fact, changes)
@@ -242,15 +250,31 @@ class StateIndex(Generic[CallType]):
 
     def decided(self, decision: Decision, before: str = "", after: str = "") -> Fact:
         """Describe a decision with the values that its condition has read."""
-        values = self._values_behind(decision)
+        values = ", ".join(self._values_behind(decision))
         condition = self.code.condition(decision.line)
-        text = (
-            f"{before}{f'`{condition}`' if condition else 'the condition'} was {str(decision.outcome).lower()}{after}"
-        )
-        text += f", with {', '.join(values)}" if values else ""
+        outcome = "empty" if self.code.is_for(decision.line) else str(decision.outcome).lower()
+        subject = f"`{condition}`" if condition else "the condition"
+        text = f"{before}{subject} was {outcome}{after}"
+        note = f"{outcome}{after}"
+        if values:
+            text += f", with {values}"
+            note += f": {values}"
         text += "".join(f"; {name} is at {line}" for name, line in self.code.parts_of_condition(decision.line).items())
         stack = (self.source.outside_lambda(decision.line),)
-        return Fact(decision.time, decision.owner, text, stack, decision.changes - 0.5, has_code=bool(condition))
+        position = decision.changes - 0.5  # between the last change before the decision, and the first one after it
+        is_passed_exit = not decision.outcome and self.code.leaves(decision.line)
+        is_routine = not after and (is_passed_exit or bool(SKIPS_ITSELF.fullmatch(condition)))
+        notes = (note, before.rstrip("; ")) if before else (note,)
+        return Fact(
+            decision.time,
+            decision.owner,
+            text,
+            stack,
+            position,
+            has_code=bool(condition),
+            notes=notes,
+            is_routine=is_routine,
+        )
 
     def _values_behind(self, decision: Decision) -> list[str]:
         """The last operands of a condition, without constants, and then other fields that it depends on."""
@@ -346,8 +370,20 @@ class StateIndex(Generic[CallType]):
         if obstacle := self._obstacle_between(owner, lines, since, until):
             yield from self._explain_obstacle(obstacle, since, until)
 
+    def _branches(self, owner: Owner, until: float) -> list[Decision]:
+        """An owner's decisions and `for` loops up to a time, in the order of time."""
+        loops = [loop for loop in self.recording.loops if loop.owner == owner]
+        branches = sorted([*self.decisions[owner], *loops], key=lambda branch: branch.time)
+        return [branch for branch in branches if branch.time <= min(until, self.end)]
+
+    def _skipped_assignment(self, owner: Owner, line: Line, since: float, until: float) -> Iterator[Fact]:
+        """The branch that has kept a function from assigning a local variable which one of its lines reads."""
+        recent = [branch for branch in self._branches(owner, until) if branch.time >= since]
+        if obstacle := self._obstacles.find(self.code.local_writers(line), recent, since, max_callers=0):
+            yield next(self._describe_obstacle(obstacle))
+
     def _obstacle_between(self, owner: Owner, lines: Iterable[Line], since: float, until: float) -> Obstacle | None:
-        tested = (decision for decision in self.decisions[owner] if decision.time <= min(until, self.end))
+        tested = self._branches(owner, until)
         maker = self.changes[owner][0].origin.ident if self.changes[owner] else None  # restores the state only once
         return self._obstacles.find(lines, (d for d in tested if d.time >= since or d.ident != maker), since)
 
@@ -356,6 +392,7 @@ class StateIndex(Generic[CallType]):
         owner, line = obstacle.decisions[-1].owner, obstacle.decisions[-1].line
         facts = self._describe_obstacle(obstacle)
         yield next(facts)
+        yield from self._skipped_assignment(owner, line, since, until)
         for variable in self.code.variables_read(line):
             if not self.between(owner, [variable], since, until):
                 earlier = self._obstacle_between(owner, self.code.writers(variable), since, until)
@@ -371,7 +408,7 @@ class StateIndex(Generic[CallType]):
 
     def stopped(self, owner: Owner, lines: Sequence[Line]) -> Iterator[Fact]:
         """The condition whose last outcome keeps an owner from some lines, however long ago a thread has tested it."""
-        last = {decision.line[:2]: decision for decision in self.decisions[owner] if decision.time <= self.end}
+        last = {decision.line[:2]: decision for decision in self._branches(owner, self.end)}
         before = [*lines, *(at for line in lines for at, _ in self.code.guards(line))]
         helpers = {helper for line in before for helper in self.code.helpers(line)}
         by_time = sorted(last.values(), key=lambda decision: decision.time)
@@ -383,15 +420,21 @@ class StateIndex(Generic[CallType]):
         if decision:
             yield from self.with_inputs(decision, after=" when it was last tested")
 
-    def unchanged(self, owner: Owner, variable: Variable, since: float, until: float = math.inf) -> Iterator[Fact]:
-        """Why a variable has not changed between two times: a line assigned the old value, or no such line ran."""
-        writers = self.code.writers(variable) if variable else []
+    def unchanged(
+        self, owner: Owner, variable: Variable, since: float, until: float = math.inf, without: Container[str] = ()
+    ) -> Iterator[Fact]:
+        """Why a variable has not changed between two times: a line assigned the old value, or no such line ran.
+
+        `without` are functions that change the variable for another purpose than the missing one.
+        """
+        writers = [line for line in self.code.writers(variable) if line.function not in without] if variable else []
         writes = (self.recording.idle_writes.get((owner, line.file, line.number)) for line in writers)
         time, line = max(filter(None, writes), default=(-1.0, None))
         obstacle = self._obstacle_between(owner, writers, since, until)
         if line is not None and since <= time <= until:
             values = self.describe_values(owner, [variable], self.position_at(time))
             yield Fact(time, owner, f"kept {values[0] if values else '.'.join(variable)} as it was", (line,))
+            yield from self._skipped_assignment(owner, line, since, until)
             if decision := self.decision_in_helper(owner, line, time):
                 yield self.decided(decision)
             if obstacle and obstacle.is_permanent:

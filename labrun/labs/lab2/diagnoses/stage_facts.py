@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from itertools import islice
 
 from labrun.labs.lab2.apply_messages import puts_in
@@ -28,12 +28,18 @@ class StageFacts:
     """Each public method yields the facts for one stage, the most telling one first."""
 
     def __init__(self, phase: LastPhase, state: StateIndex[RaftCall]) -> None:
-        self._state, self._trial, self._variables, self._since = state, phase.trial, phase.trial.variables, phase.since
+        self._state = state
+        self._trial = phase.trial
+        self._variables = phase.trial.variables
+        self._since = phase.since
+        self._handlers = set(map(phase.trial.places.method, ("vote", "append", "install")))  # they act as a follower
 
     def no_candidate(self, owners: list[Owner]) -> Iterator[Fact]:
         owner, sites = max(owners, key=self._last_activity), self._trial.places.call_sites("vote")
         yield from list(islice(self._state.stalled(owner, sites, self._since), 2)) or self._last_round(owner)
-        yield from self._stuck(owner, "term", "timer", "role")
+        # A server also changes its term when it adopts a newer one, which has nothing to do with a missing election
+        adopters = self._handlers | {line.function for line in self._trial.places.term_adopters()}
+        yield from self._stuck(owner, "term", "timer", "role", without=adopters)
 
     def vote_refused(self, call: RaftCall) -> Iterator[Fact]:
         yield from islice(self._refusal(call), 4)
@@ -79,10 +85,26 @@ class StageFacts:
         winner, since = state.owner_of(requests[0].sent), min(c.delivered.time for c in requests if c.delivered)
         until = since + REACTION_TIME
         yield from self._last(winner, "role", until=until)
-        yield from islice(state.unchanged(winner, role, since, until), 3)
+        if not any(c.origin.event > requests[0].sent.number for c in state.between(winner, [role], since, until)):
+            yield from self._counting(requests, since, until)
+
+    def _counting(self, requests: list[RaftCall], since: float, until: float) -> Iterator[Fact]:
+        """Show why a candidate has kept its role: the branch before a new role, and what it did with the last vote."""
+        state = self._state
+        winner = state.owner_of(requests[0].sent)
+        term = self._variables["term"]
+        # Functions that change the term make followers and candidates, unless they also count the votes
+        others = {line.function for line in state.code.writers(term)} if term else set()
+        others -= {line.function for line in self._trial.places.after_call("vote")[:1]}
+        yield from islice(state.unchanged(winner, self._variables["role"], since, until, self._handlers | others), 3)
         steps = [step for step in state.steps if step.answered in requests]
-        if steps:
-            yield from state.facts(steps[-1].changes)
+        if not steps:
+            return
+        count = steps[-1].changes[0]
+        own = (decision for decision in state.decisions[winner] if decision.ident == count.origin.ident)
+        if test := next((decision for decision in own if decision.changes > state.position[count]), None):
+            yield state.decided(test)
+        yield from state.facts(steps[-1].changes)
 
     def _last_activity(self, owner: Owner) -> float:
         decisions = self._state.decisions[owner]
@@ -141,11 +163,11 @@ class StageFacts:
     def not_committed(self, leader: Owner, wanted: int) -> Iterator[Fact]:
         """The followers have an entry. Either the leader has not noted that in matchIndex, or it does not commit."""
         state, match = self._state, self._variables["match"]
-        yield from islice(self._stuck(leader, "commit"), 2)
+        yield from islice(self._stuck(leader, "commit", without=self._handlers), 2)
         noted = [change.new for change in state.between(leader, [match], 0.0, state.end)]
         if not any(type(index) is int and index >= wanted for index in noted):
             yield from islice(state.unchanged(leader, match, self._since), 2)
-        yield from self._stuck(leader, "commit", "match", "log")
+        yield from self._stuck(leader, "commit", "match", "log", without=self._handlers)
 
     def not_applied(self, owner: Owner, wanted: int) -> Iterator[Fact]:
         state = self._state
@@ -178,10 +200,10 @@ class StageFacts:
             yield self._state.last_fact(changes[0], until)
         yield from self._state.facts(change for change in changes[1:] if not is_constant(change))
 
-    def _stuck(self, owner: Owner, name: Name, *others: Name) -> Iterator[Fact]:
+    def _stuck(self, owner: Owner, name: Name, *others: Name, without: Container[str] = ()) -> Iterator[Fact]:
         """A variable's last change, the condition that keeps it from changing, and the last changes of others."""
         yield from self._last(owner, name)
-        yield from islice(self._state.unchanged(owner, self._variables[name], self._since), 3)
+        yield from islice(self._state.unchanged(owner, self._variables[name], self._since, without=without), 3)
         yield from self._last(owner, *others)
 
     def sends_nothing(self, owner: Owner) -> Iterator[Fact]:

@@ -92,7 +92,7 @@ class Terms:
                 f"server {began.server} was in term {before} and accepted a {call.sent.request.method} of term "
                 f"{call.term} at {time_of(began)}; refuse requests of older terms (Figure 2, rule 1 of each RPC)"
             )
-            self._findings.warn("accepts an older term", text)
+            self._findings.warn("accepts an older term", text, began)
 
     def see_handled(self, call: RaftCall, began: j.Began, reply: Message, e: j.Ended) -> None:
         """Figure 2, All Servers, rule 2: a server adopts a newer term in a request.
@@ -109,7 +109,7 @@ class Terms:
                 f"{reply.term} when it answered a {call.sent.request.method} at {time_of(e)}; adopt the newer term of "
                 "every request (Figure 2, All Servers, rule 2)"
             )
-            self._findings.warn("ignores a newer term", text)
+            self._findings.warn("ignores a newer term", text, first, e)
 
     def see_election(self, term: int, e: j.Sent) -> None:
         """Figure 2, All Servers, rule 2: a candidate adopts a newer term in a reply.
@@ -129,7 +129,7 @@ class Terms:
                 f"answered it with term {newer} at {time_of(reply)}; adopt the newer term of every reply (Figure 2, "
                 "All Servers, rule 2)"
             )
-            self._findings.warn("ignores a newer term", text)
+            self._findings.warn("ignores a newer term", text, e)
 
     def _see_missing_term(self, call: RaftCall, e: j.Delivered) -> None:
         """Figure 2, RequestVote and AppendEntries, Results: "term: currentTerm, for [the sender] to update itself".

@@ -139,7 +139,7 @@ class Timers:
                 f"server {e.server} started {MAX_HASTY} elections in a row until {time_of(e)}, each less than "
                 f"{MIN_TIMEOUT} s after the last; a candidate resets its election timer (Figure 2, Candidates)"
             )
-            self._findings.warn("needless election", text)
+            self._findings.warn("needless election", text, e, variables=("term", "timer"))
         timer.election = e
         timer.last_heartbeat = timer.last_vote = timer.last_sent = timer.reset = None
 
@@ -152,10 +152,10 @@ class Timers:
             text = (
                 f"server {e.server} started an election at {time_of(e)}, though its leader had reached it steadily "
                 f"since {time_of(timer.first_heartbeat)}, last with a {call.sent.request.method} at {time_of(last)}; "
-                "reset the election timer at each request of the current leader (Figure 2, Followers)"
+                "each request of the current leader postpones an election (Figure 2, Followers)"
             )
-            question = "does an election wait for the newest timeout, and is an older Timer cancelled?"
-            self._findings.warn("needless election", text, question=question)
+            question = "does each such request reset the timer, and does an election wait for the newest timeout?"
+            self._findings.warn("needless election", text, last, question=question)
 
     def _check_vote(self, timer: _Timer, term: int, e: j.Sent) -> None:
         """A follower starts no election right after "granting vote to candidate"."""
@@ -165,9 +165,10 @@ class Timers:
         if call.term < term and MAX_DECISION_TIME <= e.time - vote.time <= MIN_TIMEOUT:
             text = (
                 f"server {e.server} voted for {call.sent.server} at {time_of(vote)}, and started an election of its "
-                f"own at {time_of(e)}; reset the election timer when the server grants a vote (Figure 2, Followers)"
+                f"own at {time_of(e)}; a granted vote postpones an election (Figure 2, Followers)"
             )
-            self._findings.warn("needless election", text, is_certain=self._cluster.virtual)
+            question = "does a vote reset the timer, and does an election wait for the newest timeout?"
+            self._findings.warn("needless election", text, vote, question=question, is_certain=self._cluster.virtual)
 
     def _check_leader(self, timer: _Timer, action: str, e: j.OfServer) -> None:
         """A leader goes on until it sees a newer term (section 5.2, Figure 4), or loses contact with its followers."""
@@ -180,7 +181,9 @@ class Timers:
                 "only for a newer term (Figure 4)"
             )
             question = "does a leader ignore its election timer, and keep its role for a message of its own term?"
-            self._findings.warn("needless election", text, question=question, is_certain=self._cluster.virtual)
+            self._findings.warn(
+                "needless election", text, e, question=question, is_certain=self._cluster.virtual, variables=("role",)
+            )
 
     def _check_silence(self, timer: _Timer, call: RaftCall, e: j.Began) -> None:
         """Only the current leader and a granted vote reset the timer. A server may also wait for its own Calls."""
@@ -192,7 +195,7 @@ class Timers:
             text = (
                 f"server {e.server} had no leader and started no election in the {silence:.1f} s before {time_of(e)}, "
                 f"while it got {timer.outdated} requests of older terms, such as a {call.sent.request.method}; its "
-                f"earlier timeouts took at most {usual:.1f} s. Reset the election timer only for the current leader "
-                "and for a granted vote (Figure 2, Followers)"
+                f"earlier timeouts took at most {usual:.1f} s, and only the current leader and a granted vote "
+                "postpone an election (Figure 2, Followers)"
             )
-            self._findings.warn("postponed election", text)
+            self._findings.warn("postponed election", text, e)
