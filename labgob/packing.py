@@ -112,7 +112,9 @@ class StructPacker:
         remedy = "declare it in the class to have it sent"
         if name in vars(self.cls):
             value = vars(self.cls)[name]
-            remedy = f"in the class it has no type: write `{name}: {type(value).__name__} = {value!r:.40}`"
+            remedy = "in the class it has no type"
+            if value is not None:
+                remedy += f": write `{name}: {type(value).__name__} = {value!r:.40}`"
         message = (
             f"labgob error: undeclared field {name} of {self.cls.__name__} "
             f"in RPC or persist/snapshot will break your Raft ({remedy})"

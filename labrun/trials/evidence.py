@@ -115,6 +115,7 @@ def _evidence(
         complaints=[complaint for w in seen if (complaint := _complaint(source, w)) is not None],
         durable=run.is_durable,
         has_busy_loop=run.findings.busy_loop is not None,
+        has_endless_loop=error is not None and cause_of(error) == "spin",
         standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.findings.standstills],
         trusts_base=run.solutions.trusts_base,
         harness=run.trial,

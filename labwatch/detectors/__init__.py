@@ -23,6 +23,7 @@ PITFALLS: list[Detector[AnyTrial]] = [
     encoding.decoded_none,
     encoding.untyped_field,
     encoding.decoded_dicts,
+    pitfalls.empty_handler,
     pitfalls.lost_reply,
     pitfalls.late_binding,
     pitfalls.called_target,
@@ -32,6 +33,7 @@ PITFALLS: list[Detector[AnyTrial]] = [
 DEFECTS: list[Detector[AnyTrial]] = [encoding.reused_reply, encoding.undeclared_field, locks.lock_taken_twice]
 
 DISTORTIONS: list[Detector[AnyTrial]] = [
+    circumstances.endless_loop,
     circumstances.busy_loop,
     circumstances.standstill,
 ]

@@ -9,7 +9,7 @@ from typing import Any
 
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import CONTEXT, HINT, SYMPTOM, WARNING, Family, Finding, detects
+from labwatch.findings.finding import CONTEXT, HINT, STALL, SYMPTOM, WARNING, Family, Finding, detects
 from labwatch.findings.state_index import StateIndex
 
 LONG_STANDSTILL = 0.3  # s
@@ -27,6 +27,15 @@ def standstill(trial: AnyTrial) -> Iterator[Finding]:
     """While the machine does not let a process run, its servers look like ones that do not react."""
     if any(end - begin >= LONG_STANDSTILL for begin, end in trial.evidence.standstills if 0 <= begin < trial.end):
         yield Finding()
+
+
+@detects("endless loop", CONTEXT, explains=(WARNING, SYMPTOM, STALL, HINT))
+def endless_loop(trial: AnyTrial) -> Iterator[Finding]:
+    """The failure's message names the loop. Whatever else has not happened follows from it."""
+    evidence = trial.evidence
+    if evidence.has_endless_loop and evidence.error:
+        lines = evidence.source.lines_named_in(evidence.error.text)
+        yield Finding(facts=[Fact(trial.end, None, "was still running here", (line,)) for line in lines[:1]])
 
 
 @detects("busy loop", CONTEXT, explains=("waits for a Call",))

@@ -71,8 +71,8 @@ def call_blocks_handlers(trial: AnyTrial) -> Iterator[Finding]:
         if handlers := sorted(m.rpartition(".")[2] for m in locked.needed_by if m.rpartition(".")[0] == service):
             yield Finding(
                 f"server {sent.server} called {sent.request.method} of server {sent.to} at {origin.line} while it held "
-                f"the lock of {locked.section.line}, which its own handlers need ({joined(handlers)}). Two servers "
-                "that call each other in this way wait for ever",
+                f"the lock of {locked.section.line}, which its own handlers need ({joined(handlers)}), so two "
+                "servers that call each other in this way wait for ever",
                 "can it release the lock before the Call?",
                 certainty="warning",
                 blamed=origin.line,
@@ -159,7 +159,7 @@ def _held_lock(blockage: Blockage, state: StateIndex[Any]) -> Finding:
     holder, period = blockage.holder, describe_period(blockage.since, blockage.until, state)
     waiters = list(dict.fromkeys(waiter.stack[-1].function for waiter in blockage.waiters))
     said = (
-        f"{describe_wait(holder)} while it holds {blockage.lock}. Its {holder.text or 'wait'} has kept "
+        f"{describe_wait(holder)} while it holds {blockage.lock}, and its {holder.text or 'wait'} has kept "
         f"{listed(waiters, MAX_WAITERS) if len(waiters) > MAX_WAITERS else joined(waiters)} from that lock {period}"
     )
     question = "can it release the lock while it waits?"
@@ -167,7 +167,7 @@ def _held_lock(blockage: Blockage, state: StateIndex[Any]) -> Finding:
     if awaited := _behind(holder, state):
         other = awaited.holder
         if awaited.lock:
-            said += f". {describe_wait(other)} while it holds {awaited.lock}, which {holder.name} needs"
+            said += f"; {describe_wait(other)} while it holds {awaited.lock}, which {holder.name} needs"
             question = "do all threads take the two locks in the same order?"
         facts.append(wait_fact(other, f"is the thread for which {holder.line.function} waits"))
     return Finding(said, question, blamed=holder.line, facts=facts)

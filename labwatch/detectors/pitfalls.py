@@ -6,12 +6,11 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator
 
 import labgob
-from labrpc.harness.wording import named_servers, time_of
+from labrpc.harness.wording import counted, named_servers, time_of
 from labwatch.detectors.locks import stuck_requests
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.finding import PITFALL, Finding, detects
-from labwatch.messages import sent_fields
-from labwatch.source import code_patterns
+from labwatch.source import Line, code_patterns
 from labwatch.trial_model import Call
 
 MAX_ROUND = 0.02  # s between the first and the last request of a round
@@ -21,19 +20,35 @@ MAX_ROUND = 0.02  # s between the first and the last request of a round
 def lost_reply(trial: AnyTrial) -> Iterator[Finding]:
     """All replies of a method were empty or refused, and its handler returns its reply or assigns a new one."""
     replies: dict[str, list[bytes]] = defaultdict(list)
-    for call in trial.calls.values():
-        if call.delivered and sent_fields(call.sent.request.reply_type):
-            replies[call.sent.method_name].append(call.delivered.reply)
-    for name, of_method in replies.items():
-        for line, action in code_patterns.lost_replies(trial.source, name):
+    for method, reply in trial.replies():
+        replies[method].append(reply)
+    for method, of_method in replies.items():
+        service, _, name = method.rpartition(".")
+        for line, action in code_patterns.lost_replies(trial.evidence.source, service, name):
             values = [value for reply in set(of_method) for value in labgob.decode_plain(reply).values()]
-            calls = (call for call in trial.calls.values() if call.delivered and call.sent.method_name == name)
-            if not values or (action.startswith("assigns") and all(map(trial.is_refusal, calls))):
+            calls = (call for call in trial.calls.values() if call.delivered and call.sent.request.method == method)
+            are_refusals = sum(map(trial.is_refusal, calls)) == len(of_method)
+            if not values or (action.startswith("assigns") and are_refusals):
                 yield Finding(
                     f"{name} {action} at {line}, which the caller never sees, and its {len(of_method)} replies arrived "
                     f"{'as refusals' if values else 'empty'}: set the fields of the reply that the handler receives",
                     blamed=line,
                 )
+
+
+@detects("empty handler", PITFALL)
+def empty_handler(trial: AnyTrial) -> Iterator[Finding]:
+    """A test has failed, and the handler of an RPC is as empty as in a skeleton."""
+    if trial.evidence.error is None:
+        return
+    for method, count in Counter(method for method, _ in trial.replies()).items():
+        service, _, name = method.rpartition(".")
+        for line in code_patterns.empty_handlers(trial.evidence.source, service, name):
+            yield Finding(
+                f"{name} got {counted(count, 'request')}, but it has no code yet: let it act and fill in its reply",
+                quoted=line,
+                places=[line],
+            )
 
 
 @detects("late binding", PITFALL)
@@ -71,7 +86,7 @@ def called_target(trial: AnyTrial) -> Iterator[Finding]:
         if call.line.function.rpartition(".")[2] == function:
             yield Finding(
                 f"the thread at {line} does not run {function}: `target={function}(...)` calls it at once, with "
-                f"{' and '.join(call.held)} held. Write `target={function}, args=(...)`",
+                f"{' and '.join(call.held)} held; write `target={function}, args=(...)`",
                 blamed=line,
             )
 
@@ -79,10 +94,21 @@ def called_target(trial: AnyTrial) -> Iterator[Finding]:
 @detects("unreleased lock", PITFALL)
 def unreleased_lock(trial: AnyTrial) -> Iterator[Finding]:
     """From some time on the handlers of a server did not return, and a function returns without releasing a lock."""
-    for lock, acquired, left in code_patterns.unreleased_locks(trial.source):
-        if stuck := stuck_requests(trial):
+    for lock, acquired, left in code_patterns.unreleased_locks(trial.evidence.source):
+        if effect := _describe_waiters(trial, left):
             yield Finding(
-                f"from {time_of(stuck[0].began)} on, handlers of server {stuck[0].sent.to} did not return; "
-                f"{left.function} acquires {lock} at {acquired}, and returns without releasing it at {left}",
+                f"{effect}; {left.function} acquires {lock} at {acquired}, and returns without releasing it at {left}",
                 blamed=left,
             )
+
+
+def _describe_waiters(trial: AnyTrial, line: Line) -> str:
+    """Say who has waited in vain in the piece that has a line; "" if nobody has."""
+    if trial.source.has_file(line.file):
+        stuck = stuck_requests(trial)
+        return (
+            f"from {time_of(stuck[0].began)} on, handlers of server {stuck[0].sent.to} did not return" if stuck else ""
+        )
+    files = [thread.stack[0].file for thread in trial.evidence.threads if thread.awaits and thread.stack]
+    count = files.count(line.file)
+    return f"{counted(count, 'thread')} waited for a lock when the test failed" if count else ""

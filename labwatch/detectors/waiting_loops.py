@@ -52,10 +52,10 @@ def loop_waits_in_call(trial: AnyTrial) -> Iterator[Finding]:
         if len(missed) >= MIN_CALLS and all(other.to != sent.to for other in meanwhile):
             yield Finding(
                 f"server {sent.server} sent server {sent.to} nothing {describe_period(sent.time, until, state)}, but "
-                f"{len(served)} {sent.method_name} to {named_servers({other.to for other in served})}. "
+                f"{len(served)} {sent.method_name} to {named_servers({other.to for other in served})}; "
                 f"{origin.stack[-1].function}, which had called server {sent.to} before, waited in the Call at "
                 f"{origin.line}",
-                "does each Call have a thread of its own? A lost message can hold up a Call for seconds",
+                "does each Call have a thread of its own, since a lost message can hold it up for seconds?",
                 blamed=origin.line,
                 facts=[Fact.at(origin, state.owner_of(sent), f"began to wait in a Call to server {sent.to}")],
             )
@@ -77,7 +77,7 @@ def loop_joins_call(trial: AnyTrial) -> Iterator[Finding]:
             yield Finding(
                 f"{describe_wait(wait)} for a thread that is in the Call at {blockage.holder.line}, "
                 f"{describe_period(since, until, state)}, and the server sends nothing meanwhile",
-                "must the loop wait for that thread? A lost message can hold up a Call for seconds",
+                "must the loop wait for that thread, which a lost message can hold up for seconds?",
                 blamed=wait.line,
                 facts=[
                     wait_fact(blockage.holder, "began to wait in a Call"),

@@ -7,21 +7,37 @@ may be harmless where it stands, so a diagnosis combines it with its effect in t
 from __future__ import annotations
 
 import ast
-import functools
-from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from itertools import pairwise
 
-from labrpc.harness.stacks.source_files import name_of
+from labrpc.harness.stacks.source_files import is_docstring, name_of
 from labwatch.source.index import Source
 from labwatch.source.lines import Line
 
 
-def lost_replies(source: Source, handler: str) -> Iterator[tuple[Line, str]]:
+def _handlers(source: Source, service: str, name: str) -> list[ast.FunctionDef]:
+    """The functions that may handle an RPC. A client often has a method of the same name."""
+    functions = [function for function, _ in source.functions(name)]
+    methods = {node for cls in source.nodes(ast.ClassDef) if cls.name == service for node in cls.body}
+    return [function for function in functions if function in methods] or functions
+
+
+def empty_handlers(source: Source, service: str, name: str) -> list[Line]:
+    """The handlers of an RPC, if all of them have only a docstring or `pass`."""
+    handlers = _handlers(source, service, name)
+    statements = (statement for handler in handlers for statement in handler.body)
+    if all(isinstance(statement, ast.Pass) or is_docstring(statement) for statement in statements):
+        return [source.lines[handler] for handler in handlers]
+    return []
+
+
+def lost_replies(source: Source, service: str, name: str) -> Iterator[tuple[Line, str]]:
     """The lines on which an RPC handler fills another object than the reply that it receives, and how it does that."""
-    for function, _ in source.functions(handler):
+    for function in _handlers(source, service, name):
         parameters = [argument.arg for argument in function.args.args]
-        reply = parameters[2] if len(parameters) == 3 else ""
+        if len(parameters) != 3:
+            continue
+        reply = parameters[2]
         for node, line in source.executed(ast.Return, ast.Name, inside=function):
             if isinstance(node, ast.Return) and node.value and not isinstance(node.value, ast.Constant):
                 if name_of(node.value) != reply:
@@ -52,47 +68,6 @@ def _targets(loop: ast.AST, part: ast.AST) -> list[ast.expr]:
 
 def _names_in(*nodes: ast.AST) -> set[str]:
     return {name.id for node in nodes for name in ast.walk(node) if isinstance(name, ast.Name)}
-
-
-def long_waits(source: Source, seconds: float) -> Iterator[tuple[Line, float]]:
-    """Calls of `sleep` and `wait` that take at least so long, as far as constants tell, and their least duration."""
-    constants_in = functools.cache(functools.partial(_constants, source))
-    for call, line in executed_calls(source, "sleep", "wait"):
-        arguments = [*call.args, *(k.value for k in call.keywords if k.arg == "timeout")]
-        least = _least(arguments[0], constants_in(line.file)) if arguments else None
-        if least is not None and least >= seconds:
-            yield line, least
-
-
-def _constants(source: Source, file: str) -> dict[str, float]:
-    """The least value of each variable and attribute to which a file assigns only numbers."""
-    values: dict[str, list[float | None]] = defaultdict(list)
-    for name, value, line in _assignments(source):
-        if line.file == file:
-            values[name].append(_least(value, {}))
-    return {name: min(v for v in of if v is not None) for name, of in values.items() if name and None not in of}
-
-
-def _assignments(source: Source) -> Iterator[tuple[str, ast.expr, Line]]:
-    """The executed assignments to variables and attributes, each with the name and the value."""
-    for node, line in source.executed(ast.Assign, ast.AnnAssign):
-        match node:
-            case ast.Assign(targets=targets, value=value):
-                yield from ((name_of(target), value, line) for target in targets)
-            case ast.AnnAssign(target=target, value=ast.expr() as value):
-                yield name_of(target), value, line
-
-
-def _least(node: ast.AST, constants: Mapping[str, float]) -> float | None:
-    """The least value of a number, a constant or a random number, or None if it is unknown."""
-    match node:
-        case ast.Constant(value=int() | float() as value) if not isinstance(value, bool):
-            return float(value)
-        case ast.Name() | ast.Attribute():
-            return constants.get(name_of(node))
-        case ast.Call(func=function, args=[first, *_]) if name_of(function) in ("uniform", "randint", "randrange"):
-            return _least(first, constants)
-    return None
 
 
 def unreleased_locks(source: Source) -> Iterator[tuple[str, Line, Line]]:

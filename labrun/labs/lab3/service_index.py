@@ -174,6 +174,11 @@ class ServiceTrial(TrialIndex):
     def service(self) -> ServiceIndex:
         return ServiceIndex(self, self.evidence.source.pieces[1], "StartKVServer")
 
+    def replies(self) -> Iterator[tuple[str, bytes]]:
+        """The model of the Rafts leaves out the Calls of clerks."""
+        yield from super().replies()
+        yield from ((call.method, call.reply) for call in self.evidence.harness.clerk_calls if call.reply is not None)
+
     def unchecked_steps(self) -> list[str]:
         return [] if self.evidence.trusts_base else super().unchecked_steps()
 

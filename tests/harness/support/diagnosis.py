@@ -71,6 +71,8 @@ def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True, record
     if recorded and error is not None and cause_of(error) not in COSTLY:
         trial.record_changes(LabTest(), error)
     explanation = explain(trial, seen, error)
+    for cause in explanation.causes:
+        assert not re.search(r"(?<!\.)[.?] (?!See )\w", cause), f"a cause has several sentences: {cause}"
     return Diagnosed(message, explanation.causes, explanation.kinds)
 
 

@@ -22,9 +22,11 @@ from labwatch.detectors import circumstances, locks
 from labwatch.findings.finding import Detector, only_if
 
 MISTAKES: list[Detector[TrialIndex]] = [
-    threads.milliseconds_for_seconds,
+    threads.long_sleep,
+    threads.uncancelled_timers,
     interface.wrong_return_value,
     interface.wrong_term_from_start,
+    interface.placeholder_sent,
     interface.wrong_first_index,
     interface.ignored_message,
     persistence.nothing_saved,

@@ -35,13 +35,15 @@ def unsent(trial: TrialIndex, kind: str, observation: str, facts: Sequence[Fact]
         return Finding(observation, "which line makes that Call, and is it reached?", facts=facts)
     if reason := trial.places.why_unreached(lines):
         return Finding(f"{observation}: the Call at {lines[0]} is not reached, because {reason}")
-    question = f"is the Call at {lines[0]} reached?{hidden_errors(trial)}"
+    question = with_hidden_errors(f"is the Call at {lines[0]} reached?", trial)
     return Finding(observation, question, places=trial.places.way_to_call(kind)[1:], facts=facts)
 
 
-def hidden_errors(trial: TrialIndex) -> str:
-    """A further question for users of a thread pool."""
-    return " Does the pool hide an exception, until result() is called?" if trial.source.reads("submit") else ""
+def with_hidden_errors(question: str, trial: TrialIndex) -> str:
+    """Extend a question for users of a thread pool."""
+    if not trial.source.reads("submit"):
+        return question
+    return f"{question.removesuffix('?')}, or does the pool hide an exception until result() is called?"
 
 
 def where(line: object) -> str:

@@ -14,6 +14,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch.detectors.waits import with_waiting_thread
 from labwatch.findings.finding import STALL, Finding, detects
 from labwatch.findings.state_index import quote_request
+from labwatch.state.recording import Owner
 
 
 @detects("no candidate", STALL)
@@ -116,6 +117,39 @@ def leads(phase: LastPhase) -> Iterator[Finding]:
             )
 
 
+@detects("GetState never changes", STALL)
+def tells_its_state(phase: LastPhase) -> Iterator[Finding]:
+    """GetState has returned an older term than the one in which its server had already asked for votes."""
+    trial = phase.trial
+    for (server, incarnation, term), requests in trial.elections.items():
+        states = [said for said in trial.servers[server].states if said.incarnation == incarnation]
+        if not (term and states) or any(said.leads or said.term != states[0].term for said in states):
+            continue
+        said = states[-1]
+        if (said.term or 0) < term and requests[0].sent.time + REACTION_TIME < said.time:
+            yield Finding(
+                f"server {server} asked for votes in term {term} at {time_of(requests[0].sent)}, but its GetState "
+                f"still returned {said.term, said.leads} at {time_of(said)}",
+                "does GetState return the current term, and whether the server leads?",
+                places=[trial.source.head("GetState")],
+                facts=list(trial.action(said)),
+            )
+
+
+@detects("no heartbeats", STALL)
+def ever_sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
+    trial = phase.trial
+    claims = [said for known in trial.servers.values() for said in known.states if said.leads]
+    claims = [said for said in claims if said.time < phase.settled]
+    if not claims or {call.kind for call in trial.calls.values()} != {"vote"}:
+        return
+    last = max(claims, key=lambda said: said.number)
+    leader = phase.leader or Owner("server", last.server, last.incarnation)
+    facts = recorded(phase, lambda of: of.sends_nothing(leader))
+    found = unsent(trial, "append", f"{leader} said that it leads, and no server ever sent AppendEntries", facts)
+    yield with_waiting_thread(found, trial, [leader.server], trial.places.call_sites("append"))
+
+
 @detects("no heartbeats", STALL)
 def sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
     trial, leader = phase.trial, phase.leader
@@ -123,15 +157,12 @@ def sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
     if leader is None or not neglected:
         return
     facts = recorded(phase, lambda of: of.sends_nothing(leader))
-    if all(call.kind == "vote" for call in trial.calls.values()):
-        found = unsent(trial, "append", f"{leader} said that it leads, and no server ever sent AppendEntries", facts)
-    else:
-        found = Finding(
-            f"{leader} has led, and sent {named_servers(neglected)} no AppendEntries from {phase.since:.3f} s on",
-            "does each new leader send heartbeats to every peer, without waiting for an earlier Call?",
-            places=trial.places.way_to_call("append"),
-            facts=facts,
-        )
+    found = Finding(
+        f"{leader} has led, and sent {named_servers(neglected)} no AppendEntries from {phase.since:.3f} s on",
+        "does each new leader send heartbeats to every peer, without waiting for an earlier Call?",
+        places=trial.places.way_to_call("append"),
+        facts=facts,
+    )
     yield with_waiting_thread(found, trial, [leader.server], trial.places.call_sites("append"))
 
 

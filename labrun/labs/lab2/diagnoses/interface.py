@@ -8,7 +8,9 @@ from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses.common import answered_at, where
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.message_fields import FIGURE, SPELT
-from labwatch.findings.finding import DEFECT, HINT, SYMPTOM, WRONG_STEP, Finding, detects
+from labrun.labs.lab2.model.message_text import field_of_entry
+from labwatch.findings.builders import request_built
+from labwatch.findings.finding import DEFECT, HINT, STALL, SYMPTOM, WRONG_STEP, Finding, detects
 
 
 @detects("wrong return value", DEFECT, explains=(SYMPTOM,))
@@ -67,6 +69,24 @@ def start_on_a_follower(trial: TrialIndex) -> Iterator[Finding]:
             )
 
 
+@detects("placeholder sent", DEFECT, explains=("wrong first index", WRONG_STEP, SYMPTOM, STALL))
+def placeholder_sent(trial: TrialIndex) -> Iterator[Finding]:
+    """A request has an entry of term 0 after PrevLogIndex 0. No leader has that term, so it is the placeholder."""
+    if trial.evidence.error is None or not trial.counts_from_one():
+        return
+    for call in trial.calls_of("append"):
+        if call.previous != 0 or not call.entries:
+            continue
+        if field_of_entry(call, 0, "term") == 0 and not field_of_entry(call, 0, "command"):
+            yield Finding(
+                f"server {call.sent.server} sent an entry of term 0 without a command as entry 1, at "
+                f"{time_of(call.sent)}",
+                "is that the placeholder at index 0, and do the entries begin after PrevLogIndex?",
+                places=trial.places.way_to_call("append")[:2],
+                facts=list(request_built(trial.state, call.sent, trial.field("log"))) if trial.state else (),
+            )
+
+
 @detects("wrong first index", DEFECT, explains=(SYMPTOM,))
 def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
     """The first command of a failed test of the Raft did not get index 1."""
@@ -104,6 +124,6 @@ def unknown_names(trial: TrialIndex) -> Iterator[Finding]:
     ]
     if missing and trial.started and not any("Error: " in error for error in trial.errors):
         yield Finding(
-            f"unknown, because messages differ from Figure 2: {'; '.join(missing)}. With the paper's names, mistakes "
-            "are found"
+            f"unknown, because messages differ from Figure 2: {'; '.join(missing)}",
+            "can you use the paper's names, so that the lab can look for mistakes?",
         )

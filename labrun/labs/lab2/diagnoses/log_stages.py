@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labrpc.harness.wording import counted, named_servers, time_of
-from labrun.labs.lab2.diagnoses.common import hidden_errors, unsent
+from labrun.labs.lab2.diagnoses.common import unsent, with_hidden_errors
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.stage_facts import recorded
 from labrun.labs.lab2.model.cluster import RaftCall
@@ -83,12 +83,12 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
     )
     covered = max((e.index for e in trial.servers[last.sent.server].snapshots), default=0)
     if covered and (last.previous or 0) <= covered and not any(trial.calls_of("install")):
-        said += f". That leader has a snapshot up to index {covered}, and no server ever sent InstallSnapshot"
+        said += f"; that leader has a snapshot up to index {covered}, and no server ever sent InstallSnapshot"
         return unsent(trial, "install", said, facts)
     snapshots = trial.servers[last.sent.to].snapshots
     follower_covers = max((e.index for e in snapshots if e.time < last.sent.time), default=0)
     if last.previous is not None and last.previous < follower_covers and trial.counts_from_one():
-        said += f". That follower has a snapshot up to index {follower_covers}"
+        said += f", and has a snapshot up to index {follower_covers}"
         question = "does the handler skip the entries that its snapshot covers, or tell the leader to go on after them?"
     elif last.previous == 0:
         question = "does the handler accept a request that begins before the first entry, and set Success?"
@@ -107,7 +107,7 @@ def commits(phase: LastPhase) -> Iterator[Finding]:
     have = [peer for peer, calls in phase.links.items() if any(call.yes and call.last >= index for call in calls)]
     if not (leader and phase.newest) or phase.newest.commit >= index or len(have) < trial.n // 2:
         return
-    said = f"{leader}, leader of term {phase.term}, and {named_servers(have)} had entry {index}, a majority, but "
+    said = f"{named_servers(have)} acknowledged entry {index} to the leader, {leader}, which makes a majority, but "
     question = "does the leader update matchIndex after a reply, count its own copy, and advance commitIndex?"
     places = [*trial.places.committing(), *trial.places.after_call("append")]
     if phase.applied(leader.server) >= index:
@@ -121,7 +121,7 @@ def commits(phase: LastPhase) -> Iterator[Finding]:
     else:
         said += "no field of AppendEntries is recognised as LeaderCommit"
     facts = recorded(phase, lambda of: of.not_committed(leader, index))
-    yield Finding(said, question + hidden_errors(trial), places=places, facts=facts)
+    yield Finding(said, with_hidden_errors(question, trial), places=places, facts=facts)
 
 
 @detects("entry of an older term waits", STALL)
@@ -151,10 +151,10 @@ def applies(phase: LastPhase) -> Iterator[Finding]:
     elif puts and (reason := trial.places.why_unreached(puts)):
         found = Finding(f"{said}; applyCh is used at {puts[0]}, but {reason}", facts=facts)
     elif owner == phase.leader:
-        question = f"is the thread that applies running, and woken after each commit?{hidden_errors(trial)}"
+        question = with_hidden_errors("is the thread that applies running, and woken after each commit?", trial)
         found = Finding(said, question, places=[*puts, *trial.writers("commit")], facts=facts)
     else:
-        question = "does AppendEntries update commitIndex, and wake the thread that applies?"
+        question = "does AppendEntries store the entries, update commitIndex, and wake the thread that applies?"
         places = [trial.places.handler("append"), *puts]
         found = Finding(f"{said}, unlike its leader", question, places=places, facts=facts)
     yield with_waiting_thread(found, trial, [owner.server], puts)

@@ -16,7 +16,11 @@ from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labwatch.detectors.waits import has_stalled
 from labwatch.findings.finding import HINT, STALL, Finding, detects, first_missing
 
+UNWRITTEN = [election_stages.tells_its_state, election_stages.ever_sends_heartbeats]
+"""The stages that have not happened once in the whole trial. They explain a wrong result, too."""
+
 STAGES = [
+    *UNWRITTEN,
     election_stages.asks_for_votes,
     election_stages.gets_votes,
     election_stages.leads,
@@ -39,12 +43,16 @@ def stalled_stage(trial: TrialIndex) -> Iterator[Finding]:
     if evidence.error is None:
         is_calm = not any(call.lost for call in trial.calls.values()) and phase.calm < phase.since / 10
         if is_calm and len(trial.leaders) > 1:  # the test warns that the term has changed
-            yield first_missing([election_stages.sends_heartbeats], phase) or election_stages.new_election(phase)
+            yield first_missing([*UNWRITTEN, election_stages.sends_heartbeats], phase) or election_stages.new_election(
+                phase
+            )
         return
     if not phase.servers or evidence.failure in WITHOUT_STATE or has_own_facts:
         return
     leader = phase.leader
-    if leader and not phase.has_majority and not phase.newest:
+    if found := first_missing(UNWRITTEN, phase):
+        yield replace(found, explains=(HINT,))
+    elif leader and not phase.has_majority and not phase.newest:
         yield Finding(facts=recorded(phase, lambda of: of.role(leader)))
     elif found := first_missing([*STAGES, log_stages.has_entry_of_its_term, election_stages.keeps_its_command], phase):
         is_cause = found.observation and has_stalled(trial) and phase.has_majority

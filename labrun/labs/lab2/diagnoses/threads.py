@@ -5,16 +5,19 @@ from __future__ import annotations
 import bisect
 from collections.abc import Iterator
 
-from labrpc.harness.wording import time_of
-from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, REACTION_TIME, by_link
+from labrpc.harness.wording import joined, time_of
+from labrun.labs.lab2.diagnoses.common import REACTION_TIME, by_link
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labwatch.detectors.locks import SLOW_HANDLER, slow_requests
+from labwatch.detectors.waits import lasts, wait_fact
 from labwatch.findings.finding import PITFALL, SYMPTOM, Finding, detects
 from labwatch.source import code_patterns
 
-MIN_LONG_WAIT = 5.0  # s
+FEW_HEARTBEATS = 3  # to one follower in a whole term
+STORM = 4  # elections of one server
+STORM_TIME = 0.3  # s; less than three of the paper's shortest timeouts
 WAKE_UP_TIME = 0.005  # s that a thread needs to go on
 
 
@@ -70,31 +73,63 @@ def waits_for_a_call(trial: TrialIndex) -> Iterator[Finding]:
         )
         if pools := trial.source.reads("submit"):
             yield Finding(
-                f"all workers of server {server}'s thread pool waited in Calls: {observed}. A Call to an unreachable "
-                f"server can take 7 s: give each Call a thread of its own, or the pool more workers ({pools[0]})"
+                f"server {server} waited for a Call: {observed}",
+                f"has the thread pool ({pools[0]}) enough workers if a Call to an unreachable server takes 7 s?",
             )
         else:
             yield Finding(
-                f"server {server} calls one peer after another: {observed}; use one thread for each Call",
+                f"server {server} calls one peer after another: {observed}",
+                "does each Call have a thread of its own?",
                 places=trial.places.way_to_call(first.kind),
             )
 
 
-@detects("milliseconds for seconds", PITFALL)
-def milliseconds_for_seconds(trial: TrialIndex) -> Iterator[Finding]:
-    """No server asked for votes, or no leader sent regular heartbeats, and a wait in the source takes many seconds."""
-    if trial.end < ELECTION_TIMEOUT or not _was_too_slow(trial):
+@detects("long sleep", PITFALL)
+def long_sleep(trial: TrialIndex) -> Iterator[Finding]:
+    """Elections or heartbeats are missing, and a thread that sends them had slept for seconds when the test failed."""
+    state = trial.state
+    kind = _missing_requests(trial)
+    if state is None or not kind:
         return
-    for line, seconds in code_patterns.long_waits(trial.source, MIN_LONG_WAIT):
-        yield Finding(
-            f"{line} waits for {seconds:g} s, longer than the lab allows for an election: Python counts seconds, not "
-            "milliseconds",
-            blamed=line,
-        )
+    sites = trial.places.call_sites(kind)
+    leaders = {server for server, _, _ in trial.leaders}
+    for wait, until in state.recording.waits.long_sleeps.items():
+        if wait.owner is None or not lasts(until, state):
+            continue
+        if kind == "append" and wait.owner.server not in leaders:
+            continue
+        if any(trial.places.way_from(wait.stack[-1], site) for site in sites):
+            yield Finding(
+                f"the thread that sends {HANDLERS[kind]} for {wait.owner} has waited at {wait.line} from "
+                f"{wait.since:.3f} s to the end at {state.end:.1f} s",
+                "is that time given in seconds, and not in milliseconds?",
+                blamed=wait.line,
+                facts=[wait_fact(wait, "began to wait")],
+            )
 
 
-def _was_too_slow(trial: TrialIndex) -> bool:
+def _missing_requests(trial: TrialIndex) -> str:
+    """Return "vote" if no server has asked for votes, "append" if no leader has sent regular heartbeats, or else ""."""
     if not any(trial.calls_of("vote")):
-        return not trial.has_other_methods
-    first_led = min((act.time for act in trial.leaders.values()), default=trial.end)
-    return first_led + ELECTION_TIMEOUT < trial.end and all(len(link) <= 3 for link in by_link(trial.heartbeats()))
+        return "" if trial.has_other_methods else "vote"
+    return "append" if all(len(link) <= FEW_HEARTBEATS for link in by_link(trial.heartbeats())) else ""
+
+
+@detects("uncancelled Timers", PITFALL)
+def uncancelled_timers(trial: TrialIndex) -> Iterator[Finding]:
+    """A server has started elections faster than any election timeout allows, and no line cancels their Timers."""
+    if trial.source.reads("cancel"):
+        return
+    timers = [line for _, line in code_patterns.executed_calls(trial.source, "Timer")]
+    if not timers:
+        return
+    for server in sorted(trial.servers):
+        starts = [requests[0].sent.time for (sender, _, _), requests in trial.elections.items() if sender == server]
+        for first, last in zip(starts, starts[STORM - 1 :], strict=False):
+            if last - first < STORM_TIME:
+                yield Finding(
+                    f"server {server} started {STORM} elections within {last - first:.2f} s, from {first:.3f} s on, "
+                    f"and no line cancels the Timers of {joined(timers)}",
+                    "does an old Timer still start an election?",
+                    blamed=timers[0],
+                )

@@ -55,7 +55,7 @@ def changed_in_log(trial: TrialIndex) -> Iterator[Finding]:
         same = (c for c in state.in_order if c.origin == change.origin and c.owner.part != "server")
         yield Finding(
             f"at {change.time:.3f} s, {line.function} ({line}) changed a command in the log of server {owner.server}: "
-            f"{path_text(change.path)}. A server that gets this entry later, or restarts, applies another command",
+            f"{path_text(change.path)}, so a server that gets this entry later, or restarts, applies another command",
             "is a dict, list or object copied on its way into a command, and out of one?",
             certainty="warning",
             blamed=line,

@@ -61,12 +61,13 @@ def _describe_step(service: ServiceIndex, step: int, delay: str) -> Finding | No
             places=[trial.source.head("Start"), *trial.places.way_to_call("append")],
         ),
         4: Finding(
-            f"the leader's Raft usually puts an entry on applyCh only {delay} after a majority has it: commit when the "
-            "reply arrives, and wake the thread that applies, instead of polling"
+            f"the leader's Raft usually puts an entry on applyCh only {delay} after a majority has it",
+            "does it commit when the reply arrives, and wake the thread that applies at once?",
+            places=[*trial.places.committing(), *trial.places.puts()],
         ),
         5: Finding(
-            f"a handler usually answers only {delay} after its entry has come out of applyCh: wake it with a "
-            "Condition, an Event or a queue, instead of polling",
+            f"a handler usually answers only {delay} after its entry has come out of applyCh",
+            "does the thread that applies notify the handler, or does the handler wait for a timeout or sleep?",
             places=[*service.places.first_readers("Start"), *service.places.applying()],
         ),
     }.get(step)
@@ -105,7 +106,7 @@ def saved_data_grows(service: ServiceIndex) -> Iterator[Finding]:
         elif made and made[-1].size > 2 * made[0].size:
             yield Finding(
                 f"the snapshots of server {server} grew from {made[0].size} to {made[-1].size} bytes",
-                "does the service keep something for each operation? The last operation of each clerk is enough",
+                "does the service keep something for each operation, and not only for the last one of each clerk?",
             )
 
 

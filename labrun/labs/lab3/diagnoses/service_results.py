@@ -96,7 +96,8 @@ def executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Itera
                 places=[*service.places.applying(), *service.places.first_readers("Encode", "Decode")],
             )
     yield Finding(
-        f"{said}. Servers must recognise a repeated operation when it comes out of applyCh, and execute it once",
+        said,
+        "do servers recognise a repeated operation when it comes out of applyCh, and execute it once?",
         places=service.places.applying(),
     )
 
@@ -107,7 +108,7 @@ def repeated_with_another_number(service: ServiceIndex, write: Operation, said: 
     if changed := next((fields for fields in tries if fields != tries[0]), None):
         names = [name for name in tries[0] | changed if tries[0].get(name) != changed.get(name)]
         before, after = (describe_fields({name: of.get(name, 0) for name in names}) for of in (tries[0], changed))
-        said_of_clerk = f"{said}. Its clerk sent {before} and then {after}: repeat an operation with the same number"
+        said_of_clerk = f"{said}; its clerk sent {before} and then {after}: repeat an operation with the same number"
         yield Finding(said_of_clerk, kind="repeats with another number", places=service.clerk(write))
 
 
@@ -229,7 +230,7 @@ def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[Find
     if status in refusals or (confirmations and status not in confirmations and not service.entries(operation)):
         said += f", and the last reply, from server {answer.server}, had {describe_fields(status)}"
         if not status:
-            question += " Does the server fill in its reply?"
+            question = f"does the server fill in its reply, and {question}"
             places += service.handler(operation)
         yield Finding(said, question, kind="clerk gives up", places=places)
 
@@ -265,7 +266,7 @@ def _get_answered_early(service: ServiceIndex, contradiction: Contradiction) -> 
     if entries and not has_gets and _last_applied(service, server, answer.sent) < entries[0].index:
         yield Finding(
             f"{get} lacks the effect of {write}: server {server} answered it before it had applied entry "
-            f"{entries[0].index}. Gets do not pass through the log, so a leader that is cut off or new has old data",
+            f"{entries[0].index}, and Gets do not pass through the log",
             kind="reads without the log",
             places=service.handler(get),
         )
@@ -281,7 +282,7 @@ def _repeated_get_has_no_result(service: ServiceIndex, contradiction: Contradict
         return  # the server may have lost its data there
     if answer.server in _servers_that_showed(service, write):
         yield Finding(
-            f"{get} lacks the value of {write}. The clerk had sent this Get again after its entry {entries[0].index} "
+            f"{get} lacks the value of {write}; the clerk had sent this Get again after its entry {entries[0].index} "
             "was applied",
             "does a server also return the value for a repeated Get?",
             places=[*service.handler(get), *service.places.applying()],
@@ -310,8 +311,8 @@ def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) ->
     if (applied := entry.applied.get(server)) and answer.sent < applied.time and server not in by_server:
         yield Finding(
             f"{said}, and server {server} applied that entry only while it handled the Get",
-            "does the handler wait until its own operation comes out of applyCh, and read the value only then? Does "
-            "every server execute it?",
+            "does every server execute it, and does the handler read the value only when its own operation has come "
+            "out of applyCh?",
             places=[*service.handler(contradiction.get), *service.places.applying()],
         )
     restored = next(_restored_snapshots(service, server, range(entry.index, max(reached, entry.index) + 1)), "")
@@ -325,7 +326,7 @@ def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) ->
         )
     if server not in by_server and entry.took.server in by_server:
         yield Finding(
-            f"{said}. Its leader, server {entry.took.server}, showed it, and server {server}, a follower then, does "
+            f"{said}; its leader, server {entry.took.server}, showed it, and server {server}, a follower then, does "
             "not",
             "does every server execute all that comes out of applyCh?",
             kind="follower does not execute",

@@ -80,7 +80,7 @@ def service_reads(hang: Hang) -> Iterator[Finding]:
         is_snapshot_last = known.applied_snapshots and known.applied_snapshots[-1] is known.messages[-1]
         if is_snapshot_last and (install := _unused_install(hang.service)):
             yield Finding(
-                f"the service of server {server} got a snapshot at {since:.3f} s, and no entry after it. It never "
+                f"the service of server {server} got a snapshot at {since:.3f} s, and no entry after it, and never "
                 f"calls its Raft's CondInstallSnapshot ({install})",
                 "should the service call it, or the Raft install a snapshot by itself?",
                 places=reader[:1],
@@ -112,7 +112,7 @@ def handler_returns(hang: Hang) -> Iterator[Finding]:
             said, question = f"{said}, without passing it to Start", "does a follower refuse at once?"
         elif started[0].term != hang.phase.term:
             said += f", in term {started[0].term}, and {hang.phase.leader} leads term {hang.phase.term}"
-            question = "does the handler or the clerk give up after a timeout? A leader may be deposed or cut off"
+            question = "does the handler or the clerk give up after a timeout, in case the leader is deposed?"
         else:
             said += f", although entries up to {hang.phase.applied(call.server)} came out of applyCh"
             question = "is the handler woken, also for a repeated operation, or before it begins to wait?"
@@ -148,7 +148,7 @@ def clerk_accepts_the_reply(hang: Hang) -> Iterator[Finding]:
     """The leader's handler calls Start, and then gives a reply that the clerk accepts."""
     for call in [call for call in hang.to_leader if call.reply is not None][-1:]:
         said = (
-            f"the clerk still repeats {hang}. The leader, server {call.server}, last replied after "
+            f"the clerk still repeats {hang}, to which the leader, server {call.server}, last replied after "
             f"{1000 * (call.ended - call.sent):.0f} ms with {describe_fields(fields_of(call.reply))}"
         )
         places = [*hang.service.places.handler(call.method), *hang.clerk]
@@ -157,8 +157,8 @@ def clerk_accepts_the_reply(hang: Hang) -> Iterator[Finding]:
         if not started:
             said += ", without passing it to Start"
         elif applied := hang.trial.put.get(started[0].index or 0, {}).get(call.server):
-            said += f". Entry {applied.index}, which it had started, came out of its applyCh at {time_of(applied)}"
-            question += " Is the waiting handler told of the entry, also for a repeated operation?"
+            said += f"; its entry {applied.index} came out of its applyCh at {time_of(applied)}"
+            question = "is the handler told of the entry, also of a repeated one, and does the clerk accept its reply?"
             places += hang.service.places.applying()
         yield Finding(said, question, places=places, facts=hang.facts)
 

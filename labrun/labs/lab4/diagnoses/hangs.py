@@ -77,7 +77,7 @@ def _shard_has_not_arrived(
     elif behind and links:
         said.append(f"the last Call between groups: {_describe_link(trial, links[0][-1:])}")
     elif not links and not behind and newest > 1 and of_owner.to_leader:
-        said.append(f"all groups have got configuration {newest}, but no group has ever called another")
+        said.append(f"the controller has sent configuration {newest} to all groups, and no group has called another")
     facts: list[Fact] = []
     if state := trial.state:  # each group's first fact comes first, and its second one last
         of_groups = [_configuration_of(state, group, newest) for group in groups]

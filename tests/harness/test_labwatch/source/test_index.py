@@ -68,7 +68,7 @@ if __name__ == "__main__":
 
 
 def long_waits(source):
-    return {seconds: source.has_run(line) for line, seconds in code_patterns.long_waits(source, 10)}
+    return {call.args[0].value: source.has_run(line) for call, line in code_patterns.executed_calls(source, "sleep")}
 
 
 def test_pattern_is_found_only_in_statements_that_ran(tmp_path):

@@ -3,8 +3,7 @@
 So the placeholder at index 0 arrives as entry 1.
 
 Test: TestBasicAgree2B
-Cause: wrong first index
-Message: IndexError
+Cause: placeholder sent
 """
 
 import _plain as plain

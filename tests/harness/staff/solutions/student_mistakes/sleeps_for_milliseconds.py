@@ -3,7 +3,8 @@
 Go writes 20 * time.Millisecond; Python's sleep takes seconds.
 
 Test: TestInitialElection2A
-Cause: milliseconds for seconds
+Cause: long sleep
+Cause: no candidate
 """
 
 import time
