@@ -19,6 +19,7 @@ import msgspec
 import pytest
 
 from labrun import released_names
+from labrun.excerpt import ShownCode
 from labrun.trial_id import Key
 
 SCHEMA = 2
@@ -66,6 +67,7 @@ class WordedFinding:
     facts: tuple[str, ...] = ()
     code: str = ""  # the blamed line, as "FILE:LINE | CODE"
     has_effect: bool = False  # whether later trouble in the trial may follow from it
+    shown_code: ShownCode | None = None
 
     @property
     def key(self) -> tuple[str, str]:
@@ -123,6 +125,8 @@ class Record:
     fact_code: tuple[str, ...] = ()  # for each of the `facts`: its line as "LINE | CODE", or ""
     fact_seed: int | None = None  # if the `facts` come from another run, in virtual time: its seed
     excused: tuple[str, ...] = ()  # the messages of the failures that a busy machine has excused in this trial
+    shown_code: ShownCode | None = None  # for the report; its fields may change in any release
+    similar: Record | None = None  # after a failure on real threads: a trial in virtual time that fails in the same way
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")

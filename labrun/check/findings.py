@@ -13,6 +13,7 @@ from functools import partial
 from typing import Literal
 
 from labrun.check.checks import Check, Part
+from labrun.layout.sections import about_finding
 from labrun.record import LAB_WARNING, Record, without_numbers
 from labrun.worker.exchange import Outcome
 
@@ -51,15 +52,14 @@ class Finding:
 def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]:
     record, finding = outcome.record, partial(Finding, part.name, check.name, listed_rules=outcome.listed_rules)
     trouble = frozenset((*record.broken_rules, *record.warning_kinds))
-    plain = record.changed(causes=(), code="", facts=(), fact_code=(), fact_ranks=())
     for step in record.findings:
         level: Level = "wrong step" if step.certainty == "proved" else "warning"
-        shown = plain.changed(message=step.text, code=step.code, facts=step.facts)
+        shown = about_finding(record, step)
         yield finding(shown, step.text, level, step.kind, step.place, trouble if step.has_effect else frozenset())
     if record.passed:
         stands_alone = outcome.scenario is not None and not any(step.has_effect for step in record.findings)
         for kind, text in _warnings(outcome):
-            yield finding(plain.changed(message=text), text, "warning", kind, stands_alone=stands_alone)
+            yield finding(record.changed(message=text), text, "warning", kind, stands_alone=stands_alone)
         return
     symptom = without_numbers(record.message)[:MAX_KIND]
     located = re.fullmatch(r"(.*) at (.*:\d+)", record.mistake)

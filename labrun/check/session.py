@@ -40,6 +40,7 @@ from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.known_failures.old_releases import OldFailures
 from labrun.known_failures.store import digest, name_solution
 from labrun.lab_files import HOME, MANIFEST
+from labrun.layout.code_rows import colour_code
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.needed_files import files_of_test
 from labrun.trial_id import hunt_of
@@ -238,8 +239,7 @@ class CheckSession:
 
     def _show(self, reporter: pytest.TerminalReporter, screen: Screen) -> None:
         reporter.write_sep("=", screen.title, **{screen.colour: True})
-        for line in screen.lines(terminal_width(self._config)):
-            reporter.write_line(line)
+        reporter.write_line(colour_code("\n".join(screen.lines(terminal_width(self._config))), self._config))
 
 
 def needed_parts(parts: Sequence[str], graded: Sequence[str]) -> Sequence[str]:

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
+from labrun.layout.sections import about_finding, fit_failure, rows_of
 from labrun.record import Record, WordedFinding
 
 MAX_LINES = 8  # about rules that were not checked
+MAX_CODE = 14  # rows for the code of one finding
 INSPECTION_TITLE = "lab: wrong steps and warnings"
 
 
@@ -40,15 +42,14 @@ def distinct_findings(records: Iterable[Record]) -> list[tuple[WordedFinding, Re
     return sorted(first.values(), key=lambda pair: pair[0].certainty != "proved")
 
 
-def inspection_lines(records: Sequence[Record]) -> Iterator[str]:
-    """Yield the lines below INSPECTION_TITLE: each mistake once, with its facts and a command that shows it."""
+def inspection_lines(records: Sequence[Record], width: int) -> Iterator[str]:
+    """Yield the lines below INSPECTION_TITLE: each mistake once, with its code and a command that shows it."""
     found = distinct_findings(records)
     if not found:
         yield "no wrong step and no warning"
     yield from dict.fromkeys(reason for record in records if not record.passed for reason in record.unchecked)
     for finding, record in found:
         yield finding.headline
-        if finding.code:
-            yield f"    {finding.code}"
-        yield from (f"  {fact}" for fact in finding.facts)
+        screen = fit_failure(about_finding(record, finding).changed(repeat=""), "", width, MAX_CODE)
+        yield from rows_of(screen.sections, width)
         yield f"  repeat with: {record.repeat}"

@@ -6,7 +6,7 @@ import pytest
 
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
-from labrun.items.failure_text import REPEAT_WITH
+from labrun.layout.sections import REPEAT_WITH
 from labrun.record import Cause, Record, message_of
 from labrun.trial_id import TrialId
 

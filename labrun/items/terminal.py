@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import os
 import re
 import shutil
@@ -22,16 +23,17 @@ from labrun.command_line.current_course_names import note_for_empty_selection, n
 from labrun.command_line.repeat_command import note_about_check
 from labrun.command_line.seeds import known_failures, save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
-from labrun.items.failure_text import FailureTexts, Section, explanation_of, is_explanation
+from labrun.items.failure_text import FailureTexts
 from labrun.items.identities import Selection, open_channel
-from labrun.items.last_screen import LastScreen, count_rows, fit_failure
 from labrun.items.run_summary import INSPECTION_TITLE, counts_for_last_line, inspection_lines, unchecked_lines
 from labrun.items.seen_failures import remember_trial
 from labrun.items.selected_trials import SelectedTrials, list_seeds
 from labrun.items.shared_folder import load_interrupted
 from labrun.items.substitute_record import add_substitute_record
 from labrun.items.unexplained import unexplained_reports
-from labrun.items.wrapping import wrap, wrap_traceback
+from labrun.layout.code_rows import colour_code
+from labrun.layout.sections import Screen, Section, explanation_of, fit_failure, is_explanation, own_run
+from labrun.layout.wrapping import count_rows, wrap, wrap_traceback
 from labrun.mistakes import Mistakes
 from labrun.record import Kind, Record
 
@@ -181,10 +183,19 @@ class Terminal:
         if self.report and record.passed:
             self._undecided[report.nodeid] = report
         elif self.report:
-            record = self.report.add(report, record)
+            record = self.report.add(self._about_own_run(report, record), record)
         self._selected.add(record)
         if trial := self._selected.by_nodeid.get(report.nodeid):
             remember_trial(known_failures(self.config), get_settings(self.config), self.config.rootpath, trial, record)
+
+    def _about_own_run(self, report: pytest.TestReport, record: Record) -> pytest.TestReport:
+        """Return the report for a trial's log, which lies beside the journal and the picture of the same trial."""
+        if record.similar is None:
+            return report
+        own = copy.copy(report)
+        explanation = explanation_of(own_run(record), terminal_width(self.config))
+        own.sections = [*filterfalse(is_explanation, report.sections), *explanation]
+        return own
 
     def _report_pass(self, nodeid: str) -> None:
         report = self._undecided.pop(nodeid, None)
@@ -207,7 +218,7 @@ class Terminal:
         self._write(f"--- FAIL: {record.test} ({report.duration:.2f}s)", report.nodeid, red=True)
         self._write(self._wrapped(f"    {record.message}"), report.nodeid)
         if no_summary:  # no report follows, and editors show each test's lines apart from the others
-            self._show_sections(explanation_of(record), report.nodeid)
+            self._show_sections(explanation_of(record, terminal_width(self.config)), report.nodeid)
 
     def _show_sections(self, sections: list[Section], nodeid: str) -> None:
         for title, text in self._formatted(sections):
@@ -220,7 +231,12 @@ class Terminal:
         if self._is_terminal:
             sections = wrap_sections(sections, terminal_width(self.config))
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
-        return colour_columns(sections) if reporter and reporter.hasmarkup else sections
+        if not (reporter and reporter.hasmarkup):
+            return sections
+        return [
+            (title, colour_code(text, self.config) if is_explanation((title, text)) else text)
+            for title, text in colour_columns(sections)
+        ]
 
     def pytest_keyboard_interrupt(self) -> None:
         """Report the failures whose explanation the user has interrupted."""
@@ -283,8 +299,8 @@ class Terminal:
             self._show_table(reporter, s)
         if s and s.inspect and self.records:
             reporter.write_sep("=", INSPECTION_TITLE)
-            for line in inspection_lines(sorted(self.records, key=self._selected.place_of)):
-                reporter.write_line(self._wrapped(line))
+            lines = inspection_lines(sorted(self.records, key=self._selected.place_of), terminal_width(self.config))
+            reporter.write_line(colour_code(self._wrapped("\n".join(lines)), self.config))
         self._write_note("\n".join(unchecked_lines(self.records)))
         for words, records in counts_for_last_line(self.records).items():
             pytest_internals.count_in_last_line(reporter, words, records)
@@ -316,7 +332,7 @@ class Terminal:
             default=None,
         )
 
-    def _fit(self, report: pytest.TestReport, lines_below: list[str]) -> LastScreen:
+    def _fit(self, report: pytest.TestReport, lines_below: list[str]) -> Screen:
         width = terminal_width(self.config)
         height = shutil.get_terminal_size().lines - ROWS_BELOW - count_rows(lines_below, width)
         height -= ROWS_OF_STOP if self.config.option.maxfail else 0

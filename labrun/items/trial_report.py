@@ -17,11 +17,11 @@ import pytest
 from labrpc.harness.wording import joined, shown
 from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
-from labrun.items.failure_text import Section, explanation_of, is_explanation
 from labrun.items.shared_folder import InterruptedTrial
-from labrun.items.wrapping import wrap
 from labrun.lab_files import has_references
-from labrun.record import Cause, Record, facts_of
+from labrun.layout.sections import Section, explanation_of, is_explanation, own_run
+from labrun.layout.wrapping import wrap
+from labrun.record import Cause, Record, facts_of, message_of
 from labrun.solution.locate import SolutionError
 from labrun.solution.shared_state import shared
 from labrun.trials.tools import tools_of
@@ -82,12 +82,11 @@ class TrialReport:
         report.lab = self._record  # type: ignore[attr-defined]
 
     def _whole_message(self) -> str:
-        """The failure's message with the details that the record omits, such as the servers' terms or the threads."""
-        message = self._record.message
-        text = facts_of(self._error) if self._error is not None else ""
-        if self._record.story:  # the second paragraph describes the hunt, and would separate the message from its facts
-            text = text.partition("\n\n")[0]
-        return text if text.startswith(message.removesuffix("\n")) else "\n".join([message, *text.split("\n")[1:]])
+        if self._error is None:
+            return self._record.message
+        text = whole_message(self._error, self._record.message)
+        # The second paragraph describes a hunt, and would separate the message from its code
+        return text.partition("\n\n")[0] if self._record.story else text
 
     def after_ctrl_c(self) -> InterruptedTrial:
         """Write the picture of a trial that the user has interrupted, and return what the terminal shows of it."""
@@ -97,7 +96,7 @@ class TrialReport:
             (WATCHED, self._watched_fields),
             (COLUMNS, self._columns()),
             ("no picture", self._picture_error),
-            *explanation_of(self._record),
+            *explanation_of(self._record, terminal_width(self._config)),
         ]
         return InterruptedTrial(
             self._record.test, self._record.seed, [s for s in sections if s[1]], self._record.picture
@@ -140,7 +139,7 @@ class TrialReport:
         journal.write(path, **self._header)
         lines = [
             f"{record.test}, seed {record.seed}: {record.message}",
-            *record.facts,
+            *own_run(record).facts,
             f"repeat with: {record.repeat}",
             "",
             *columns(
@@ -178,7 +177,7 @@ class TrialReport:
             "message": record.message,
             "facts": facts_of(self._error) if self._error is not None else "",
             "interrupted": isinstance(self._error, KeyboardInterrupt),
-            "recorded_facts": record.facts,
+            "recorded_facts": own_run(record).facts,
             "causes": record.causes,
             "repeat": record.repeat,
             "broken": [
@@ -218,7 +217,7 @@ class TrialReport:
             ("picture", str(picture)),
             ("no picture", self._picture_error),
             ("which half?", self._which_half_advice()),
-            *explanation_of(record),
+            *explanation_of(record, terminal_width(self._config)),
         ]
 
     def _events(self) -> list[str]:
@@ -236,7 +235,7 @@ class TrialReport:
         record, rules = self._record, self._rules
         if rules is None or not (self._settings.paper or rules.broken or rules.warnings):
             return []
-        return [*rules.lines(record.causes), *rules.unchecked]
+        return [*rules.lines(() if record.similar else record.causes), *rules.unchecked]
 
     def _which_half_advice(self) -> str:
         """Mention --which-half if several pieces of the solution are the user's own."""
@@ -293,6 +292,13 @@ class TrialReport:
             )
         except Exception as e:
             return _describe_error(e)
+
+
+def whole_message(error: BaseException, message: str = "") -> str:
+    """A failure's message with the details that its record omits, such as the servers' terms or the threads."""
+    message = message or message_of(error)
+    text = facts_of(error)
+    return text if text.startswith(message.removesuffix("\n")) else "\n".join([message, *text.split("\n")[1:]])
 
 
 def colour_columns(sections: Sequence[Section]) -> list[Section]:

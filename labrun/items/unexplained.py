@@ -12,9 +12,9 @@ from collections.abc import Iterator
 import pytest
 
 from labrun.items import WORKER
-from labrun.items.failure_text import REPEAT_WITH
 from labrun.items.shared_folder import share, shared_folder
 from labrun.known_failures.store import SavedScenario
+from labrun.layout.sections import REPEAT_WITH
 from labrun.record import Record, from_line, to_line
 
 

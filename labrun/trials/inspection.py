@@ -10,10 +10,13 @@ from typing import NamedTuple
 from labrpc.harness.wording import shown
 from labrun.record import WordedFinding
 from labrun.trials.evidence import examined_trial, has_facts, shown_facts
+from labrun.trials.excerpts import choose_code
 from labrun.trials.trial_run import LabTest, TrialRun
 from labwatch.findings.examined_trial import AnyTrial
-from labwatch.findings.fact import as_lines
+from labwatch.findings.explanation import Explanation
+from labwatch.findings.fact import as_lines, first_facts
 from labwatch.findings.finding import Finding
+from labwatch.findings.leads import find_leads
 from labwatch.findings.locate import locate
 from labwatch.findings.present import quote, word
 
@@ -61,12 +64,16 @@ def _not_checked(reason: str) -> str:
 
 
 def _worded(finding: Finding, trial: AnyTrial) -> WordedFinding:
+    facts = first_facts(locate(finding, trial))
+    journal = trial.evidence.journal
+    explanation = Explanation(shown_facts(as_lines(facts), journal), leads=find_leads(finding, facts, trial))
     return WordedFinding(
         finding.kind,
         "proved" if finding.certainty == "proved" else "warning",
         shown(str(finding.blamed or "")),
         shown(word(finding, trial)),
-        shown_facts(as_lines(locate(finding, trial)), trial.evidence.journal),
+        explanation.facts,
         shown(quote(finding.blamed, trial, str(finding.blamed))) if finding.blamed else "",
         finding.has_effect,
+        choose_code(explanation, trial.evidence.source, journal),
     )

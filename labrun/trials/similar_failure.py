@@ -4,18 +4,15 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import NamedTuple
 
 import pytest
 
 from labrpc.harness.failures import kind_of
 from labrun.record import cause_of, message_of, without_numbers
-from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.world_trial import failure_of
 from labrun.watchers.rule_check import PaperBroken
-from labwatch.findings.explanation import Explanation
 
 SECONDS = 3.0  # of processor time, after which no further trial begins
 
@@ -46,23 +43,3 @@ def find_similar(error: BaseException, test: LabTest, trials: Iterable[TrialRun]
         if time.thread_time() > end:
             break
     return None
-
-
-def with_facts_of(similar: Similar, explanation: Explanation, test: LabTest) -> Explanation:
-    """Record a similar trial, and add its facts to the explanation of a failure."""
-    trial, failure = similar
-    trial.record_changes(test, failure)
-    if not trial.is_repeatable:
-        return explanation
-    return _combined(explanation, explain(trial, (), failure), trial.seed)
-
-
-def _combined(found: Explanation, other: Explanation, seed: int) -> Explanation:
-    """A recording may show a cause that the journal alone does not show. It comes first if only it blames a line."""
-    both = replace(found, facts=other.facts, fact_ranks=other.fact_ranks, fact_code=other.fact_code, fact_seed=seed)
-    if not other.kinds or other.kinds[0] in found.kinds:
-        return both
-    cause = f"in another run, in virtual time: {other.causes[0]}"
-    if other.code and not found.code:
-        return replace(both, causes=(cause, *found.causes), code=other.code)
-    return replace(both, causes=(*found.causes, cause))

@@ -8,9 +8,10 @@ from __future__ import annotations
 import copy
 import re
 import textwrap
+from collections.abc import Sequence
 from typing import Any
 
-_COMMAND = re.compile(r"\s*(repeat with: |Am I done\? Run: )?pytest | +(\S+:)?\d+ \| ")  # or a line of code
+_COMMAND = re.compile(r"\s*(repeat with: |Am I done\? Run: )?pytest | +((\S+:)?\d+ )?\| ")  # or a line of code
 _MARGIN = re.compile(r"\s*\d+\.\d{3} s  |\s*")  # a time at the left of a line, or its indentation
 _UNIT = re.compile(r"(?<=\d) (?=m?s\b)")  # the space in "1.5 s"
 _GLUE = "\0"  # replaces a space at which no line may end
@@ -35,6 +36,11 @@ def _wrap_line(line: str, width: int, indent: str | None) -> list[str]:
         _UNIT.sub(_GLUE, line), width, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
     )
     return [row.replace(_GLUE, " ") for row in rows] or [""]
+
+
+def count_rows(lines: Sequence[str], width: int) -> int:
+    """Count the rows that lines take in a terminal, which continues a long line in the next row."""
+    return sum(max(1, -(-len(line) // width)) for line in lines)
 
 
 def wrap_traceback(longrepr: Any, width: int) -> Any:

@@ -1,0 +1,158 @@
+"""Tests of the end of a run's output: the first failure fits into one screen, and sentences wrap between words."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import subprocess
+import sys
+
+import pytest
+
+from conftest import Lab, needs_fork
+from labrun.layout.wrapping import count_rows
+from support.changes import INHERITED, changed
+from support.unfinished_raft import without
+
+WORDS = " ".join(f"word{n}" for n in range(30))
+FAILING_TESTS = f"""
+import pytest
+from raft.config import LabFailure
+
+pytestmark = getattr(pytest.mark, "2A")
+
+def TestFirst2A(make_config):
+    with make_config(3) as cfg:
+        raise LabFailure("the first: {WORDS}")
+
+def TestSecond2A(make_config):
+    with make_config(3) as cfg:
+        raise LabFailure("the second")
+"""
+
+
+@pytest.fixture(autouse=True)
+def _small_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("LINES", "24")
+
+
+def visible(lines: list[str]) -> str:
+    """Return the lines that a terminal of 80 by 24 shows in full above its prompt."""
+    first = next(n for n in range(len(lines)) if count_rows(lines[n:], 80) <= 23)
+    return "\n".join(lines[first:])
+
+
+@pytest.mark.slow_except("-x -q")
+@pytest.mark.parametrize(
+    "options",
+    [
+        [],
+        ["-x", "-q"],
+        ["--picture"],
+        ["--trials", "3"],
+        ["--trials", "3", "-n", "2"],
+    ],
+    ids=" ".join,
+)
+def test_last_screen_has_the_first_failure(lab: Lab, options: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("BROWSER", f'"{sys.executable}" -c pass %s')
+    screen = visible(lab.run_quick("--sim", "--seed", "5", *options, source=FAILING_TESTS).outlines)
+    end = screen.partition("= lab: first failure, TestFirst2A =")[2]
+    assert f"the first: {WORDS}" in " ".join(end.split())
+    assert "\npytest -m 2A -k TestFirst2A --sim --seed 5\n" in end
+    assert "second" not in end
+
+
+@pytest.mark.slow
+def test_last_screen_has_the_failure_of_a_hunt(lab: Lab) -> None:
+    raft = lab.solution(changed(INHERITED, methods="    def GetState(self):\n        return 1, True"))
+    screen = visible(lab.run("-m", "2A", "--hunt", "20x", "--seed", "1", "--raft", raft.name).outlines)
+    assert re.search(r"first failure, TestHunt2A =+\n\w.*\npytest -m 2A --hunt \d+x --raft raft.py", screen, re.DOTALL)
+    assert "shrunk from" not in screen.partition("first failure")[2]
+
+
+@pytest.mark.slow
+def test_no_last_screen_after_a_pass_or_without_tracebacks(lab: Lab) -> None:
+    assert "first failure" not in lab.run_quick("--sim").stdout.str()
+    assert "first failure" not in lab.run_quick("--sim", "--tb=no", source=FAILING_TESTS).stdout.str()
+
+
+@pytest.mark.slow
+@needs_fork
+def test_only_a_terminal_gets_wrapped_sentences(lab: Lab) -> None:
+    options = ["--sim", "--seed", "5", "-k", "First", "--color=no", "--junitxml=junit.xml"]
+    piped = lab.run_quick(*options, source=FAILING_TESTS)
+    assert f"    the first: {WORDS}" in piped.outlines
+
+    ours, theirs = os.openpty()
+    with subprocess.Popen([sys.executable, "-m", "pytest", *options], stdout=theirs, stdin=subprocess.DEVNULL):
+        os.close(theirs)
+        output = b""
+        with open(ours, "rb", buffering=0) as terminal, contextlib.suppress(OSError):  # Linux ends with an error
+            while data := terminal.read(4096):
+                output += data
+    lines = output.decode().splitlines()
+    sentences = [line for line in lines if "word" in line and not line.startswith(("    raise ", "FAILED"))]
+    assert max(map(len, sentences)) <= 80
+    assert sum("word29" in line for line in sentences) == 3  # at once, in the traceback, and at the end
+    assert lines.count("pytest -m 2A -k TestFirst2A --sim --seed 5") == 1
+    assert (lab.pytester.path / "junit.xml").read_text().count(WORDS) >= 2
+
+
+@pytest.mark.slow
+def test_last_screen_has_the_line_and_its_values(lab: Lab) -> None:
+    lab.solution(
+        changed(INHERITED, methods="    def GetState(self):\n        return self.log[self.currentTerm + 7], False")
+    )
+    result = lab.run("-m", "2A", "--sim", "--seed", "1", "--raft", "raft.py", "--trials", "2")
+    end = visible(result.outlines).partition("first failure, TestInitialElection2A")[2]
+    assert re.search(r"IndexError: .* \| return self\.log\[.*currentTerm =\s+\d", end, re.DOTALL)
+
+
+def last_screen(lab, edits, *options):
+    raft = lab.solution(changed(without([]), edits))
+    lines = lab.run("--raft", raft.name, "--seed=1", *options).outlines
+    return visible(lines).partition("first failure")[2]
+
+
+BRANCHES = {
+    "if": ({"copies > len(self.peers) // 2": "copies > len(self.peers)"}, r"if copies > .*?\^ false.*copies = 3"),
+    "for": ({"self.commitIndex + 1, len(self.log))": "self.commitIndex + 2, len(self.log))"}, r"for index in .*?\^ "),
+    "while": (
+        {"for message in messages:": "while len(messages) > 1:", "put(message)": "put(messages.pop(0))"},
+        r"while len\(messages\) > 1:\n +\| +\^ false",
+    ),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("keyword", BRANCHES)
+def test_last_screen_has_the_branch_that_kept_something_from_happening(lab, keyword):
+    edits, excerpt = BRANCHES[keyword]
+    screen = last_screen(lab, edits, "--sim", "-m2B", "-kBasicAgree")
+    assert re.search(rf"\d \| +{excerpt}", screen, re.DOTALL), screen
+
+
+@pytest.mark.slow
+def test_failure_on_real_threads_is_told_by_the_run_that_its_command_repeats(lab):
+    edits = {"self.votes > len": "self.votes > 2 * len"}
+    real = last_screen(lab, edits, "-m2A", "-kInitial", "--report=out")
+    seed = re.search(r"--sim --seed (\d+)", real)[1]
+    virtual = last_screen(lab, edits, "-m2A", "-kInitial", "--sim", f"--seed={seed}")
+    assert "virtual time fails in the same way" in real
+    times = set(re.findall(r"\d\.\d{3} s", real))
+    assert times
+    assert times <= set(re.findall(r"\d\.\d{3} s", virtual))
+    (log,) = lab.pytester.path.glob("out/logs/*.log")
+    assert "^ false" in real
+    assert "^ false" not in log.read_text()
+
+
+@pytest.mark.slow
+def test_code_and_values_have_colours_in_a_terminal(lab):
+    raft = lab.solution(changed(without([]), BRANCHES["if"][0]))
+    output = lab.run("--raft", raft.name, "--sim", "--seed=1", "-m2B", "-kBasicAgree", "--color=yes").stdout.str()
+    assert re.search(r"\| +\x1b\[\d+mif\x1b", output)
+    assert re.search(r"\| \x1b\[31m\x1b\[1m +\^ false", output)
