@@ -32,9 +32,17 @@ def pytest_arguments(g: Grading) -> list[str]:
     return [
         *map(str, files_of_lab(g)),
         *g.tests,
-        *(f"--rootdir={root}", f"--confcutdir={root}", f"-c={os.devnull}", "-q"),
-        *("-p", "no:cacheprovider", "-p", "no:hypothesispytest"),  # hypothesis's plugin imports all of hypothesis
-        *("-m", g.parts, f"--seed={g.seed}"),
+        f"--rootdir={root}",
+        f"--confcutdir={root}",
+        f"-c={os.devnull}",
+        "-q",
+        "-p",
+        "no:cacheprovider",
+        "-p",
+        "no:hypothesispytest",  # hypothesis's plugin imports all of hypothesis
+        "-m",
+        g.parts,
+        f"--seed={g.seed}",
     ]
 
 
@@ -51,8 +59,13 @@ def _later_labs(g: Grading) -> list[Lab]:
 
 def _replacing_file(g: Grading, lab: Lab) -> Path | None:
     """Return the course's file that has the name of a later lab's tests, or that takes the name of its part."""
-    names = {part.file for part in lab.parts}
-    return next((f for f in map(Path, g.tests) if f.name in names or (f.is_file() and replaces_lab(f, lab))), None)
+    lab_file_names = {part.file for part in lab.parts}
+    for file in map(Path, g.tests):
+        if file.name in lab_file_names:
+            return file
+        if file.is_file() and replaces_lab(file, lab):
+            return file
+    return None
 
 
 def notes_on_tests(g: Grading) -> list[str]:

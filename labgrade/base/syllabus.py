@@ -89,9 +89,11 @@ class Syllabus:
         return names[: names.index(last) + 1]
 
     def in_order(self, parts: Iterable[str]) -> list[str]:
-        """Return each of the parts once, in the labs' order."""
-        named = dict.fromkeys(filter(None, parts))
-        return [*(part for part in self.parts if part in named), *(part for part in named if part not in self.parts)]
+        """Return each non-empty name once: the labs' parts in their order, then any others in the given order."""
+        names = dict.fromkeys(filter(None, parts))
+        lab_parts = [part for part in self.parts if part in names]
+        other_parts = [part for part in names if part not in self.parts]
+        return lab_parts + other_parts
 
     def in_words(self, parts: Iterable[str]) -> str:
         """Name some parts: "part A", "parts A and C" or "parts A to C"."""

@@ -153,12 +153,18 @@ def _with_senders(s: Submission, senders: dict[str, str]) -> Submission:
 
 
 def _senders(s: Submission, roster: Roster | None, users: Collection[str]) -> dict[str, str]:
-    """The files of a submission whose names have several readings, each with the only sender that fits `users`."""
-    read = NameReader(roster, [])  # without earlier decisions, which the staff may correct
+    """Return the sender of each file with an ambiguous name, if exactly one reading of the name fits `users`.
+
+    `users` may contain a platform's numbers, such as "3456", and whole senders, such as "team_12_3456".
+    """
+    reader = NameReader(roster, [])  # without earlier decisions, which the staff may correct
     senders = {}
     for path in s.paths:
-        readings = read.remaining(path.name)
-        fitting = [name for name in readings if name.platform and (name.id in users or name.sender in users)]
-        if len(readings) > 1 and len(fitting) == 1:
-            senders[path.name] = fitting[0].sender
+        readings = reader.remaining(path.name)
+        if len(readings) <= 1:
+            continue
+        platform_readings = [reading for reading in readings if reading.platform]
+        matches = [reading for reading in platform_readings if reading.id in users or reading.sender in users]
+        if len(matches) == 1:
+            senders[path.name] = matches[0].sender
     return senders

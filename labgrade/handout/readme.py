@@ -115,12 +115,24 @@ def _section_of(page: Path, heading: str) -> str:
 def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: Rules) -> dict[str, str]:
     """The values of a template for the version, the table of parts, and the sentences that say which are graded."""
     rows = [f"| {part} | {syllabus.parts[part].subject} | `pytest -m {part} --sim` |" for part in parts]
-    graded = "Your course tells you which parts are graded."
-    if syllabus.in_order(rules.parts):
-        graded = f"The tests of {syllabus.in_words(rules.parts)} are graded: see [How you are graded]"
-        graded += "(#how-you-are-graded)."
-        if parts[0] not in rules.parts:
-            graded += f" Each part builds on those before it, so begin with part {parts[0]}."
-        if later := [part for part in rules.parts if part in syllabus.parts and part not in parts]:
-            graded += f" The lab's tests of {syllabus.in_words(later)} are not in this handout."
-    return {"parts": "\n".join(rows), "graded": graded, "version": lab_version()}
+    return {
+        "parts": "\n".join(rows),
+        "graded": _describe_graded_parts(syllabus, parts, rules),
+        "version": lab_version(),
+    }
+
+
+def _describe_graded_parts(syllabus: Syllabus, handout_parts: Sequence[str], rules: Rules) -> str:
+    """Tell students which parts are graded, where to begin, and which graded tests their handout lacks."""
+    if not syllabus.in_order(rules.parts):
+        return "Your course tells you which parts are graded."
+    link = "[How you are graded](#how-you-are-graded)"
+    sentences = [f"The tests of {syllabus.in_words(rules.parts)} are graded: see {link}."]
+    first_part = handout_parts[0]
+    if first_part not in rules.parts:
+        sentences.append(f"Each part builds on those before it, so begin with part {first_part}.")
+    graded_lab_parts = [part for part in rules.parts if part in syllabus.parts]
+    missing_parts = [part for part in graded_lab_parts if part not in handout_parts]
+    if missing_parts:
+        sentences.append(f"The lab's tests of {syllabus.in_words(missing_parts)} are not in this handout.")
+    return " ".join(sentences)

@@ -53,19 +53,18 @@ class Moodle(Platform):
         return {"participant", "status"} <= set(table.columns.values())
 
     def unread_columns(self, table: ClassList) -> tuple[str, list[int]] | None:
-        """A worksheet has identifiers: in its first column, or else beside its two columns with times.
-
-        Its names stand before the status, unless the assignment is anonymous.
-        """
-        column_of, times = {kind: c for c, kind in table.columns.items()}, _columns_with_times(table)
-        if table.columns.get(0) != "participant" and not ("participant" in column_of and len(times) == 2):
+        """Return "Status" or "Name" if a worksheet has no known title for it, with the columns that may contain it."""
+        if not _looks_like_worksheet(table):
             return None
-        rows = range(table.header + 1, len(table.rows))
-        texts = [c for c in table.unknown if c not in times and any(LETTER.search(table.cell(r, c)) for r in rows)]
-        if "status" not in column_of:
-            return ("Status", texts) if texts else None
-        names = [c for c in texts if c < column_of["status"]]
-        return ("Name", names) if names and not {"name", "last"} & column_of.keys() else None
+        candidates = _unknown_text_columns(table)
+        column_by_kind = {kind: column for column, kind in table.columns.items()}
+        if "status" not in column_by_kind:
+            return ("Status", candidates) if candidates else None
+        if "name" in column_by_kind or "last" in column_by_kind:
+            return None
+        # The names come before the status. The worksheet of an anonymous assignment has none.
+        name_candidates = [column for column in candidates if column < column_by_kind["status"]]
+        return ("Name", name_candidates) if name_candidates else None
 
     def status(self, table: ClassList, row: int) -> Status:
         """Read the status in the language of the course (gradingtable.php).
@@ -117,10 +116,21 @@ class Moodle(Platform):
         return any(NO.fullmatch(letters(table.cell(row, c))) for c in titled or (column + 2, column + 3))
 
     def required_columns(self, table: ClassList, rows: Sequence[int]) -> list[int]:
-        """Find "Last modified (grade)", which has another title in each language."""
-        grade_titles = tuple(f"({table.titles[c].lower()})" for c, kind in table.columns.items() if kind == "grade")
-        by_title = [c for c, title in enumerate(table.titles) if title.lower().endswith(grade_titles)]
-        return by_title or [c for c in range(len(table.titles)) if all(TIME.fullmatch(table.cell(r, c)) for r in rows)]
+        """Find "Last modified (grade)", which has a different title in each language.
+
+        Look for a title that ends with the grade column's title in parentheses. If there is none, return every column
+        that contains only times and dashes.
+        """
+        grade_columns = [column for column, kind in table.columns.items() if kind == "grade"]
+        endings = tuple(f"({table.titles[column].lower()})" for column in grade_columns)
+        title_matches = [column for column, title in enumerate(table.titles) if title.lower().endswith(endings)]
+        if title_matches:
+            return title_matches
+        time_columns = []
+        for column in range(len(table.titles)):
+            if all(TIME.fullmatch(table.cell(row, column)) for row in rows):
+                time_columns.append(column)
+        return time_columns
 
     def gradebook(self, scores: Sequence[Score], maximum: float, assignment: str) -> Gradebook:
         """An offline grading worksheet, for "Upload grading worksheet" (feedback/offline/importgradeslib.php).
@@ -138,6 +148,26 @@ class Moodle(Platform):
     def advice_on_zeros(self, students: Sequence[str]) -> list[str]:
         names = ", ".join(dict.fromkeys(students))
         return [f"Moodle 5.2 and later do not import a score of 0: enter it by hand for {names}"] if names else []
+
+
+def _looks_like_worksheet(table: ClassList) -> bool:
+    """Whether a table begins with Moodle's identifiers, or has them elsewhere and also Moodle's two time columns."""
+    if table.columns.get(0) == "participant":
+        return True
+    return "participant" in table.columns.values() and len(_columns_with_times(table)) == 2
+
+
+def _unknown_text_columns(table: ClassList) -> list[int]:
+    """Find the columns with an unknown title and a letter in some cell."""
+    time_columns = _columns_with_times(table)
+    rows = range(table.header + 1, len(table.rows))
+    text_columns = []
+    for column in table.unknown:
+        if column in time_columns:  # times contain letters, too: "Friday, 18 December 2026"
+            continue
+        if any(LETTER.search(table.cell(row, column)) for row in rows):
+            text_columns.append(column)
+    return text_columns
 
 
 def _columns_with_times(table: ClassList) -> list[int]:

@@ -262,24 +262,51 @@ def hunt_summary(found: HuntResult) -> str:
     return f"{found.part}: {'a hunt found' if found.story else 'the hunt'}: {found.message}{cost}"
 
 
+@dataclass(frozen=True)
+class _TestNote:
+    """A warning of one test, or a message about its missing trials."""
+
+    test: str
+    text: str
+    passed_trials: int = 0  # that had the warning
+
+
 def _remarks(tests: Sequence[TestGrade]) -> list[str]:
     """Describe missing trials and warnings for a human.
 
     Texts that differ only in numbers become one remark, which begins with the names of their tests.
     """
-    found = [(t.test, f.message, 0) for t in tests for f in t.failures if not f.seeds and f.cause != "import"]
-    found += [(t.test, warning, trials) for t in tests for warning, trials in t.warnings.items()]
-    kinds: dict[str, list[tuple[str, str, int]]] = {}
-    for test, text, trials in found:
-        kinds.setdefault(without_numbers(text), []).append((test, text, trials))
-    remarks = []
-    for kind in kinds.values():
-        passed = sum(trials for *_, trials in kind)
-        names = listed([*dict.fromkeys(test for test, *_ in kind)])
-        where = f" (in {counted(passed, 'trial')} that passed)" if passed else ""
-        remarks.append(f"{names}: {kind[0][1]}{where}")
-    rest = len(remarks) - MAX_REMARKS
-    return remarks if rest <= 0 else [*remarks[:MAX_REMARKS], f"and {rest} other remarks"]
+    notes_by_wording: dict[str, list[_TestNote]] = {}
+    for note in _test_notes(tests):
+        notes_by_wording.setdefault(without_numbers(note.text), []).append(note)
+    remarks = [_merge_notes(notes) for notes in notes_by_wording.values()]
+    if len(remarks) <= MAX_REMARKS:
+        return remarks
+    return [*remarks[:MAX_REMARKS], f"and {len(remarks) - MAX_REMARKS} other remarks"]
+
+
+def _test_notes(tests: Sequence[TestGrade]) -> list[_TestNote]:
+    """Return the notes on the missing trials of all tests, followed by their warnings."""
+    notes = []
+    for t in tests:
+        for failure in t.failures:
+            # A failure without seeds stands for missing trials or, with "import", for a submission that cannot start.
+            if not failure.seeds and failure.cause != "import":
+                notes.append(_TestNote(t.test, failure.message))
+    for t in tests:
+        for warning, passed_trials in t.warnings.items():
+            notes.append(_TestNote(t.test, warning, passed_trials))
+    return notes
+
+
+def _merge_notes(notes: Sequence[_TestNote]) -> str:
+    """Return one remark for similar notes: their tests, the first note's text, and their number of passed trials."""
+    test_names = list(dict.fromkeys(note.test for note in notes))
+    remark = f"{listed(test_names)}: {notes[0].text}"
+    passed_trials = sum(note.passed_trials for note in notes)
+    if passed_trials:
+        remark += f" (in {counted(passed_trials, 'trial')} that passed)"
+    return remark
 
 
 def is_finished(g: Grade) -> bool:
@@ -318,7 +345,8 @@ def _grade_test(
         failure = Failure(graded.trouble, [], "", cause="not_run" if graded.not_judged else "import")
         return TestGrade(test, 0, g.all_trials, 0.0, points, [failure], isolated_trials=g.confirm, part=part)
     counts = graded.count_trials(test, g)
-    records = [*_of_test(known["trials"], test, graded.trials_wanted(test, g)), *_of_test(known["isolated"], test)]
+    records = _records_of_test(known["trials"], test, graded.trials_wanted(test, g))
+    records += _records_of_test(known["isolated"], test)
     failures = list(_failures(records))
     if counts.missing:
         load = graded.loads(test) and not graded_class.out_of_time
@@ -354,9 +382,12 @@ def _why_not_run(graded_class: GradedClass) -> str:
     return "there was no time for them" + costs * ", and they count as failed: if all others pass, tell the staff"
 
 
-def _of_test(known: dict[Key, Record], test: str, limit: int | None = None) -> list[Record]:
+def _records_of_test(records: dict[Key, Record], test: str, limit: int | None = None) -> list[Record]:
     """The records of a test's first `limit` trials, or of all, in the order of the trials."""
-    return [known[key] for key in sorted(known) if key.test == test and (limit is None or key.trial < limit)]
+    keys = [key for key in sorted(records) if key.test == test]
+    if limit is not None:
+        keys = [key for key in keys if key.trial < limit]
+    return [records[key] for key in keys]
 
 
 def _count_warnings(warnings: list[tuple[str, ...]]) -> dict[str, int]:

@@ -155,21 +155,33 @@ def explain(out: Path, name: str, test: str = "") -> list[str]:
     grades, grading = read_grades(out)
     if name not in grades:
         raise GradingError(f"there is no submission {name} in {out}; there are {', '.join(grades)}")
-    g = grades[name]
-    if test not in ("", *(t.test for t in g.tests)):
-        raise GradingError(f"there is no test {test} among {', '.join(t.test for t in g.tests)}")
-    lines = describe_grade(g, grading.rule, test)
+    grade = grades[name]
+    test_names = [t.test for t in grade.tests]
+    if test and test not in test_names:
+        raise GradingError(f"there is no test {test} among {', '.join(test_names)}")
+    lines = describe_grade(grade, grading.rule, test)
     lines.insert(1, f"mode {grading.mode}, seeds from {grading.seed} on")
-    for failure in (f for t in g.tests if test in ("", t.test) for f in t.failures if f.log):
-        if not (out / name / failure.log).is_file():  # a command that was stopped has moved it
+    for test_grade in grade.tests:
+        if test and test_grade.test != test:
             continue
-        if test:
-            log = (out / name / failure.log).read_text(errors="replace").rstrip()
-            lines += ["", f"----- {failure.log}", log]
-        else:
-            lines.append(f"  log: {out / name / failure.log}")
-        if failure.picture:
-            lines.append(f"  picture: {out / name / failure.picture}")
+        for failure in test_grade.failures:
+            lines += _describe_failure_files(out / name, failure, quote_log=bool(test))
+    return lines
+
+
+def _describe_failure_files(folder: Path, failure: Failure, *, quote_log: bool) -> list[str]:
+    """Return the path or the text of a failure's log, and the path of its picture. `folder` is the submission's."""
+    if not failure.log:
+        return []
+    log_file = folder / failure.log
+    if not log_file.is_file():  # a command that was stopped has moved it
+        return []
+    if quote_log:
+        lines = ["", f"----- {failure.log}", log_file.read_text(errors="replace").rstrip()]
+    else:
+        lines = [f"  log: {log_file}"]
+    if failure.picture:
+        lines.append(f"  picture: {folder / failure.picture}")
     return lines
 
 
@@ -195,19 +207,28 @@ class Agenda:
 
 def agenda_lines(agenda: Agenda, grades: Sequence[Grade]) -> list[str]:
     """The agenda for the terminal, followed by the remarks on the grades."""
-    missing = f"{counted(len(agenda.missing), 'student')} without a submission"
+    remarks = []
+    rule_notes = []
+    for grade in grades:
+        remarks += [f"{grade.name}: {remark}" for remark in grade.look]
+        if rules := unchecked_rules(grade):
+            rule_notes.append(f"{grade.name}: {rules}")
+    messages = [f"{_address(message)}: {message.text}" for message in agenda.to_contact]
     sections = {
         "questions": agenda.questions,
         "scores from a partner or a group": agenda.from_partners,
-        "write to these students, who have no score": [f"{_address(m)}: {m.text}" for m in agenda.to_contact],
-        missing: list(map(_address, agenda.missing)),
+        "write to these students, who have no score": messages,
+        f"{counted(len(agenda.missing), 'student')} without a submission": list(map(_address, agenda.missing)),
         "the same code except for names, comments and layout": list(map(listed, agenda.similar)),
-        "look at": [f"{g.name}: {remark}" for g in grades for remark in g.look],
-        "rules of the paper that were not checked": [f"{g.name}: {x}" for g in grades if (x := unchecked_rules(g))],
+        "look at": remarks,
+        "rules of the paper that were not checked": rule_notes,
     }
-    return [
-        line for title, items in sections.items() if items for line in ("", f"{title}:", *(f"  {x}" for x in items))
-    ]
+    lines = []
+    for title, items in sections.items():
+        if items:
+            lines += ["", f"{title}:"]
+            lines += [f"  {item}" for item in items]
+    return lines
 
 
 def _address(m: Message) -> str:

@@ -104,25 +104,47 @@ def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str
     """Write the files with scores that fit the class list. Return what to upload, and what to enter by hand."""
     roster = results.roster
     scores = {g.name: g for g in results.final if has_score(g)}
-    uploads, by_hand = _write_for_class_list(out, roster, results, scores) if roster else ([], [])
-    if roster and roster.platform:
-        scores = {}
-    # Without the platform's own list, the numbers in the names of its files identify the students
-    may_have_groups_number = {name for name, s in results.submissions.items() if s.platform.numbers_groups}
-    of_groups = may_have_groups_number & results.matches.named_after_group
-    own = [g for g in scores.values() if g.id and g.name not in of_groups]
-    own = [g for g in own if not results.submissions[g.name].decisions.assigned]
-    numbers = Counter((g.platform, g.id) for g in results.grades.values() if g.name not in of_groups)
-    if twice := [g.name for g in own if g.platform and numbers[g.platform, g.id] > 1]:
+    uploads: list[str] = []
+    by_hand: list[str] = []
+    if roster:
+        uploads, by_hand = _write_for_class_list(out, roster, results, scores)
+        if roster.platform:
+            scores = {}  # scores.csv replaces the platforms' files, and a file without scores is deleted below
+    grades, duplicates = _identify_by_number(results, scores)
+    if duplicates:
         by_hand.append(
-            f"{listed(twice)} cannot be uploaded, because the same number occurs twice: `remove` the older one"
+            f"{listed(duplicates)} cannot be uploaded, because the same number occurs twice: `remove` the older one"
         )
-        own = [g for g in own if g.name not in twice]
     for platform in PLATFORMS:
-        grades = [g for g in own if g.platform == platform.name]
+        platform_grades = [g for g in grades if g.platform == platform.name]
         file = own_file(out, PLATFORM_CSV[platform])
-        uploads += gradebooks.write_for_platform(file, platform, grades, results.grading)
+        uploads += gradebooks.write_for_platform(file, platform, platform_grades, results.grading)
     return uploads, by_hand
+
+
+def _identify_by_number(results: ClassResults, scores: Mapping[str, Grade]) -> tuple[list[Grade], list[str]]:
+    """Return the grades that can be uploaded by number, and the names of the submissions that share a number.
+
+    Without the platform's own class list, only the number in the name of an exported file identifies a student.
+    """
+    # Moodle gives a group's file the group's number, which may also be the number of an unrelated student.
+    group_submissions = set()
+    for name, submission in results.submissions.items():
+        if submission.platform.numbers_groups and name in results.matches.named_after_group:
+            group_submissions.add(name)
+    number_counts = Counter((g.platform, g.id) for g in results.grades.values() if g.name not in group_submissions)
+    grades = []
+    duplicates = []
+    for grade in scores.values():
+        if not grade.id or grade.name in group_submissions:
+            continue
+        if results.submissions[grade.name].decisions.assigned:  # the staff's choice overrides the file's number
+            continue
+        if grade.platform and number_counts[grade.platform, grade.id] > 1:
+            duplicates.append(grade.name)
+        else:
+            grades.append(grade)
+    return grades, duplicates
 
 
 def _write_for_class_list(
@@ -175,16 +197,22 @@ def _notes_on_excused(roster: Roster, excused: Mapping[Student, str]) -> list[st
 
 
 def _write_feedback(out: Path, results: ClassResults) -> list[str]:
+    """Write the feedback files. Return what to upload, and which pages the staff must send by hand."""
+    matches = results.matches
     submissions = [results.submissions[g.name] for g in results.final]
-    zipped = write_feedback(out, submissions, results.matches)
-    if not zipped:
+    names_in_zip = write_feedback(out, submissions, matches)
+    if not names_in_zip:
         return []
-    lines = [f"then upload {own_file(out, FEEDBACK_ZIP)}: the feedback pages of {counted(len(zipped), 'submission')}"]
-    if others := [s.name for s in submissions if s.name not in zipped]:
-        lines.append(f"the zip lacks {listed(others)}: send the pages in {own_file(out, FEEDBACK)} yourself")
-    matches = results.matches  # a platform gives a page to the whole group only if the group has handed the file in
-    if own := [name for name in zipped if matches.partners(name) and name not in matches.named_after_group]:
-        lines.append(f"partners do not get the pages of {listed(own)} from the zip: send them yourself")
+    zip_file = own_file(out, FEEDBACK_ZIP)
+    lines = [f"then upload {zip_file}: the feedback pages of {counted(len(names_in_zip), 'submission')}"]
+    missing_names = [s.name for s in submissions if s.name not in names_in_zip]
+    if missing_names:
+        lines.append(f"the zip lacks {listed(missing_names)}: send the pages in {own_file(out, FEEDBACK)} yourself")
+    # A platform gives a page to the whole group only if the group has handed the file in.
+    names_with_partners = [name for name in names_in_zip if matches.partners(name)]
+    individual_names = [name for name in names_with_partners if name not in matches.named_after_group]
+    if individual_names:
+        lines.append(f"partners do not get the pages of {listed(individual_names)} from the zip: send them yourself")
     return lines
 
 
@@ -201,19 +229,33 @@ def _questions_about_files(out: Path, results: ClassResults) -> dict[str, str]:
 
 def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     """Ask about submissions whose score is missing from the uploads, or may be wrong."""
-    if unfinished := [name for name, g in results.grades.items() if not is_finished(g)]:
+    unfinished = [name for name, grade in results.grades.items() if not is_finished(grade)]
+    if unfinished:
         yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"
-    withheld = defaultdict(list)  # names, by the reason
-    for g in (g for g in results.grades.values() if g.withheld):
-        withheld[g.withheld].append(g.name)
-    for reason, names in withheld.items():
-        yield f"{listed(names)} {'has' if len(names) == 1 else 'have'} no score yet: {reason}"
+    yield from _questions_about_withheld_scores(results)
     for name, question in _questions_about_files(out, results).items():
         if not results.grades[name].withheld:
             yield f"{name} keeps the score from an earlier release, but {question}"
-    if gone := [name for name, s in results.submissions.items() if s.path.parent.is_dir() and not s.files_on_disk()]:
-        yield f"the files of {listed(gone)} are gone, and their scores still count: `remove` any that should not"
+    names = [name for name, submission in results.submissions.items() if _has_lost_its_files(submission)]
+    if names:
+        yield f"the files of {listed(names)} are gone, and their scores still count: `remove` any that should not"
     if results.grading.late_penalty:
-        settled = [results.submissions[name] for name, g in results.grades.items() if not g.withheld]
-        yield from questions_about_lateness(settled, results.matches, shlex.quote(str(out)))
+        submissions = [results.submissions[name] for name, grade in results.grades.items() if not grade.withheld]
+        yield from questions_about_lateness(submissions, results.matches, shlex.quote(str(out)))
     yield from questions_about_groups(results.submissions.values(), results.matches)
+
+
+def _questions_about_withheld_scores(results: ClassResults) -> Iterator[str]:
+    """Ask once for each reason why scores are withheld."""
+    names_by_reason = defaultdict(list)
+    for grade in results.grades.values():
+        if grade.withheld:
+            names_by_reason[grade.withheld].append(grade.name)
+    for reason, names in names_by_reason.items():
+        verb = "has" if len(names) == 1 else "have"
+        yield f"{listed(names)} {verb} no score yet: {reason}"
+
+
+def _has_lost_its_files(submission: Submission) -> bool:
+    """Whether a submission's files are gone, although the folder that contained them still exists."""
+    return submission.path.parent.is_dir() and not submission.files_on_disk()
