@@ -9,7 +9,7 @@ from __future__ import annotations
 from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
 from labrun.labs.lab3.diagnoses import commands, of_raft, of_service, service_progress
-from labrun.labs.lab4.diagnoses import hangs, results
+from labrun.labs.lab4.diagnoses import hangs, histories, results
 from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
@@ -30,7 +30,7 @@ DETECTORS: list[Detector[ShardedTrial]] = [
     *general.WAITS,
     *only_if(has_stalled, locks.call_blocks_handlers),
     *in_each_group(*general.DISTORTIONS),
-    *only_if(results.has_failed_by_controller_history, results.wrong_controller_history),
+    *only_if(histories.has_failed_by_controller_history, histories.wrong_controller_history),
     results.saved_too_much,
     results.wrong_configuration,
     results.wrong_result,
@@ -40,8 +40,8 @@ DETECTORS: list[Detector[ShardedTrial]] = [
 
 INSPECTIONS: list[Detector[ShardedTrial]] = [
     *in_each_group(*of_raft(raft.wrong_steps.every_wrong_step), commands.changed_in_log),
-    results.wrong_controller_history,
-    results.wrong_history,
+    histories.wrong_controller_history,
+    histories.wrong_history,
     locks.call_blocks_handlers,
     *general.INSPECTIONS,
 ]
