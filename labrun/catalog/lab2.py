@@ -16,11 +16,15 @@ RAFT = Piece(
     aliases=("raft",),
     released_digests=frozenset(
         {
-            *("621bb6fafd2396e2", "baabbae43d17c4d4"),  # 97a521f
-            *("349c9c954ffe0141", "a590aa2c0b08ede4"),  # 79d03a1
-            *("194eb583a27f789a", "ce1ee639d49d724b"),  # b7ef8d7
-            *("c5ca56a30c7c2f68", "ce1ee639d49d724b"),  # e33de1a
-            *("af356b0dfa79e24f", "6be324554d262f28"),  # 3e1d70c and 4856d3b
+            "621bb6fafd2396e2",  # skeleton.py of 97a521f
+            "349c9c954ffe0141",  # skeleton.py of 79d03a1
+            "194eb583a27f789a",  # skeleton.py of b7ef8d7
+            "c5ca56a30c7c2f68",  # skeleton.py of e33de1a
+            "af356b0dfa79e24f",  # skeleton.py of 3e1d70c and 4856d3b
+            "baabbae43d17c4d4",  # raft.py of 97a521f
+            "a590aa2c0b08ede4",  # raft.py of 79d03a1
+            "ce1ee639d49d724b",  # raft.py of b7ef8d7 and e33de1a
+            "6be324554d262f28",  # raft.py of 3e1d70c and 4856d3b
         }
     ),
 )
@@ -38,8 +42,15 @@ LAB = Lab(
     ),
     pieces=(RAFT,),
     pages=(
-        *("assignment.md", "students.md", "debugging.md", "check.md", "from-go.md"),
-        *("virtual-time.md", "rules.md", "hunting.md", "picture.png"),
+        "assignment.md",
+        "students.md",
+        "debugging.md",
+        "check.md",
+        "from-go.md",
+        "virtual-time.md",
+        "rules.md",
+        "hunting.md",
+        "picture.png",
     ),
     package="raft",
     harness="raft.config",

@@ -64,8 +64,11 @@ SLOWEST = Habits(beat=0.25, timeout=MAX_TIMEOUT / 2)
 
 WITH_A_COMMAND = (Step("burst"), Step("await_applied", roles=LEADER))
 WITH_A_SNAPSHOT = (
-    *(Step("crash", roles=FOLLOWER), Step("fill", at=9), Step("await_applied", roles=LEADER, beats=1)),
-    *(Step("restart", roles=FOLLOWER), Step("await_applied", roles=FOLLOWER)),
+    Step("crash", roles=FOLLOWER),
+    Step("fill", at=9),
+    Step("await_applied", roles=LEADER, beats=1),
+    Step("restart", roles=FOLLOWER),
+    Step("await_applied", roles=FOLLOWER),
 )
 
 

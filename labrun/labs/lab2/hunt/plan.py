@@ -36,8 +36,22 @@ METHODS = ("", "", "", "RequestVote", "AppendEntries", "InstallSnapshot")  # of 
 WAIT_BEATS = 1.5  # replace a wait for entries in a part whose scenarios send no commands
 
 FAULTS = (
-    *("wait", "cut", "join", "join_all", "partition", "look", "lossy", "reorder", "calm", "await_leader"),
-    *("cast", "hold_requests", "hold_replies", "stop_holding", "release", "lose"),
+    "wait",
+    "cut",
+    "join",
+    "join_all",
+    "partition",
+    "look",
+    "lossy",
+    "reorder",
+    "calm",
+    "await_leader",
+    "cast",
+    "hold_requests",
+    "hold_replies",
+    "stop_holding",
+    "release",
+    "lose",
 )
 COMMANDS = ("burst", "burst_everywhere", "trickle")
 CRASHES = ("crash", "restart", "bounce")

@@ -25,8 +25,23 @@ MIN_STEPS, MAX_STEPS = 4, 14  # of a random scenario
 PAUSES = (*(Step("wait", pause=ms) for ms in (0, 0, 0, 10, 30, 100, 100, 250, 500)), ELECTION)
 
 FAULTS = (
-    *("crash", "crash_one", "start", "restart", "restart_leader", "cut_leader", "heal", "lossy", "calm"),
-    *("hold_requests", "hold_replies", "until_held", "stop_holding", "release", "lose", "quiet", "clients"),
+    "crash",
+    "crash_one",
+    "start",
+    "restart",
+    "restart_leader",
+    "cut_leader",
+    "heal",
+    "lossy",
+    "calm",
+    "hold_requests",
+    "hold_replies",
+    "until_held",
+    "stop_holding",
+    "release",
+    "lose",
+    "quiet",
+    "clients",
 )
 _FAULTS_OF_CONTROLLER = ("restart", "restart_leader", "cut_leader", "heal")
 
