@@ -42,10 +42,18 @@ class Contradiction(NamedTuple):
 
 def first_contradiction(history: Iterable[Operation]) -> Contradiction | None:
     """Return the earliest contradiction in a history with any keys."""
-    keys = by_key(history)
-    writes = {o.value: o for operations in keys.values() for o in operations if o.kind != "Get" and o.value}
-    found = (_Key(operations, writes).find_contradiction() for operations in keys.values())
-    return min(filter(None, found), key=lambda contradiction: contradiction.get.returned, default=None)
+    operations_by_key = by_key(history)
+    writes_by_value = {}
+    for operations in operations_by_key.values():
+        for operation in operations:
+            if operation.kind != "Get" and operation.value:
+                writes_by_value[operation.value] = operation
+
+    contradictions = []
+    for operations in operations_by_key.values():
+        if contradiction := _Key(operations, writes_by_value).find_contradiction():
+            contradictions.append(contradiction)
+    return min(contradictions, key=lambda contradiction: contradiction.get.returned, default=None)
 
 
 def find_contradiction(operations: Iterable[Operation]) -> Contradiction | None:
@@ -142,10 +150,13 @@ class _Key:
         self, get: Operation, finished: Iterable[Operation], shown: str | Counter[str]
     ) -> Iterator[Contradiction]:
         """Find finished writes that the Get does not show. A Put can hide one only if the result begins with it."""
-        lacking = [write for write in finished if write.value and write.value not in shown]
-        puts = [p for p in self._puts if p.called <= get.returned and get.value.startswith(p.value)] if lacking else []
-        for write in lacking:
-            if not any(put.returned >= write.called for put in puts):
+        missing_writes = [write for write in finished if write.value and write.value not in shown]
+        if not missing_writes:
+            return
+        visible_puts = [put for put in self._puts if put.called <= get.returned and get.value.startswith(put.value)]
+        for write in missing_writes:
+            may_be_replaced = any(put.returned >= write.called for put in visible_puts)
+            if not may_be_replaced:
                 yield Contradiction(get, write, "missing")
 
     def _find_reordered(self, get: Operation, values: Sequence[str], horizon: float) -> Iterator[Contradiction]:

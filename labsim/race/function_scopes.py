@@ -22,7 +22,9 @@ class Scope:
     def __init__(self, parent: Scope | None, body: Iterable[ast.AST], arguments: ast.arguments | None = None) -> None:
         self.parent = parent
         self.inner: dict[Function, Scope] = {}
-        self.bound = {node.arg for node in ast.walk(arguments) if isinstance(node, ast.arg)} if arguments else set()
+        self.bound: set[str] = set()
+        if arguments:
+            self.bound = {node.arg for node in ast.walk(arguments) if isinstance(node, ast.arg)}
         self.assigned: set[str] = set()
         self._used: set[str] = set()
         self._globals: set[str] = set()
@@ -31,11 +33,22 @@ class Scope:
             self._collect(node, frozenset())
         self.assigned -= self._globals | self._nonlocals
         self.bound = (self.bound | self.assigned) - self._globals - self._nonlocals
-        inner = list(self._scopes_inside())
-        self.shared: set[str] = set().union(*(scope._globals for scope in inner))
-        if parent is not None:
-            changing = self.assigned.union(*(scope._nonlocals for scope in inner))
-            self.shared = {n for n in changing if any(n in s._used and s.owner(n) is self for s in inner)}
+        self.shared = self._shared_names()
+
+    def _shared_names(self) -> set[str]:
+        inner_scopes = list(self._scopes_inside())
+        shared: set[str] = set()
+        if self.parent is None:
+            for scope in inner_scopes:
+                shared |= scope._globals
+            return shared
+
+        changing_names = self.assigned.union(*(scope._nonlocals for scope in inner_scopes))
+        for scope in inner_scopes:
+            for name in changing_names & scope._used:
+                if scope.owner(name) is self:  # an inner function may have another variable of the same name
+                    shared.add(name)
+        return shared
 
     def owner(self, name: str) -> Scope:
         """The function that a name's variable belongs to, or the module."""

@@ -567,12 +567,17 @@ class Scheduler:
         patience = self._patience
         if patience is None:
             return
-        waiting = [t for t in self.threads.values() if t.waits_for and not t.timer] if patience.all_threads else []
-        watched = {t: self._watched.get(t) or patience.for_another_thread() for t in waiting}
-        self._watched = watched | {self.main: patience}
-        for thread, its_patience in self._watched.items():
+        watched = {}
+        if patience.all_threads:
+            for thread in self.threads.values():
+                if thread.waits_for and not thread.timer:  # it waits without a timeout
+                    watched[thread] = self._watched.get(thread) or patience.for_another_thread()
+        watched[self.main] = patience
+        self._watched = watched
+
+        for thread, thread_patience in watched.items():
             frame = sys._getframe(1) if thread is self.current else thread.frame  # not this frame: it has `frame`
-            call = its_patience.look(frame, self.now() / SECOND, now / SECOND)
+            call = thread_patience.look(frame, self.now() / SECOND, now / SECOND)
             if call is not None:
                 limit = f"{patience.seconds:g} s of virtual time"
                 stuck = Stuck(f"{call.f_code.co_qualname} has not returned for {limit}. The threads:")

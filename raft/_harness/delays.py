@@ -160,11 +160,20 @@ class Delays:
         self._net.detain = self._detain
 
     def _end_holds(self, senders: Collection[int] | None, method: str, *, arrive: bool) -> None:
+        """Release or lose the held messages of `senders`, or of all servers if it is None.
+
+        With a `method`, only its messages are meant, and they arrive in order. Without one, held services go on, too.
+        """
         with self._mu:
-            ended = [h for h in self._held if (senders is None or h.sender in senders) and _is_of(h.request, method)]
+            ended = []
+            for held in self._held:
+                is_from_senders = senders is None or held.sender in senders
+                if is_from_senders and _is_of(held.request, method):
+                    ended.append(held)
             self._held = [held for held in self._held if held not in ended]
             if not method:
-                for server in list(self._service_holds) if senders is None else senders:
+                servers = list(self._service_holds) if senders is None else senders
+                for server in servers:
                     self._service_holds.pop(server, None)
         for held in ended:
             held.arrives = arrive

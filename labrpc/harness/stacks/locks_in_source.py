@@ -25,24 +25,39 @@ def locks_at(code: CodeType, instruction: int) -> LocksAtLine:
     line, _, column, _ = next(islice(code.co_positions(), max(0, instruction) // 2, None))  # each has two bytes
     file = read_source(code.co_filename)
     current = file.statement_at(line or 0, column or 0)
-    if current is None or (code.co_name.startswith("<") and code.co_name != "<module>"):  # a lambda may run anywhere
+    is_anonymous = code.co_name.startswith("<") and code.co_name != "<module>"
+    if current is None or is_anonymous:  # a lambda may run anywhere
         return LocksAtLine([], [], set())
     around = list(file.around(current))
     function = next((node for node in around[1:] if isinstance(node, ast.FunctionDef)), file.tree)
-    before = [node for node in ast.walk(function) if isinstance(node, ast.stmt) and _start(node) < _start(current)]
-    blocks = (block for node in around for block in blocks_of(node) if any(each in around for each in block))
-    in_same_blocks = {statement for block in blocks for statement in block}
+    statements = (node for node in ast.walk(function) if isinstance(node, ast.stmt))
+    earlier_statements = [statement for statement in statements if _start(statement) < _start(current)]
+    in_open_blocks = _statements_in_open_blocks(around)
+
+    # Go backwards, so that each release is known before the acquire that it undoes.
     held: list[str] = []
     releases: list[tuple[str, ast.AST | None]] = []  # each with the node around it
-    for statement in sorted(before, key=_start, reverse=True):
+    for statement in sorted(earlier_statements, key=_start, reverse=True):
         parent = file.parents.get(statement)
         releases += [(path, parent) for path in _called(statement, "release")]
-        if statement in (around if isinstance(statement, ast.With) else in_same_blocks):
+        # A `with` holds its lock only in its body, but an acquire() holds it for the rest of the block.
+        is_in_effect = statement in (around if isinstance(statement, ast.With) else in_open_blocks)
+        if is_in_effect:
             held += [path for path in _taken_by(statement) if path not in dict(releases)]
         else:  # a finished block that acquires a lock and releases it has no effect
             acquired = [(path, parent) for path in _called(statement, "acquire")]
             releases = [release for release in releases if release not in acquired]
     return LocksAtLine(_taken_by(current), held, set(dict(releases)))
+
+
+def _statements_in_open_blocks(around: list[ast.AST]) -> set[ast.stmt]:
+    """The statements of the blocks that contain the current one. `around` has that statement and its ancestors."""
+    statements: set[ast.stmt] = set()
+    for node in around:
+        for block in blocks_of(node):
+            if any(statement in around for statement in block):
+                statements.update(block)
+    return statements
 
 
 def _start(statement: ast.stmt) -> tuple[int, int]:
