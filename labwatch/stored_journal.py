@@ -90,7 +90,12 @@ def converted(line: Any, struct: type[_Struct]) -> _Struct | None:
 
 def read_events(decoded_lines: Iterable[Any], unsent: Unsent) -> list[j.Event]:
     """Return the events in the lines after the header. Their times never decrease."""
-    lines = [line for each in decoded_lines if (line := converted(each, _Line)) and _is_event(line)]
+    lines = []
+    for decoded_line in decoded_lines:
+        line = converted(decoded_line, _Line)
+        if line and _is_event(line):
+            lines.append(line)
+
     classes = _message_classes(lines, unsent)
     events: list[j.Event] = []
     time = 0.0
@@ -104,7 +109,9 @@ def read_events(decoded_lines: Iterable[Any], unsent: Unsent) -> list[j.Event]:
             request = Request("", line.method, args_class, _encoded(line.args), reply_class, line.call)
             events.append(j.Sent(line.n, time, line.server or 0, line.incarnation, line.call, line.to, request))
         else:
-            events.append(kind(line.n, time, *(getattr(line, name) for name in kind.__struct_fields__[2:])))
+            field_names = kind.__struct_fields__[2:]  # after the number and the time
+            values = [getattr(line, name) for name in field_names]
+            events.append(kind(line.n, time, *values))
     return events
 
 

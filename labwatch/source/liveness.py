@@ -18,16 +18,19 @@ def live_statements(files: Sequence[SourceFile], ran: set[ast.stmt], *, is_compl
 
     Unless `ran` is complete, each function counts as used that the harness, the network or Python may call.
     """
-    nodes = [node for file in files for node in file.nodes]
-    functions = [node for node in nodes if isinstance(node, ast.FunctionDef)]
-    unvisited: dict[str, list[ast.FunctionDef]] = defaultdict(list)
-    for function in functions:
-        unvisited[plainly(function.name)].append(function)
     never_true = never_true_branches(files)
     if is_complete:  # then only lines that ran are blamed, and a fact may show that `if False:` skips a needed line
         never_true = {branch for branch in never_true if not isinstance(branch.test, ast.Constant)}
+
+    # The search starts at the top level of each module, and in the functions that have run or may have run.
     queue = [file.tree.body for file in files]
-    queue += [f.body for f in functions if first_statement(f) in ran or (not is_complete and may_run_unmentioned(f))]
+    unvisited: dict[str, list[ast.FunctionDef]] = defaultdict(list)
+    for function in _functions_in(files):
+        unvisited[plainly(function.name)].append(function)
+        has_run = first_statement(function) in ran
+        if has_run or (not is_complete and may_run_unmentioned(function)):
+            queue.append(function.body)
+
     live: set[ast.stmt] = set()
     for block in queue:  # which grows meanwhile
         if not block or block[0] in live:
@@ -36,9 +39,8 @@ def live_statements(files: Sequence[SourceFile], ran: set[ast.stmt], *, is_compl
             live.add(statement)
             if is_docstring(statement):
                 continue
-            for node in (node for part in head_of(statement) for node in ast.walk(part)):
-                names = list(unvisited) if computes_a_name(node) and not is_complete else [plainly(mentioned(node))]
-                queue += [function.body for name in names for function in unvisited.pop(name, ())]
+            for function in _pop_mentioned(unvisited, statement, is_complete=is_complete):
+                queue.append(function.body)
             if isinstance(statement, ast.If) and statement in never_true:
                 queue.append(statement.orelse)
             elif isinstance(statement, ast.Return | ast.Raise | ast.Continue | ast.Break):
@@ -46,6 +48,24 @@ def live_statements(files: Sequence[SourceFile], ran: set[ast.stmt], *, is_compl
             elif not isinstance(statement, ast.FunctionDef):
                 queue += blocks_of(statement)
     return live | ran
+
+
+def _functions_in(files: Sequence[SourceFile]) -> list[ast.FunctionDef]:
+    return [node for file in files for node in file.nodes if isinstance(node, ast.FunctionDef)]
+
+
+def _pop_mentioned(
+    unvisited: dict[str, list[ast.FunctionDef]], statement: ast.stmt, *, is_complete: bool
+) -> list[ast.FunctionDef]:
+    """Remove from `unvisited` the functions that a statement mentions outside its blocks, and return them."""
+    functions: list[ast.FunctionDef] = []
+    for part in head_of(statement):
+        for node in ast.walk(part):
+            may_mean_any_function = computes_a_name(node) and not is_complete
+            names = list(unvisited) if may_mean_any_function else [plainly(mentioned(node))]
+            for name in names:
+                functions += unvisited.pop(name, ())
+    return functions
 
 
 def never_true_branches(files: Sequence[SourceFile]) -> set[ast.If]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from enum import Enum
 from types import GetSetDescriptorType, MemberDescriptorType, SimpleNamespace
 from typing import Any, Literal
@@ -11,6 +11,7 @@ from typing import Any, Literal
 from labwatch.state.values import PRESENT, Members, Object, Opaque, Value, value_text
 
 Shape = Literal["plain", "list", "dict", "set", "object", "opaque"]
+_Namespace = Mapping[str, Any]  # the `__dict__` of a class
 
 MAX_DEPTH = 6  # of values inside each other
 MAX_KEYS = 1000  # of a dict or set whose contents are recorded: each change compares all of them
@@ -137,43 +138,85 @@ class _Class:
     """How to read the instances of a class."""
 
     def __init__(self, cls: type, is_own: Callable[[str], bool]) -> None:
+        # A metaclass may run the solution's code in `cls.__mro__` or `==`. Hence the descriptors of `type`, and `is`.
         self._cls = cls  # so that no other class gets its id
         bases: tuple[type, ...] = type.__dict__["__mro__"].__get__(cls)
         namespaces = [type.__dict__["__dict__"].__get__(base) for base in bases]
-        modules = [module if type(module := names.get("__module__")) is str else "" for names in namespaces]
-        own = [names for names, module in zip(namespaces, modules, strict=True) if is_own(module)]
+        solution_namespaces = [namespace for namespace in namespaces if is_own(_module_name(namespace))]
 
         self.name: str = type.__dict__["__name__"].__get__(cls)
-        self.methods = {name for names in own for name, value in names.items() if callable(value)}
+        self.methods: set[str] = set()
+        for namespace in solution_namespaces:
+            self.methods.update(name for name, value in namespace.items() if callable(value))
         self.is_enum = any(base is Enum for base in bases)
-        self.container: Any = next((known for base in bases for known in _CONTAINERS if base is known), None)
-        self.shared = {
-            name: value
-            for names in reversed(own)
-            for name, value in names.items()
-            if not name.startswith("__") and any(type(value) is kind for kind in (list, dict, set, deque))
-        }
-        self.slots: dict[str, Callable[[object], Any]] = {
-            name: value.__get__
-            for names in namespaces[:-1]
-            for name, value in names.items()
-            if type(value) is MemberDescriptorType and not name.startswith("__")
-        }
-        descriptors = (names.get("__dict__") for names in namespaces)
-        found = next((d for d in descriptors if type(d) in (GetSetDescriptorType, MemberDescriptorType)), None)
-        self.dict_of: Callable[[object], dict[str, Any]] = found.__get__ if found else lambda _: {}
+        self.container: Any = _container_among(bases)
+        self.shared = _shared_containers(solution_namespaces)
+        self.slots = _slot_getters(namespaces)
+        self.dict_of = _dict_getter(namespaces)
 
-        is_data = bool(own) or cls is SimpleNamespace or any("__dataclass_fields__" in names for names in namespaces)
+        is_dataclass = any("__dataclass_fields__" in namespace for namespace in namespaces)
+        is_data = bool(solution_namespaces) or cls is SimpleNamespace or is_dataclass
+        is_for_threads = any(_module_name(namespace) in ("threading", "queue") for namespace in namespaces)
+        tuple_fields = _named_tuple_fields(namespaces) if self.container is tuple else None
         self.shape: Shape = "opaque"
         if any(cls is plain for plain in PLAIN):
             self.shape = "plain"
-        elif self.container is tuple and (names := next((n["_fields"] for n in namespaces if "_fields" in n), None)):
-            self.shape = "object"  # a named tuple
-            self.slots, self.shared = {name: _item_getter(n) for n, name in enumerate(names)}, {}
+        elif tuple_fields:
+            self.shape = "object"
+            self.slots = {name: _item_getter(index) for index, name in enumerate(tuple_fields)}
+            self.shared = {}
         elif self.container is not None:
             self.shape = _CONTAINERS[self.container]
-        elif is_data and not self.is_enum and {"threading", "queue"}.isdisjoint(modules):
+        elif is_data and not self.is_enum and not is_for_threads:
             self.shape = "object"
+
+
+def _module_name(namespace: _Namespace) -> str:
+    name = namespace.get("__module__")
+    return name if type(name) is str else ""
+
+
+def _container_among(bases: tuple[type, ...]) -> type | None:
+    for base in bases:
+        if any(base is container for container in _CONTAINERS):
+            return base
+    return None
+
+
+def _shared_containers(namespaces: list[_Namespace]) -> dict[str, Any]:
+    """The class attributes that are mutable containers, which all instances share."""
+    containers = {}
+    for namespace in reversed(namespaces):  # a subclass overrides its bases
+        for name, value in namespace.items():
+            is_mutable = any(type(value) is kind for kind in (list, dict, set, deque))
+            if not name.startswith("__") and is_mutable:
+                containers[name] = value
+    return containers
+
+
+def _slot_getters(namespaces: list[_Namespace]) -> dict[str, Callable[[object], Any]]:
+    getters: dict[str, Callable[[object], Any]] = {}
+    for namespace in namespaces[:-1]:  # without `object`
+        for name, value in namespace.items():
+            if type(value) is MemberDescriptorType and not name.startswith("__"):
+                getters[name] = value.__get__
+    return getters
+
+
+def _dict_getter(namespaces: list[_Namespace]) -> Callable[[object], dict[str, Any]]:
+    """A function that returns an instance's `__dict__`, or an empty dict if it has none."""
+    for namespace in namespaces:
+        descriptor = namespace.get("__dict__")
+        if type(descriptor) is GetSetDescriptorType or type(descriptor) is MemberDescriptorType:
+            return descriptor.__get__
+    return lambda _: {}
+
+
+def _named_tuple_fields(namespaces: list[_Namespace]) -> Any:
+    for namespace in namespaces:
+        if "_fields" in namespace:
+            return namespace["_fields"]
+    return None
 
 
 def _item_getter(index: int) -> Callable[[Any], Any]:
