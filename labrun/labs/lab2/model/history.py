@@ -151,14 +151,20 @@ class History(Cluster):
     def leaders(self) -> dict[tuple[int, int, int], j.OfServer]:
         """By server, incarnation and term: its first act as leader, which is an answer of GetState or AppendEntries."""
         acts: list[tuple[j.OfServer, int]] = []
-        acts += [(said, said.term or 0) for known in self.servers.values() for said in known.states if said.leads]
-        acts += [(call.sent, call.term) for call in self.calls_of("append") if call.args.term is not None]
-        found: dict[tuple[int, int, int], j.OfServer] = {}
+        for server in self.servers.values():
+            for answer in server.states:
+                if answer.leads:
+                    acts.append((answer, answer.term or 0))
+        for call in self.calls_of("append"):
+            if call.args.term is not None:
+                acts.append((call.sent, call.term))
+
+        first_acts: dict[tuple[int, int, int], j.OfServer] = {}
         for act, term in acts:
             leader = act.server, act.incarnation, term
-            if leader not in found or act.number < found[leader].number:
-                found[leader] = act
-        return found
+            if leader not in first_acts or act.number < first_acts[leader].number:
+                first_acts[leader] = act
+        return first_acts
 
     @functools.cached_property
     def terms(self) -> dict[int, list[tuple[float, int, int]]]:

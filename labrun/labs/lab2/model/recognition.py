@@ -88,21 +88,39 @@ class _Table:
         return {key: column for key, column in self.columns.items() if key not in self.keys.values()}
 
     def find(self, names: str, agree: Callable[..., bool], kind: type | None = int) -> None:
-        """Find fields for those of `names` that have none. `agree` takes a column for each name."""
-        missing = [name for name in names.split() if name not in self.keys]
-        free = [key for key, column in self.unknown().items() if kind is None or _all_are(kind, column)]
-        if not missing or len(free) > MAX_CANDIDATES:
+        """Find fields of type `kind` for those of `names` that have none. `agree` takes a column for each name.
+
+        Try each assignment of unknown fields to these names. If `agree` accepts several assignments whose values
+        differ, the names stay without fields.
+        """
+        all_names = names.split()
+        missing_names = [name for name in all_names if name not in self.keys]
+        free_keys = [key for key, column in self.unknown().items() if kind is None or _all_are(kind, column)]
+        if not missing_names or len(free_keys) > MAX_CANDIDATES:
             return
-        if kind and not all(self.has(name, kind) for name in names.split() if name not in missing):
+        known_names = [name for name in all_names if name in self.keys]
+        if kind and not all(self.has(name, kind) for name in known_names):
             return
-        choices = (dict(zip(missing, keys, strict=True)) for keys in itertools.permutations(free, len(missing)))
-        matches = [c for c in choices if agree(*(self.columns[(self.keys | c)[name]] for name in names.split()))]
+
+        matches = []
+        for keys in itertools.permutations(free_keys, len(missing_names)):
+            assignment = dict(zip(missing_names, keys, strict=True))
+            key_by_name = self.keys | assignment
+            columns = [self.columns[key_by_name[name]] for name in all_names]
+            if agree(*columns):
+                matches.append(assignment)
+
         # A class that serves several methods has fields that this method never sets.
-        matches = [c for c in matches if any(any(self.columns[key]) for key in c.values())] or matches
-        values = [[self.columns[key] for key in choice.values()] for choice in matches]
+        matches_in_use = [assignment for assignment in matches if self._is_ever_set(assignment.values())]
+        matches = matches_in_use or matches
+        values = [[self.columns[key] for key in assignment.values()] for assignment in matches]
         if matches and _is_constant(values):
             self.keys |= matches[0]
             self.found |= matches[0]
+
+    def _is_ever_set(self, keys: Iterable[Key]) -> bool:
+        """Whether one of these fields is neither zero nor empty in some message."""
+        return any(any(self.columns[key]) for key in keys)
 
 
 class _Method(ABC):
@@ -268,12 +286,20 @@ class _OfLeaders(_Method):
         return (True, True) not in answers and next((value for is_old, value in answers if not is_old), False)
 
     def _find_log(self) -> None:
-        self.args.find("entries", lambda column: any(column) and all(type(v) is list or not v for v in column), None)
+        """Find the fields of AppendEntries that describe the log, and the fields of an entry."""
+
+        def may_hold_entries(column: Column) -> bool:
+            return any(column) and all(type(value) is list for value in filter(None, column))
+
+        self.args.find("entries", may_hold_entries, kind=None)
         if "entries" not in self.args.keys:
             return
         # The first and the last entry of each request, with the request's place in `calls` and their place in it:
-        lengths = [len(entries) if type(entries) is list else 0 for entries in self.args["entries"]]
-        self._places = [(i, place) for i, length in enumerate(lengths) if length for place in {0, length - 1}]
+        self._places = []
+        for row, sent_entries in enumerate(self.args["entries"]):
+            if type(sent_entries) is list and sent_entries:
+                ends = {0, len(sent_entries) - 1}
+                self._places += [(row, place) for place in ends]
         entries = self._table_of_entries()
         for _ in range(2):  # LeaderCommit and PrevLogIndex often look alike, until one of them is known
             self.args.find(

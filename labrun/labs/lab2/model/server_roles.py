@@ -87,9 +87,16 @@ class ServerRoles:
         if not (is_of_leader or call.asks_for_vote):
             return
         agrees = call.reply.votegranted or call.reply.success
-        term = max(call.reply.term or 0, call.term if agrees else 0)
-        if term > self.now.term or (term == self.now.term > 0 and (agrees or (is_of_leader and term == call.term))):
+        term = call.reply.term or 0
+        term = max(term, call.term if agrees else 0)  # a server that agrees has adopted the request's term
+        if term > self.now.term:
             self._become(time, "follower", term)
+        elif term == self.now.term and term > 0:
+            # A candidate refuses its rivals and stays a candidate. But it follows the leader of its term, even if it
+            # refuses that leader's entries.
+            is_of_current_leader = is_of_leader and call.term == term
+            if agrees or is_of_current_leader:
+                self._become(time, "follower", term)
 
     def is_told(self, time: float, term: int) -> None:
         """The server gets a reply with this term."""

@@ -40,24 +40,41 @@ def _told(server: Instance, change: Change) -> int:
     A field that the paper lacks may pass on what any server has committed. Of three servers, a follower and its leader
     are a majority, so a handler may commit the entries of its request.
     """
-    now, handling = change.origin.event, server.state.step_of[change].handling
-    event = server.event_before(change)
-    commits = [
-        (each.me, max(filter(None, [each.commit.before(change), *each.commit.until(event)]), default=0))
-        for each in server.others
-        if server.state.changes[each.owner][0].time <= change.time
-    ]
-    known = max(index for _, index in commits)
-    told = [index for me, index in commits if me == server.me]
+    now = change.origin.event
+    commits = list(_highest_commits(server, change))
+    cluster_commit = max(index for _, index in commits)
+    indices = [index for me, index in commits if me == server.me]
+
     for call in server.received:
         if call.began and call.began.number <= now:
             is_unclear = call.args.says_more or (call.kind != "vote" and call.is_unreadable)
-            told += [call.commit, call.args.lastincludedindex or 0, known if is_unclear else 0]
-    if handling and server.history.n <= 3:
-        told.append(handling.last)
-    answers = (call for call in server.sent if call.delivered and call.delivered.number <= now and call.reply.says_more)
-    told += [min(known, n + 1) if type(n) is int else known for call in answers for n in call.reply.own if n]
-    return max(told)
+            indices.append(call.commit)
+            indices.append(call.args.lastincludedindex or 0)
+            indices.append(cluster_commit if is_unclear else 0)
+
+    request = server.state.step_of[change].handling
+    if request and server.history.n <= 3:
+        indices.append(request.last)
+
+    for call in server.sent:
+        is_answered = call.delivered and call.delivered.number <= now
+        if is_answered and call.reply.says_more:
+            for value in filter(None, call.reply.own):
+                if type(value) is int:
+                    indices.append(min(cluster_commit, value + 1))
+                else:
+                    indices.append(cluster_commit)
+    return max(indices)
+
+
+def _highest_commits(server: Instance, change: Change) -> Iterator[tuple[int, int]]:
+    """For each instance that has started before a change: its server's number, and its highest commitIndex so far."""
+    event = server.event_before(change)
+    for instance in server.others:
+        first_change = server.state.changes[instance.owner][0]
+        if first_change.time <= change.time:
+            indices = [instance.commit.before(change), *instance.commit.until(event)]
+            yield instance.me, max(filter(None, indices), default=0)
 
 
 def _check_entry(server: Instance, index: int, change: Change) -> Trouble | None:

@@ -65,12 +65,20 @@ def _check_start(server: Instance, peer: int, term: int, sent: j.Sent) -> Iterat
 
 def _has_reset(server: Instance) -> bool:
     """Whether a line has assigned matchIndex, other than in Make or after a reply. It may have kept the old value."""
-    state, usual = server.state, [server.match.made]
-    for other in server.others:
-        usual += [c for c in other.match.changes if (call := state.step_of[c].answered) and call.kind != "vote"]
-    lines = {change.origin.line[:2] for change in usual if change and change.origin.line}
+    state = server.state
+    usual_changes = [server.match.made]
+    for instance in server.others:
+        for update in instance.match.changes:
+            call = state.step_of[update].answered
+            if call and call.kind != "vote":  # a vote may make a leader, which then resets matchIndex
+                usual_changes.append(update)
+
+    usual_locations = set()
+    for change in usual_changes:
+        if change and change.origin.line:
+            usual_locations.add(change.origin.line[:2])
     writers = state.code.writers(server.variables["match"])
-    return any(state.source.has_run(line) and line[:2] not in lines for line in writers)
+    return any(state.source.has_run(line) and line[:2] not in usual_locations for line in writers)
 
 
 def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> Iterator[WrongStep]:

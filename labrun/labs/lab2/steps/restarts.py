@@ -142,10 +142,17 @@ def _forgotten(
 def _copy_behind(old: Instance, field: Variable, saved: j.Saved) -> Change | None:
     """The last change of a field's copy that the saving function reads, such as an encoded log."""
     line = old.line_of(saved)
-    read = old.state.code.variables_in_function(line) if line else []
-    others = (other for other in read if other not in old.variables.values())
-    copies = [other for other in others if all(step.of(field) for step in old.steps if step.of(other))]
-    return next((c for c in old.state.last_changes(old.owner, copies, saved.time) if not c.is_initial), None)
+    variables = old.state.code.variables_in_function(line) if line else []
+    copies = []
+    for variable in variables:
+        if variable in old.variables.values():
+            continue
+        # A variable counts as a copy if it changes only in steps that also change the field.
+        changing_steps = (step for step in old.steps if step.of(variable))
+        if all(step.of(field) for step in changing_steps):
+            copies.append(variable)
+    changes = old.state.last_changes(old.owner, copies, saved.time)
+    return next((change for change in changes if not change.is_initial), None)
 
 
 def _start(server: Instance) -> j.Start:

@@ -137,9 +137,18 @@ def _saves_after(server: Instance, event: j.Event, seconds: float) -> bool:
 
 def _adding(server: Instance, index: int, log: Log, event: j.Event) -> Change | None:
     """The last change before an event that gave the log an entry. Within a step, the indices may be in disorder."""
-    edits = (edit for edit in reversed(server.log.edits) if not (edit.before and edit.before.has(index, log)))
-    earlier = (change for edit in edits for change in reversed(edit.changes) if change.origin.event < event.number)
-    return next((c for c in earlier if not ((before := server.log.before(c)) and before.has(index, log))), None)
+    for edit in reversed(server.log.edits):
+        if edit.before and edit.before.has(index, log):
+            continue
+        change: Change
+        for change in reversed(edit.changes):
+            if change.origin.event >= event.number:
+                continue
+            old_log = server.log.before(change)
+            had_entry = old_log and old_log.has(index, log)
+            if not had_entry:
+                return change
+    return None
 
 
 def _copies(server: Instance, term: int, index: int, event: j.Event) -> int:

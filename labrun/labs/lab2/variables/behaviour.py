@@ -37,21 +37,39 @@ def observe(state: StateIndex[RaftCall], history: History) -> Behaviour:
 
 def _evidence(step: Step[RaftCall], change: Change, history: History) -> Iterator[tuple[Name, bool]]:
     """Yield the variables that a change says something about, each with whether it fits."""
-    request, answered, new = step.handling, step.answered, change.new
-    first = history.numbers.start
+    request = step.handling
+    answered = step.answered
+    new = change.new
+
     grows = change.start is not None and len(new) > len(change.old)
-    if (grows or isinstance(new, Object)) and (step.is_in("Start") or (request and request.entries)):
-        yield "log", True
+    if grows or isinstance(new, Object):
+        receives_entries = request and request.entries
+        if step.is_in("Start") or receives_entries:
+            yield "log", True
+
     is_label = isinstance(new, str | Opaque | Object) and not is_opaque(new) and new is not PRESENT
     if is_label and answered and answered.kind == "vote":
         yield "role", True
-    if (type(new) is float or is_opaque(new)) and change.start is None and request and request.kind == "append":
+
+    may_be_timer = type(new) is float or is_opaque(new)
+    if may_be_timer and change.start is None and request and request.kind == "append":
         yield "timer", True
-    if type(new) is not int:
-        return
+
+    if type(new) is int:
+        yield from _evidence_of_number(step, change, history)
+
+
+def _evidence_of_number(step: Step[RaftCall], change: Change, history: History) -> Iterator[tuple[Name, bool]]:
+    """Compare a field's new integer with the value that each of the paper's variables would get in this step."""
+    request = step.handling
+    answered = step.answered
+    new = change.new
+    first = history.numbers.start  # the number of the group's first server
+
     if step.is_in("Snapshot"):
         yield "base", type(change.old) is int and new > change.old
-    if (step.owner.server, step.owner.incarnation, new) in history.elections and not request and change.old == new - 1:
+    is_election_term = (step.owner.server, step.owner.incarnation, new) in history.elections
+    if is_election_term and not request and change.old == new - 1:
         yield "term", True
     if request:
         yield "term", new == request.term

@@ -19,6 +19,7 @@ from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STALL, Finding, detects
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
+from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Decision, Origin, Owner
 from labwatch.state.values import Key, Object, Path, Value, parts_of, path_text, value_text
 
@@ -38,21 +39,36 @@ def _wrong_result(state: State, service: ServiceIndex) -> Iterator[Fact]:
     contradiction = first_contradiction(service.harness.history)
     answer = service.answer(contradiction.get) if contradiction else None
     if contradiction is None or answer is None:
-        finished = [o for o in service.operations if o.returned <= state.end]
-        if suspects := [o for o in finished if o.key in service.wrong_keys] or finished:
-            yield from follow(state, service, suspects[-1])
+        if suspect := _last_suspect(service, state.end):
+            yield from follow(state, service, suspect)
         return
+
     get, write, kind = contradiction
-    effects = list(effects_of(state, answer.server, write, get.returned)) if kind != "replaced" else []
-    yield from (fact for fact, _ in effects[-2:])
-    if kind == "missing" and effects and effects[-1][1]:  # only the Get lacks the value
+    effects = []
+    if kind != "replaced":
+        effects = list(effects_of(state, answer.server, write, get.returned))
+    for fact, _ in effects[-2:]:
+        yield fact
+
+    if kind == "missing" and effects:
+        _, stored_copies = effects[-1]
+        if stored_copies:  # only the Get lacks the value
+            yield from follow(state, service, get)
+        else:
+            yield from _snapshot_without(state, service, write)
+        return
+    yield from follow(state, service, service.lost_write(contradiction) or write, answer.server)
+    if kind == "missing" and not service.entries(get):
         yield from follow(state, service, get)
-    elif kind == "missing" and effects:
-        yield from _snapshot_without(state, service, write)
-    else:
-        yield from follow(state, service, service.lost_write(contradiction) or write, answer.server)
-    if kind == "missing" and not effects and not service.entries(get):
-        yield from follow(state, service, get)
+
+
+def _last_suspect(service: ServiceIndex, until: float) -> Operation | None:
+    """The last finished operation on a key with a wrong value, or else the last finished operation on any key."""
+    finished = [operation for operation in service.operations if operation.returned <= until]
+    for operation in reversed(finished):
+        if operation.key in service.wrong_keys:
+            return operation
+    return finished[-1] if finished else None
 
 
 def _snapshot_without(state: State, service: ServiceIndex, write: Operation) -> Iterator[Fact]:
@@ -140,7 +156,11 @@ def follow(state: State, service: ServiceIndex, operation: Operation, server: in
         owner = Owner("service", entry.took.server, entry.took.incarnation)
         if origin is not None:
             text = f"passed {short_repr(entry.took.command)} to Start, index {entry.index}"
-            yield Fact(origin.time, owner, text, origin.stack, state.position_at(origin.time) - 0.75)
+            # The call is no change, so it has no position of its own. It goes after the last change of its time
+            # (next_change - 1), and before the decisions that follow that change (next_change - 0.5). It must not
+            # share a position with either, or `first_facts` may drop one of the two facts as a repetition.
+            next_change = state.position_at(origin.time)
+            yield Fact(origin.time, owner, text, origin.stack, position=next_change - 0.75)
         server = entry.took.server if server is None else server
         yield from islice(_execution(state, server, entry.index, numbers), 3)
         if len(entries) > 1:
@@ -213,29 +233,60 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
     `numbers` are those of the request. One of them is the client's key in the table of executed operations.
     """
     changes, decisions = _handling(state, server, index)
-
-    # The lines that store strings under keys execute writes. Their conditions on stored data matter most.
-    stores = (c for c in state.recording.changes if c.owner.part == "service" and _is_store(c))
-    guards = {
-        (at[:2], needed)
-        for line in {at for c in stores for at in c.origin.stack[:2]}
-        for at, needed in state.code.guards(line)
-    }
-    guarding = [d for d in decisions if (d.line[:2], True) in guards or (d.line[:2], False) in guards]
-    blocking = [d for d in guarding if (d.line[:2], d.outcome) not in guards]
-    reading = [d for d in guarding if state.describe_values(d.owner, state.code.variables_read(d.line), d.changes)]
-    stored = [change for change in changes if _is_store(change)]
-    if stored:
-        candidates: Iterator[Decision] = (d for d in reversed(reading) if d.changes <= state.position[stored[0]])
-    else:
-        candidates = iter(blocking or reversed(guarding))
-    if decision := next(candidates, None):
+    stores = [change for change in changes if _is_store(change)]
+    if decision := _decision_to_execute(state, decisions, stores):
         yield state.decided(decision, f"received entry {index}; ")
-        inputs = state.between(decision.owner, state.code.variables_read(decision.line), 0.0, decision.time)
-        inputs = [c for c in inputs if state.position[c] < decision.changes and not is_constant(c)]
-        if of_client := [c for c in inputs if all(isinstance(s, str) or s.value in numbers for s in c.path)]:
-            yield state.fact(of_client[-1])
-    yield from state.facts(stored[:1] or (change for change in changes if len(change.path) > 1))
+        if last_input := _last_input(state, decision, numbers):
+            yield state.fact(last_input)
+    if stores:
+        yield from state.facts(stores[:1])
+    else:
+        yield from state.facts(change for change in changes if len(change.path) > 1)
+
+
+def _decision_to_execute(state: State, decisions: list[Decision], stores: list[Change]) -> Decision | None:
+    """Choose the decision that best explains why a service has made `stores` for an entry, or has made none."""
+    needed_outcomes = _guards_of_stores(state)
+    guards = [decision for decision in decisions if decision.line[:2] in needed_outcomes]
+    if stores:
+        # Conditions on stored data matter most. Take the last one before the first store.
+        for guard in reversed(guards):
+            values = state.describe_values(guard.owner, state.code.variables_read(guard.line), guard.changes)
+            if values and guard.changes <= state.position[stores[0]]:
+                return guard
+        return None
+    for guard in guards:
+        if guard.outcome not in needed_outcomes[guard.line[:2]]:  # it has kept the service from storing
+            return guard
+    return guards[-1] if guards else None
+
+
+def _guards_of_stores(state: State) -> dict[tuple[str, int], set[bool]]:
+    """The conditions for executing a write, by file and line number, each with the outcomes that lead to a write.
+
+    A line executes writes if it has stored a string under a key, or has called the function that did.
+    """
+    storing_lines: set[Line] = set()
+    for change in state.recording.changes:
+        if change.owner.part == "service" and _is_store(change):
+            storing_lines.update(change.origin.stack[:2])
+    needed_outcomes: dict[tuple[str, int], set[bool]] = {}
+    for line in storing_lines:
+        for guard_line, outcome in state.code.guards(line):
+            needed_outcomes.setdefault(guard_line[:2], set()).add(outcome)
+    return needed_outcomes
+
+
+def _last_input(state: State, decision: Decision, numbers: set[int]) -> Change | None:
+    """The last change of a value that a decision has read. In a table, only the keys in `numbers` count."""
+    variables = state.code.variables_read(decision.line)
+    for change in reversed(state.between(decision.owner, variables, 0.0, decision.time)):
+        if state.position[change] >= decision.changes or is_constant(change):
+            continue
+        keys = (step for step in change.path if not isinstance(step, str))
+        if all(key.value in numbers for key in keys):
+            return change
+    return None
 
 
 def _is_store(change: Change) -> bool:

@@ -114,8 +114,11 @@ class Fields:
 
     def set_in(self, own: tuple[Any, ...]) -> list[str]:
         """Return the names of the fields whose values in Message.own are not their defaults, which may be unknown."""
-        pairs = zip(self.own, own, strict=True)
-        return [name for (name, default), value in pairs if value != default and (value or default)]
+        names = []
+        for (name, default), value in zip(self.own, own, strict=True):
+            if value != default and (value or default):  # empty values, such as None and 0, count as equal
+                names.append(name)
+        return names
 
     @property
     def missing(self) -> list[str]:

@@ -107,8 +107,12 @@ def words_of(name: str) -> frozenset[str]:
     """The words of a name, each as the first of its synonyms. An unknown word stays as it is."""
     if len(name) > MAX_NAME:
         return frozenset()
-    parts = [part.lower() for part in re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+|[^_]", name)]
-    words = _split(plainly(name)) or [word for part in parts for word in _split(part) or _corrected(part)]
+    words = list(_split(plainly(name)))
+    if not words:
+        # Known words do not make up the whole name. Divide it at capitals and underscores, and read each part.
+        parts = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+|[^_]", name)
+        for part in map(str.lower, parts):
+            words += _split(part) or _corrected(part)
     return frozenset(_WORDS.get(word, word) for word in words if word not in _FILLERS)
 
 
