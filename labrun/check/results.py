@@ -142,11 +142,13 @@ class Results:
     def findings_in(self, part: Part) -> list[Finding]:
         """Return a part's findings: the worst first, then those of cheaper checks, and then by their tests."""
         tests = [*part.tests, *part.tests_of(HUNT)]
-        found = sorted(
-            (f for f in self.findings if f.part == part.name and f.record.test in tests),
-            key=lambda f: (get_args(Level).index(f.level), ORDER.index(f.check), tests.index(f.record.test)),
-        )
-        return found[:1] if self.is_unwritten(part) else found
+
+        def rank(finding: Finding) -> tuple[int, int, int]:
+            return get_args(Level).index(finding.level), ORDER.index(finding.check), tests.index(finding.record.test)
+
+        findings = [finding for finding in self.findings if finding.part == part.name and finding.record.test in tests]
+        findings.sort(key=rank)
+        return findings[:1] if self.is_unwritten(part) else findings
 
     def listed_rules(self, part: Part) -> frozenset[str]:
         """Return the rules for which a part has a failure."""

@@ -157,12 +157,17 @@ def _is_suite(config: pytest.Config, files: Sequence[Path]) -> bool:
 
 def _asks_for_labs_tests(config: pytest.Config, files: Sequence[Path], has_tests: bool) -> bool:
     """Whether the command line may mean the lab's tests beside `files`. Without `has_tests`, these are scenarios."""
-    replaced = [part.file for lab in LABS if any(replaces_lab(file, lab) for file in files) for part in lab.parts]
-    of_lab = (file for file in TESTS.glob("test_*.py") if file.name not in replaced)
-    if not any(_may_select(config, file) and not is_of_unwanted_lab(file, config) for file in of_lab):
+    replaced_names = []
+    for lab in LABS:
+        if any(replaces_lab(file, lab) for file in files):
+            replaced_names += [part.file for part in lab.parts]
+    lab_files = (file for file in TESTS.glob("test_*.py") if file.name not in replaced_names)
+    if not any(_may_select(config, file) and not is_of_unwanted_lab(file, config) for file in lab_files):
         return False
     names_solution = any(is_chosen(config, piece) for piece in PIECES)
-    return bool(config.option.markexpr or (has_tests and (config.option.keyword or names_solution)))
+    if config.option.markexpr:
+        return True
+    return has_tests and bool(config.option.keyword or names_solution)
 
 
 def is_part_selected(config: pytest.Config) -> bool:
@@ -198,11 +203,15 @@ def note_for_missing_lab_tests(config: pytest.Config, tests: Iterable[str]) -> s
 
 
 def _may_select(config: pytest.Config, file: Path) -> bool:
+    """Whether -k and -m may select a test in a file, to judge by its text. The file is not imported."""
     source = _read(file)
-    names = " ".join([file.name, *re.findall(r"^\s*(?:class|def) (\w+)", source, re.MULTILINE)]).lower()
-    words = _selecting_words(config.option.keyword.lower())
+    definitions = re.findall(r"^\s*(?:class|def) (\w+)", source, re.MULTILINE)
+    names = " ".join([file.name, *definitions]).lower()
+    keywords = _selecting_words(config.option.keyword.lower())
+    if keywords and not any(keyword in names for keyword in keywords):
+        return False
     parts = _selecting_words(config.option.markexpr) & PARTS.keys()
-    return (not words or any(word in names for word in words)) and (not parts or any(part in source for part in parts))
+    return not parts or any(part in source for part in parts)
 
 
 def _selecting_words(expression: str) -> set[str]:

@@ -37,7 +37,13 @@ class Seeds:
 
     def candidates(self, function: str) -> list[int]:
         """Return the trials in `only` that may belong to a test function, before pytest has made its cases."""
-        return sorted({trial for test, trials in (self.only or {}).items() if function in test for trial in trials})
+        if self.only is None:
+            return []
+        candidates: set[int] = set()
+        for test, trials in self.only.items():
+            if function in test:
+                candidates.update(trials)
+        return sorted(candidates)
 
     def includes(self, trial: TrialId) -> bool:
         if self.only is None:

@@ -177,16 +177,22 @@ def existing_settings(config: pytest.Config) -> Settings | None:
 
 
 def _read(config: pytest.Config) -> Settings:
-    race, sim_check = bool(get_option(config, "--race")), bool(get_option(config, "--sim-check"))
+    """Read the options. Raise UsageError if they contradict each other, and warn of options without an effect."""
+    race = bool(get_option(config, "--race"))
+    sim_check = bool(get_option(config, "--sim-check"))
     hunt = parse_amount(get_option(config, "--hunt")) if get_option(config, "--hunt") else None
     inspect = bool(get_option(config, "--inspect"))
     sim = bool(get_option(config, "--sim")) or sim_check or inspect or race or hunt is not None
     isolate = bool(get_option(config, "--isolate"))
     which_half = bool(get_option(config, "--which-half"))
-    share, schedule = get_option(config, "--race-share"), get_option(config, "--schedule")
-    paper, paper_rules = get_option(config, "--paper"), get_option(config, "--paper-rules")
+    share = get_option(config, "--race-share")
+    schedule = get_option(config, "--schedule")
+    paper = get_option(config, "--paper")
+    paper_rules = get_option(config, "--paper-rules")
     watch = () if get_option(config, "--watch") is None else parse_fields(get_option(config, "--watch"))
-    lab, solutions = main_lab(config), ChosenSolutions(config)
+    lab = main_lab(config)
+    solutions = ChosenSolutions(config)
+
     forgives = paper_rules in ("off", "warn")
     for wrong, message in (
         (paper and forgives, "--paper means --paper-rules fail: remove one of them"),
@@ -212,17 +218,19 @@ def _read(config: pytest.Config) -> Settings:
             raise pytest.UsageError(message)
     if check := get_option(config, "--check"):
         _refuse_beside_check(config)
+
     seeds = read_seeds(config)
-    trials = 1 if hunt or check else get_option(config, "--trials") or parse_count(config.getini("trials") or "1")
-    if seeds.only is not None:
-        trials = max(map(len, seeds.only.values()))
+    trials = _count_trials(config, seeds, plans_own_trials=bool(hunt or check))
     if get_option(config, "--picture") and trials > 1:
         raise pytest.UsageError(
             "--picture shows a single run: with --trials use --report DIR, which contains pictures of failures"
         )
     if watch and trials > 1:
         raise pytest.UsageError("--watch shows a single run: write --trials 1, and choose the trial with --seed")
-    if share is not None and not race:
+
+    if share is None:
+        share = RACE_SHARE
+    elif not race:
         _warn(config, "--race-share has no effect without --race")
     if paper and lab is own_lab(config):
         _warn(config, f"--paper has no effect: {lab.name} has no rules besides its tests")
@@ -237,7 +245,7 @@ def _read(config: pytest.Config) -> Settings:
         sim=sim,
         sim_check=sim_check,
         schedule=schedule or "random",
-        race_share=None if not race else RACE_SHARE if share is None else share,
+        race_share=share if race else None,
         paper_rules="fail" if paper or hunt else paper_rules,
         extended_rules=get_option(config, "--extended-rules") or "all",
         is_graded=get_option(config, "--extended-rules") is not None,
@@ -253,6 +261,18 @@ def _read(config: pytest.Config) -> Settings:
         of_pytest=given_settings(config),
         check=check,
     )
+
+
+def _count_trials(config: pytest.Config, seeds: Seeds, *, plans_own_trials: bool) -> int:
+    """The number of trials of each test. --hunt and --check plan their own trials."""
+    trials = 1
+    if not plans_own_trials:
+        trials = get_option(config, "--trials")
+        if not trials:
+            trials = parse_count(config.getini("trials") or "1")
+    if seeds.only is not None:
+        trials = max(map(len, seeds.only.values()))
+    return trials
 
 
 def _refuse_beside_check(config: pytest.Config) -> None:

@@ -33,10 +33,13 @@ class Selection:
 
     @classmethod
     def of(cls, items: Sequence[pytest.Item]) -> Selection:
-        return cls(
-            [(item.nodeid, item.stash[TRIAL]) for item in items if TRIAL in item.stash],
-            [item.name for item in items if TRIAL not in item.stash],
-        )
+        selection = cls()
+        for item in items:
+            if TRIAL in item.stash:
+                selection.trials.append((item.nodeid, item.stash[TRIAL]))
+            else:
+                selection.others.append(item.name)
+        return selection
 
 
 def has_lab_fixture(user: pytest.Collector | pytest.Metafunc | pytest.Function) -> bool:
@@ -101,8 +104,11 @@ def _is_found_by_function(test: TrialId, tests: Sequence[TrialId]) -> bool:
     """Whether `-k FUNCTION`, with `-m PART` for a marked test, selects no other test. -k searches and ignores case."""
     if test.case:
         return False
-    rivals = (other for other in tests if other is not test and (other.part == test.part or not test.is_marked))
-    return not any(test.function.lower() in other.address.lower() for other in rivals)
+    rivals = (other for other in tests if other is not test)
+    if test.is_marked:
+        rivals = (rival for rival in rivals if rival.part == test.part)
+    keyword = test.function.lower()
+    return not any(keyword in rival.address.lower() for rival in rivals)
 
 
 # --- xdist, whose controller gets only node ids ---

@@ -25,12 +25,17 @@ def unchecked_lines(records: Sequence[Record]) -> list[str]:
 
 def counts_for_last_line(records: Sequence[Record]) -> dict[str, list[Record]]:
     """Return the trials that "passed" alone would misdescribe, by the words that follow their number."""
-    passed = [record for record in records if record.passed]
-    kinds = {
-        "broke a rule of the paper": [record for record in passed if record.broken],
-        "with a lab warning": [record for record in passed if record.printed_warnings and not record.broken],
-    }
-    return {words: found for words, found in kinds.items() if found}
+    with_broken_rule = []
+    with_warning = []
+    for record in records:
+        if not record.passed:
+            continue
+        if record.broken:
+            with_broken_rule.append(record)
+        elif record.printed_warnings:
+            with_warning.append(record)
+    trials_by_label = {"broke a rule of the paper": with_broken_rule, "with a lab warning": with_warning}
+    return {label: trials for label, trials in trials_by_label.items() if trials}
 
 
 def distinct_findings(records: Iterable[Record]) -> list[tuple[WordedFinding, Record]]:

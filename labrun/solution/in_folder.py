@@ -42,9 +42,10 @@ PARTS_OF_ENVIRONMENT = SIGNS_OF_ENVIRONMENT.union(
 )
 """The names that belong to an environment in a folder with one of its signs. `python -m venv .` shares its folder."""
 
-_HARNESS = {module.partition(".")[2] for module in LAB_MODULES if module.startswith(STUDENT_PACKAGES)} - {
-    module_of(file).partition(".")[2] for pair in SOLUTIONS.items() for file in pair
-}
+_BESIDE_SOLUTIONS = {module.partition(".")[2] for module in LAB_MODULES if module.startswith(STUDENT_PACKAGES)}
+_SOLUTION_MODULES = {module_of(file).partition(".")[2] for file in (*SOLUTIONS.keys(), *SOLUTIONS.values())}
+_HARNESS = _BESIDE_SOLUTIONS - _SOLUTION_MODULES
+"""The harness's modules in the packages that students work in, without the package's name: "config", for example."""
 
 
 class TooMuchSource(Exception):
@@ -204,9 +205,19 @@ class Folder:
 
     def _folders_with_entry(self, piece: Piece, names: Sequence[str]) -> tuple[list[str], list[str]]:
         """Return the main files of the folders that hold a piece of several files, and of those that may hold it."""
-        main = [name for name in names if posixpath.basename(name) == piece.entry_files[0]]
-        held = {name: self.pieces_in(name) for name in main if self._all.issuperset(_entry_files(piece, name))}
-        return [name for name in held if piece in held[name]], [name for name in held if not held[name]]
+        certain = []
+        doubtful = []
+        for name in names:
+            if posixpath.basename(name) != piece.entry_files[0]:
+                continue
+            if not self._all.issuperset(_entry_files(piece, name)):
+                continue
+            pieces = self.pieces_in(name)
+            if piece in pieces:
+                certain.append(name)
+            elif not pieces:
+                doubtful.append(name)
+        return certain, doubtful
 
     def pieces_in(self, name: str) -> list[Piece]:
         """Return the pieces of several files whose main file this is; empty if nothing tells.
@@ -214,13 +225,23 @@ class Folder:
         These pieces give their files, and even their entry points, the same names, and students swap folders. So the
         entry point's parameters decide, or else the last lab whose `api` the file imports, or else the folder's name.
         """
-        entries = {piece: piece.entry_points[0] for piece in PIECES if not piece.is_one_file}
-        file, parsed = self.root / name, self.parsed(name)
-        return (
-            [piece for piece, e in entries.items() if parsed.has_function(e.name, e.parameters.count(",") + 1)]
-            or [piece for piece in entries if f"{piece.package}.api" in imported_by(file)][-1:]
-            or [piece for piece in entries if file.parent.name == piece.package]
-        )
+        file = self.root / name
+        parsed = self.parsed(name)
+        pieces = [piece for piece in PIECES if not piece.is_one_file]
+
+        matching_pieces = []
+        for piece in pieces:
+            entry = piece.entry_points[0]
+            parameter_count = entry.parameters.count(",") + 1
+            if parsed.has_function(entry.name, parameter_count):
+                matching_pieces.append(piece)
+        if matching_pieces:
+            return matching_pieces
+
+        for piece in reversed(pieces):
+            if f"{piece.package}.api" in imported_by(file):
+                return [piece]
+        return [piece for piece in pieces if file.parent.name == piece.package]
 
     def _named_in_settings(self, piece: Piece, candidates: Sequence[str], base: str) -> list[str]:
         """Return the one candidate that the ini setting of a handout around `base` means, or no candidate."""

@@ -70,7 +70,11 @@ def _is_of_lab(module: ModuleType, package: str) -> bool:
 def own_packages(folders: Iterable[str | Path]) -> list[str]:
     """Return the names of later labs' packages that one of the folders uses for a module or package of its own."""
     paths = list(map(Path, folders))
-    return [lab.package for lab in LABS if lab.sign_of_package and any(_has_namesake(path, lab) for path in paths)]
+    packages = []
+    for lab in LABS:
+        if lab.sign_of_package and any(_has_namesake(path, lab) for path in paths):
+            packages.append(lab.package)
+    return packages
 
 
 def _has_namesake(folder: Path, lab: Lab) -> bool:

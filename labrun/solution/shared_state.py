@@ -128,12 +128,9 @@ class _Change(NamedTuple):
 
 
 def _changes(function: Function, where: str) -> Iterator[_Change]:
-    """The variables that a function changes, without its local ones."""
+    """The variables that a function changes, without its local ones. `where` is its qualified name."""
     nodes = list(ast.walk(function))
-    declared = {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
-    local = {node.arg for node in nodes if isinstance(node, ast.arg)} | {
-        node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)
-    }
+    local_names = _local_names(nodes)
     for node in nodes:
         match node:
             case ast.Name(ctx=ast.Store()) | ast.Attribute(ctx=ast.Store()):
@@ -145,11 +142,24 @@ def _changes(function: Function, where: str) -> Iterator[_Change]:
             case _:
                 continue
         match changed:
-            case ast.Name(name, lineno=line) if name in declared or name not in local:
-                yield _Change(name, line, sets, False)
+            case ast.Name(name, lineno=line) if name not in local_names:
+                yield _Change(name, line, sets, of_server=False)
             case ast.Attribute(ast.Name(owner), name, lineno=line):
                 cls = where.partition(".")[0] if owner in ("self", "cls") else owner
-                yield _Change(f"{cls}.{name}", line, sets, owner == "self")
+                yield _Change(f"{cls}.{name}", line, sets, of_server=owner == "self")
+
+
+def _local_names(nodes: list[ast.AST]) -> set[str]:
+    """The parameters and the assigned names among a function's nodes, without the names that it declares `global`."""
+    bound_names: set[str] = set()
+    global_names: set[str] = set()
+    for node in nodes:
+        match node:
+            case ast.arg(name) | ast.Name(name, ctx=ast.Store()):
+                bound_names.add(name)
+            case ast.Global(names):
+                global_names.update(names)
+    return bound_names - global_names
 
 
 def _reads(node: ast.AST) -> Iterator[str]:
