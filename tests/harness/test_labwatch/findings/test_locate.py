@@ -53,8 +53,13 @@ def raft(tmp_path: Path) -> Path:
 
 MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fact; @ stands for the line with MARK
     "a cleared vote": (
-        "            reply.Term = self.currentTerm\n            last =",
-        f"            self.votedFor = None{MARK}\n            reply.Term = self.currentTerm\n            last =",
+        """\
+            reply.Term = self.currentTerm
+            last =""",
+        f"""\
+            self.votedFor = None{MARK}
+            reply.Term = self.currentTerm
+            last =""",
         "TestManyElections2A",
         r"choice: \d -> None  in RequestVote \(@\)",
     ),
@@ -90,8 +95,10 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
     ),
     "an entry applied twice": (
         "                    self.lastApplied = self.commitIndex\n",
-        f"                    self.lastApplied = self.commitIndex - (self.commitIndex == 2 and first == 2){MARK}\n"
-        "                    self.lastApplied += first == 3\n",
+        f"""\
+                    self.lastApplied = self.commitIndex - (self.commitIndex == 2 and first == 2){MARK}
+                    self.lastApplied += first == 3
+""",
         "TestSnapshotBasic2D",
         r"thread 'server \d applier' put entry \d+ on applyCh  in applier .*\n.*put entry \d+ on applyCh",
     ),
@@ -103,8 +110,11 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
     ),
     "removed entries": (
         "            reply.Success = True\n",
-        "            reply.Success = True\n            if prev + len(entries) < self.lastIndex():\n"
-        f"                self.setFrom(prev + len(entries) + 1, []){MARK}\n",
+        f"""\
+            reply.Success = True
+            if prev + len(entries) < self.lastIndex():
+                self.setFrom(prev + len(entries) + 1, []){MARK}
+""",
         "TestUnreliableAgree2C",
         r"tape: \d+ -> \d+ items, removes .*  in setFrom .* from AppendEntries \(@\)(.*\n)+.*got AppendEntries",
     ),
@@ -127,8 +137,10 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         r"cursor and known are one object  in becomeLeaderIfElected \(@\)",
     ),
     "a predicate that stays false": (
-        "                while not (self.killed() or self.snapshotToApply or self.lastApplied < self.commitIndex):\n"
-        "                    self.applying.wait()\n",
+        """\
+                while not (self.killed() or self.snapshotToApply or self.lastApplied < self.commitIndex):
+                    self.applying.wait()
+""",
         f"                self.applying.wait_for(lambda: self.killed() or self.lastApplied > self.commitIndex){MARK}\n",
         "TestBasicAgree2B",
         r"`killed\(\) or done > safe` was false, with .* \(@\)",
@@ -141,23 +153,35 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
     ),
     "too many threads that send": (
         "            self.advanceCommitIndex()  # at once in a cluster of one server\n",
-        f"            for _ in range(3):\n                self.broadcast(){MARK}\n",
+        f"""\
+            for _ in range(3):
+                self.broadcast(){MARK}
+""",
         "TestCount2B",
         r"had started \d+ threads for AppendEntries  in go .* from broadcast ",
     ),
     "entries that are sent twice": (
         "                if not self.sender[peer]:",
-        f"                self.go('again', self.replicate, peer){MARK}\n                if not self.sender[peer]:",
+        f"""\
+                self.go('again', self.replicate, peer){MARK}
+                if not self.sender[peer]:""",
         "TestRPCBytes2B",
         r"had started \d+ threads for AppendEntries  in go .* from Start \(@\)",
     ),
     "a wait in a helper": (
         "    def applier(self) -> None:\n",
-        "    def ready(self):\n        with self.mu:\n"
-        f"            self.applying.wait_for(lambda: self.killed() or self.snapshotToApply){MARK}\n"
-        "            return self.snapshotToApply\n\n"
-        "    def applier(self):\n        while message := self.ready():\n            self.applyCh.put(message)\n\n"
-        "    def unused(self) -> None:\n",
+        f"""\
+    def ready(self):
+        with self.mu:
+            self.applying.wait_for(lambda: self.killed() or self.snapshotToApply){MARK}
+            return self.snapshotToApply
+
+    def applier(self):
+        while message := self.ready():
+            self.applyCh.put(message)
+
+    def unused(self) -> None:
+""",
         "TestBasicAgree2B",
         r"`killed\(\) or snapshotToApply` was false when it was last tested, .* in ready \(@\)",
     ),
@@ -174,7 +198,10 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         r"mode = 'follower' at the start, and still at .*; the field is written in becomeLeaderIfElected .*, stepDown",
     ),
     "a missing notification": (
-        "            self.commitIndex = majority\n            self.applying.notify()\n",
+        """\
+            self.commitIndex = majority
+            self.applying.notify()
+""",
         "            self.commitIndex = majority\n",
         "TestBasicAgree2B",
         r"was true when it was last tested, .* in applier .*\n.*safe: 0 -> 1  in advanceCommitIndex ",
@@ -193,11 +220,14 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
     ),
     "an index that decreases": (
         "                self.commitIndex = min(args.LeaderCommit, lastNew)\n",
-        "                self.commitIndex = min(args.LeaderCommit, lastNew)\n                self.applying.notify()\n"
-        f"            elif self.lastApplied > self.lastIncludedIndex > 0:{MARK}\n"
-        "                self.commitIndex = index = self.lastIncludedIndex\n"
-        "                data = self.persister.ReadSnapshot()\n"
-        "                self.snapshotToApply = ApplyMsg(SnapshotValid=True, Snapshot=data, SnapshotIndex=index)\n",
+        f"""\
+                self.commitIndex = min(args.LeaderCommit, lastNew)
+                self.applying.notify()
+            elif self.lastApplied > self.lastIncludedIndex > 0:{MARK}
+                self.commitIndex = index = self.lastIncludedIndex
+                data = self.persister.ReadSnapshot()
+                self.snapshotToApply = ApplyMsg(SnapshotValid=True, Snapshot=data, SnapshotIndex=index)
+""",
         "TestSnapshotBasic2D",
         r"`done > lastIncludedIndex > 0` was true, .* in AppendEntries \(@\)\n.*safe: \d+ -> \d+",
     ),
@@ -215,9 +245,16 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
     ),
     "a case that forgets followers": (
         "    def ticker(self) -> None:\n",
-        "    def ticker(self):\n        while not self.killed():\n            time.sleep(0.05)\n            match self.role:\n"
-        f"                case 'candidate' if time.monotonic() > self.electionDue:{MARK}\n"
-        "                    self.startElection()\n\n    def unused(self) -> None:\n",
+        f"""\
+    def ticker(self):
+        while not self.killed():
+            time.sleep(0.05)
+            match self.role:
+                case 'candidate' if time.monotonic() > self.electionDue:{MARK}
+                    self.startElection()
+
+    def unused(self) -> None:
+""",
         "TestInitialElection2A",
         r"`mode == 'candidate' and .*` was false each time since .*, with mode = 'follower'.*  in ticker \(@\)",
     ),
@@ -229,7 +266,10 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
     ),
     "a field that does not exist yet": (
         "            self.role = LEADER\n",
-        "            self.wins += 1\n            self.role = LEADER\n",
+        """\
+            self.wins += 1
+            self.role = LEADER
+""",
         "TestInitialElection2A",
         r"had no field wins yet",
     ),

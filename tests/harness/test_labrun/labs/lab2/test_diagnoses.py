@@ -114,73 +114,140 @@ def test_replies_without_term_give_a_hint() -> None:
 
 VARIANTS = {
     "the same timeouts": (
-        "    def resetElectionTimer(self):\n        self.electionDue = time.monotonic() + 0.4 - time.monotonic() % 0.2\n",
+        """\
+    def resetElectionTimer(self):
+        self.electionDue = time.monotonic() + 0.4 - time.monotonic() % 0.2
+""",
         "TestManyElections2A",
         r"no longer free to vote .* are election timeouts random",
     ),
     "forgets CommandValid": (
-        "    def applier(self):\n        while not self.commitIndex:\n            time.sleep(0.01)\n"
-        "        self.applyCh.put(ApplyMsg(Command=100, CommandIndex=1))\n",
+        """\
+    def applier(self):
+        while not self.commitIndex:
+            time.sleep(0.01)
+        self.applyCh.put(ApplyMsg(Command=100, CommandIndex=1))
+""",
         "TestBasicAgree2B",
         r"^3 times a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; .* see applier \(myraft.py:12\)$",
     ),
     "a pool keeps an exception": (
-        "    def ticker(self):\n        from concurrent.futures import ThreadPoolExecutor\n"
-        "        ThreadPoolExecutor().submit(lambda: self.peers[0].Call('Raft.RequestVote', Nonsense(), RequestVoteReply()))\n",
+        """\
+    def ticker(self):
+        from concurrent.futures import ThreadPoolExecutor
+        ThreadPoolExecutor().submit(lambda: self.peers[0].Call('Raft.RequestVote', Nonsense(), RequestVoteReply()))
+""",
         "TestInitialElection2A",
         r"the Call at myraft.py:11 reached\? Does the pool hide an exception",
     ),
-    "saves nothing": ("    def persist(self, *rest):\n        pass\n", "TestPersist12C", r"no server has ever saved anything"),
+    "saves nothing": (
+        """\
+    def persist(self, *rest):
+        pass
+""",
+        "TestPersist12C",
+        r"no server has ever saved anything",
+    ),
     "saves no entries": (
-        "    def persist(self, *rest):\n        if (self.currentTerm, self.votedFor) != getattr(self, 'kept', None):\n"
-        "            self.kept = self.currentTerm, self.votedFor\n            super().persist(*rest)\n",
+        """\
+    def persist(self, *rest):
+        if (self.currentTerm, self.votedFor) != getattr(self, 'kept', None):
+            self.kept = self.currentTerm, self.votedFor
+            super().persist(*rest)
+""",
         "TestPersist12C",
         r"server \d acknowledged entry 1 at \S+ s with no Save since it changed log, and its crash",
     ),
     "saves the entries before the last change": (
-        "    def persist(self, *rest):\n        now = list(self.log), self.encodedLog[:]\n"
-        "        self.log, self.encodedLog = getattr(self, 'older', now)\n        super().persist(*rest)\n"
-        "        self.log, self.encodedLog = self.older = now\n        self.older = list(now[0]), now[1][:]\n",
+        """\
+    def persist(self, *rest):
+        now = list(self.log), self.encodedLog[:]
+        self.log, self.encodedLog = getattr(self, 'older', now)
+        super().persist(*rest)
+        self.log, self.encodedLog = self.older = now
+        self.older = list(now[0]), now[1][:]
+""",
         "TestPersist12C",
         r"server \d acknowledged entry 1 of term \d at \S+ s without saving it first",
     ),
     "votes for newer logs only": (
-        "    def RequestVote(self, args, reply):\n        args.LastLogIndex -= 1\n        super().RequestVote(args, reply)\n",
+        """\
+    def RequestVote(self, args, reply):
+        args.LastLogIndex -= 1
+        super().RequestVote(args, reply)
+""",
         "TestInitialElection2A",
         r"had not voted in that term: .* does a log that is as up-to-date get the vote",
     ),
-    "GetState says too little": ("    def GetState(self):\n        return self.currentTerm\n", "TestInitialElection2A", r"GetState \(myraft.py:\d+\) of server 0 did not return"),
+    "GetState says too little": (
+        """\
+    def GetState(self):
+        return self.currentTerm
+""",
+        "TestInitialElection2A",
+        r"GetState \(myraft.py:\d+\) of server 0 did not return",
+    ),
     "acquire and release": (
-        "    def askForVote(self, peer, args):\n        reply = RequestVoteReply()\n        self.mu.acquire()\n"
-        "        try:\n            self.peers[peer].Call('Raft.RequestVote', args, reply)\n        finally:\n            self.mu.release()\n",
+        """\
+    def askForVote(self, peer, args):
+        reply = RequestVoteReply()
+        self.mu.acquire()
+        try:
+            self.peers[peer].Call('Raft.RequestVote', args, reply)
+        finally:
+            self.mu.release()
+""",
         "TestInitialElection2A",
         r"myraft.py:\d+, in Raft.askForVote, while it holds mu of server \d",
     ),
     "reads an empty state": (
-        "    def readPersist(self):\n        labgob.NewDecoder(io.BytesIO(self.persister.ReadRaftState())).Decode(int)\n",
+        """\
+    def readPersist(self):
+        labgob.NewDecoder(io.BytesIO(self.persister.ReadRaftState())).Decode(int)
+""",
         "TestPersist12C",
         r"^myraft.py:10 decodes saved data at the first start of a server, when the saved state and the snapshot are empty",
     ),
     "adds entries twice": (
-        "    def AppendEntries(self, args, reply):\n        known = args.Entries and args.PrevLogIndex < self.lastIndex()\n"
-        "        super().AppendEntries(args, reply)\n        if known:\n            self.setFrom(self.lastIndex() + 1, args.Entries)\n"
-        "    def Start(self, command):\n        answer = super().Start(command)\n        with self.mu:\n"
-        "            answer[2] and self.broadcast()\n        return answer\n",
+        """\
+    def AppendEntries(self, args, reply):
+        known = args.Entries and args.PrevLogIndex < self.lastIndex()
+        super().AppendEntries(args, reply)
+        if known:
+            self.setFrom(self.lastIndex() + 1, args.Entries)
+    def Start(self, command):
+        answer = super().Start(command)
+        with self.mu:
+            answer[2] and self.broadcast()
+        return answer
+""",
         "TestRPCBytes2B",
         r"got entries up to index \d+, and its log grew .*: does AppendEntries skip the entries that the log already has\? See setFrom .* and AppendEntries \(myraft.py:13\)$",
     ),
     "Start on a follower": (
-        "    def Start(self, command):\n        index, term, leads = super().Start(command)\n        return max(index, 1), term, True\n",
+        """\
+    def Start(self, command):
+        index, term, leads = super().Start(command)
+        return max(index, 1), term, True
+""",
         "TestFailAgree2B",
         r"^Start \(myraft.py:9\) of server \d accepted a command at \S+ s, though the server had not asked for votes",
     ),
     "commits more than a message compares": (
-        "    def entriesSender(self, peer):\n        log, self.probes = self.log, not getattr(self, 'probes', False)\n"
-        "        if self.probes:\n            self.log = log[: self.nextIndex[peer] - self.lastIncludedIndex]\n"
-        "        send, self.log = super().entriesSender(peer), log\n        return send\n"
-        "    def AppendEntries(self, args, reply):\n        super().AppendEntries(args, reply)\n        with self.mu:\n"
-        "            if reply.Success:\n                self.commitIndex = max(self.commitIndex, min(args.LeaderCommit, self.lastIndex()))\n"
-        "                self.applying.notify()\n",
+        """\
+    def entriesSender(self, peer):
+        log, self.probes = self.log, not getattr(self, 'probes', False)
+        if self.probes:
+            self.log = log[: self.nextIndex[peer] - self.lastIncludedIndex]
+        send, self.log = super().entriesSender(peer), log
+        return send
+    def AppendEntries(self, args, reply):
+        super().AppendEntries(args, reply)
+        with self.mu:
+            if reply.Success:
+                self.commitIndex = max(self.commitIndex, min(args.LeaderCommit, self.lastIndex()))
+                self.applying.notify()
+""",
         "TestRejoin2B",
         r"commit at most the request's last entry\?",
     ),

@@ -64,7 +64,13 @@ MISTAKES = {  # a Raft, its edits, a test, and the kind of the finding at the li
     "a vote is not saved": (PLAIN, UNSAVED_VOTE, "TestPersist12C", "vote not saved"),
     "entries are saved late": (
         PLAIN,
-        marked(STORE) | {"args.Entries)\n            self.persist()\n": "args.Entries)\n", "                self.commitIndex = min(": "                self.persist()\n                self.commitIndex = min("},
+        marked(STORE)
+        | {
+            "args.Entries)\n            self.persist()\n": "args.Entries)\n",
+            "                self.commitIndex = min(": """\
+                self.persist()
+                self.commitIndex = min(""",
+        },
         "TestPersist12C",
         "entry not saved",
     ),
@@ -91,7 +97,15 @@ MISTAKES = {  # a Raft, its edits, a test, and the kind of the finding at the li
     ),
     "a candidate takes back its term": (
         PLAIN,
-        {"    def startElection(self):\n": f'    def startElection(self):\n        if self.state == "candidate":\n            self.currentTerm -= 1{MARK}\n            self.state = "follower"\n            return\n'},
+        {
+            "    def startElection(self):\n": f"""\
+    def startElection(self):
+        if self.state == "candidate":
+            self.currentTerm -= 1{MARK}
+            self.state = "follower"
+            return
+"""
+        },
         "TestReElection2A",
         "term decreases",
     ),
@@ -106,14 +120,28 @@ MISTAKES = {  # a Raft, its edits, a test, and the kind of the finding at the li
     ),
     "a voter keeps its term": (
         PLAIN,
-        marked("    def RequestVote(self, args, reply):") | {"            self.follow(args.Term)\n            reply.Term = self.currentTerm\n            if args.Term ==": "            reply.Term = self.currentTerm\n            if args.Term >="},
+        marked("    def RequestVote(self, args, reply):")
+        | {
+            """\
+            self.follow(args.Term)
+            reply.Term = self.currentTerm
+            if args.Term ==""": """\
+            reply.Term = self.currentTerm
+            if args.Term >="""
+        },
         "TestInitialElection2A",
         "ignores a newer term",
     ),
     "an old leader is obeyed": (PLAIN, {REFUSE: "", STORE: STORE + MARK}, "TestRejoin2B", "obeys an older term"),
     "a candidate does not yield": (
         PLAIN,
-        SAME_TIMEOUT_AT_FIRST | {YIELD: f'            if self.state == "follower":{MARK}\n                self.resetElectionTimer()\n'},
+        SAME_TIMEOUT_AT_FIRST
+        | {
+            YIELD: f"""\
+            if self.state == "follower":{MARK}
+                self.resetElectionTimer()
+"""
+        },
         "TestInitialElection2A",
         "stays a candidate",
     ),
@@ -147,9 +175,17 @@ MISTAKES = {  # a Raft, its edits, a test, and the kind of the finding at the li
     "a copy of the snapshot is not restored": (
         REFERENCE,
         {
-            "        self.lastIncludedIndex = 0\n": f'        self.lastIncludedIndex = 0\n        self.snapshot = b""{MARK}\n',
-            "        if snapshot is None:\n            self.persister.SaveRaftState(w.getvalue())\n        else:\n"
-            "            self.persister.SaveStateAndSnapshot(w.getvalue(), snapshot)": "        self.snapshot = snapshot or self.snapshot\n        self.persister.Save(w.getvalue(), self.snapshot)",
+            "        self.lastIncludedIndex = 0\n": f"""\
+        self.lastIncludedIndex = 0
+        self.snapshot = b""{MARK}
+""",
+            """\
+        if snapshot is None:
+            self.persister.SaveRaftState(w.getvalue())
+        else:
+            self.persister.SaveStateAndSnapshot(w.getvalue(), snapshot)""": """\
+        self.snapshot = snapshot or self.snapshot
+        self.persister.Save(w.getvalue(), self.snapshot)""",
         },
         "TestSnapshotInit2D",
         "snapshot not restored",

@@ -56,13 +56,25 @@ MISTAKES = {
         r"^server \d had no majority, and answered client 3's Get.* let Gets pass through the log",
     ),
     "loses a value that an earlier phase has written too": (
-        {START: f"        if op.Value == 'x 0 1 y' and self.data['0'] and len(self.done) > 1:\n            return self.rf.GetState()[1]\n{START}"},
-        "TestBasic3A", r"Append\('0', 'x 0 1 y'\) \(5\..* no applied entry contains it: server \d answered without passing it to Start",
+        {
+            START: f"""\
+        if op.Value == 'x 0 1 y' and self.data['0'] and len(self.done) > 1:
+            return self.rf.GetState()[1]
+{START}"""
+        },
+        "TestBasic3A",
+        r"Append\('0', 'x 0 1 y'\) \(5\..* no applied entry contains it: server \d answered without passing it to Start",
     ),
     "keeps its old table": (
-        {"                    self.restore(msg.Snapshot)\n":
-         "                    done = self.done\n                    self.restore(msg.Snapshot)\n                    self.done = done\n"},
-        SNAPSHOTS, r"was executed twice: .* in between, server \d received a snapshot from the leader",
+        {
+            "                    self.restore(msg.Snapshot)\n": """\
+                    done = self.done
+                    self.restore(msg.Snapshot)
+                    self.done = done
+"""
+        },
+        SNAPSHOTS,
+        r"was executed twice: .* in between, server \d received a snapshot from the leader",
     ),
     "ignores the error in a reply": (
         {'args, reply) and reply.Err != ErrWrongLeader:\n                return\n': "args, reply):\n                return\n"},
@@ -79,20 +91,45 @@ MISTAKES = {
         {"reply.Err != ErrWrongLeader": "reply.Err == 'OK'"}, "TestSpeed3A", r"still repeats Get.* last replied after .* with Err='ErrNoKey'",
     ),
     "is never woken": (
-        {", POLL)": ")", "            self.done[op.Client] = op.Number\n            self.applied.notify_all()\n": "            self.done[op.Client] = op.Number\n"},
-        "TestBasic3A", r"^a handler of server \d has waited at server.py:\d+ .* is the handler woken",
+        {
+            ", POLL)": ")",
+            """\
+            self.done[op.Client] = op.Number
+            self.applied.notify_all()
+""": "            self.done[op.Client] = op.Number\n",
+        },
+        "TestBasic3A",
+        r"^a handler of server \d has waited at server.py:\d+ .* is the handler woken",
     ),
     "does not read applyCh": ({"    kv.start()\n": ""}, "TestBasic3A", r"^the service of server \d has not read applyCh since"),
     "takes its lock twice": (
-        {REPEATED: f"            self.snapshot()\n{REPEATED}"}, "TestBasic3A", r"applier waits at server.py:\d+, in KVServer.snapshot, .* which it already holds",
+        {
+            REPEATED: f"""\
+            self.snapshot()
+{REPEATED}"""
+        },
+        "TestBasic3A",
+        r"applier waits at server.py:\d+, in KVServer.snapshot, .* which it already holds",
     ),
     "fills a queue with the lock held": (
-        {REPEATED: f"            self.box.put(op)\n{REPEATED}", "import io\n": "import io, queue\n",
-         "        self.me = me\n": "        self.me, self.box = me, queue.Queue(3)\n"},
-        "TestBasic3A", r"^service \d applier waits at server.py:\d+, in execute, while it holds \w+ of server \d. Its box.put has kept \w+",
+        {
+            REPEATED: f"""\
+            self.box.put(op)
+{REPEATED}""",
+            "import io\n": "import io, queue\n",
+            "        self.me = me\n": "        self.me, self.box = me, queue.Queue(3)\n",
+        },
+        "TestBasic3A",
+        r"^service \d applier waits at server.py:\d+, in execute, while it holds \w+ of server \d. Its box.put has kept \w+",
     ),
     "pauses between operations": (
-        {NUMBER: f"        time.sleep(0.05)\n{NUMBER}"}, "TestSpeed3A", r"^a clerk usually needs 5\d ms until it asks the leader",
+        {
+            NUMBER: f"""\
+        time.sleep(0.05)
+{NUMBER}"""
+        },
+        "TestSpeed3A",
+        r"^a clerk usually needs 5\d ms until it asks the leader",
     ),
     "appends in a Put": (
         {"self.data[op.Key] = op.Value": "self.data[op.Key] = self.data.get(op.Key, '') + op.Value"}, "TestBasic3A",
@@ -102,9 +139,14 @@ MISTAKES = {
         {"self.data: dict[str, str] = {}": "self.data = globals().setdefault('DATA', {})"}, "TestBasic3A", r"only entry \d+ of the log contains it; see applier",
     ),
     "forgets the result of a repeated Get": (
-        {'        if not self.commit(Op("Get"': '        again = self.done.get(args.Client) == args.Number\n        if not self.commit(Op("Get"',
-         'reply.Value = self.data.get(args.Key, "")': 'reply.Value = "" if again else self.data.get(args.Key, "")'},
-        "TestUnreliable3A", r"does a server also return the value for a repeated Get",
+        {
+            '        if not self.commit(Op("Get"': """\
+        again = self.done.get(args.Client) == args.Number
+        if not self.commit(Op("Get\"""",
+            'reply.Value = self.data.get(args.Key, "")': 'reply.Value = "" if again else self.data.get(args.Key, "")',
+        },
+        "TestUnreliable3A",
+        r"does a server also return the value for a repeated Get",
     ),
     "changes its commands": (
         {EXECUTE: f"{EXECUTE}                msg.Command.Value *= 2\n"}, PARTITIONS, r"does the service change a command that has come out of applyCh",
@@ -115,9 +157,19 @@ MISTAKES = {
     ),
     "decodes an empty snapshot": ({"        if snapshot:\n": "        if True:\n"}, "TestBasic3A", r"^server.py:\d+ decodes saved data at the first start"),
     "compresses its commands": (
-        {**EARLY, "self.rf.Start(": "self.start_packed(", "msg.Command)": "Op(*json.loads(zlib.decompress(msg.Command))))", "import io\n": "import io, json, zlib\n",
-         "    def start(self)": "    def start_packed(self, op):\n        return self.rf.Start(zlib.compress(json.dumps([*vars(op).values()]).encode().ljust(999)))\n\n    def start(self)"},
-        PARTITIONS, r"^client 0's Get.* lacks the value of .* which had returned before$",  # the log does not show why
+        {
+            **EARLY,
+            "self.rf.Start(": "self.start_packed(",
+            "msg.Command)": "Op(*json.loads(zlib.decompress(msg.Command))))",
+            "import io\n": "import io, json, zlib\n",
+            "    def start(self)": """\
+    def start_packed(self, op):
+        return self.rf.Start(zlib.compress(json.dumps([*vars(op).values()]).encode().ljust(999)))
+
+    def start(self)""",
+        },
+        PARTITIONS,
+        r"^client 0's Get.* lacks the value of .* which had returned before$",  # the log does not show why
     ),
 }  # fmt: skip
 
