@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from labrpc.harness.wording import time_of
@@ -140,8 +140,8 @@ def _adding(server: Instance, index: int, log: Log, event: j.Event) -> Change | 
     for edit in reversed(server.log.edits):
         if edit.before and edit.before.has(index, log):
             continue
-        change: Change
-        for change in reversed(edit.changes):
+        changes: Sequence[Change] = edit.changes
+        for change in reversed(changes):
             if change.origin.event >= event.number:
                 continue
             old_log = server.log.before(change)

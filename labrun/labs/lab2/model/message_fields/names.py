@@ -107,7 +107,7 @@ def words_of(name: str) -> frozenset[str]:
     """The words of a name, each as the first of its synonyms. An unknown word stays as it is."""
     if len(name) > MAX_NAME:
         return frozenset()
-    words = list(_split(plainly(name)))
+    words = _split(plainly(name))
     if not words:
         # Known words do not make up the whole name. Divide it at capitals and underscores, and read each part.
         parts = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+|[^_]", name)
