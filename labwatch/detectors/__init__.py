@@ -23,7 +23,6 @@ PITFALLS: list[Detector[AnyTrial]] = [
     encoding.decoded_none,
     encoding.untyped_field,
     encoding.decoded_dicts,
-    pitfalls.empty_handler,
     pitfalls.lost_reply,
     pitfalls.late_binding,
     pitfalls.called_target,

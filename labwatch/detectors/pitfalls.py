@@ -36,21 +36,6 @@ def lost_reply(trial: AnyTrial) -> Iterator[Finding]:
                 )
 
 
-@detects("empty handler", PITFALL)
-def empty_handler(trial: AnyTrial) -> Iterator[Finding]:
-    """A test has failed, and the handler of an RPC is as empty as in a skeleton."""
-    if trial.evidence.error is None:
-        return
-    for method, count in Counter(method for method, _ in trial.replies()).items():
-        service, _, name = method.rpartition(".")
-        for line in code_patterns.empty_handlers(trial.evidence.source, service, name):
-            yield Finding(
-                f"{name} got {counted(count, 'request')}, but it has no code yet: let it act and fill in its reply",
-                quoted=line,
-                places=[line],
-            )
-
-
 @detects("late binding", PITFALL)
 def late_binding(trial: AnyTrial) -> Iterator[Finding]:
     """A server sent the same request to one peer several times and never to others, from a function in a loop."""

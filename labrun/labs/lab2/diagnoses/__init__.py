@@ -22,6 +22,7 @@ from labwatch.detectors import circumstances, locks
 from labwatch.findings.finding import Detector, only_if
 
 MISTAKES: list[Detector[TrialIndex]] = [
+    interface.empty_handler,
     threads.long_sleep,
     threads.uncancelled_timers,
     interface.wrong_return_value,

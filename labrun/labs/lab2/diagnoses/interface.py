@@ -2,15 +2,36 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 
-from labrpc.harness.wording import time_of
+from labrpc.harness.wording import counted, time_of
 from labrun.labs.lab2.diagnoses.common import answered_at, where
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.model.message_fields import FIGURE, SPELT
 from labrun.labs.lab2.model.message_text import field_of_entry
 from labwatch.findings.builders import request_built
-from labwatch.findings.finding import DEFECT, HINT, STALL, SYMPTOM, WRONG_STEP, Finding, detects
+from labwatch.findings.finding import DEFECT, HINT, PITFALL, STALL, SYMPTOM, WRONG_STEP, Finding, detects
+from labwatch.source import code_patterns
+
+
+@detects("empty handler", PITFALL)
+def empty_handler(trial: TrialIndex) -> Iterator[Finding]:
+    """A test has failed, and the handler of one of the paper's RPCs is as empty as in the skeleton."""
+    if trial.evidence.error is None:
+        return
+    requests = Counter(call.sent.request.method for call, _ in trial.received(*HANDLERS))
+    for method, count in requests.items():
+        service, _, name = method.rpartition(".")
+        if name not in HANDLERS.values():
+            continue
+        for line in code_patterns.empty_handlers(trial.source, service, name):
+            yield Finding(
+                f"{name} got {counted(count, 'request')}, but it has no code yet: let it act and fill in its reply",
+                quoted=line,
+                places=[line],
+            )
 
 
 @detects("wrong return value", DEFECT, explains=(SYMPTOM,))

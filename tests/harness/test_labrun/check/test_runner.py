@@ -14,6 +14,7 @@ from labrun.check.estimate import estimate
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job
 from labrun.check.results import Results
+from labrun.excerpt import Excerpt, ShownCode, Statement
 from labrun.hunt.rounds import Tries
 from labrun.known_failures.store import KnownFailure, KnownFailures, SavedScenario
 from labrun.record import WordedFinding
@@ -350,7 +351,8 @@ def test_limits_and_polling_are_kept_for_the_next_check() -> None:
 
 # --- the list ---
 
-VOTE = WordedFinding("vote changed", "proved", "my.py:10", "it voted twice", ("a fact",), "my.py:10 | vote = 1")
+VOTE_CODE = ShownCode((Excerpt("my.py:10", (Statement(10, ("vote = 1",), 1.0),)),), loose_facts=("a fact",))
+VOTE = WordedFinding("vote changed", "proved", "my.py:10", "it voted twice", ("a fact",), shown_code=VOTE_CODE)
 OTHER_VOTE = replace(VOTE, place="my.py:20")
 WAIT = WordedFinding("long wait", "warning", "my.py:30", "it waits", code="my.py:30 | wait()")
 TWO_VOTES = {"cause": "paper", "broken_rules": ("two votes",), "mistake": "two votes at my.py:5"}
@@ -428,7 +430,7 @@ def test_wrong_step_prevents_done_and_costs_no_points() -> None:
     for said in (
         "estimate: 90 of 90",
         "it voted twice",
-        VOTE.code,
+        "   10 | vote = 1",
         "a fact",
         "pytest TestHunt2A 1",
         "Not done: 1 wrong",

@@ -185,7 +185,8 @@ def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: La
     assert sorted(finding.kind for finding in found) == ["commits an older entry", "counts an older vote"]
     result = lab.run_as_given(*found[-1].record.repeat.split()[1:])
     result.stdout.fnmatch_lines(["*failed in the last hunt; shrunk from * steps to *"])
-    assert found[-1].record.code in result.stdout.str()
+    number, code = found[-1].record.code.removeprefix("my.py:").split(" | ")
+    assert any(f"{number} | " in line and line.endswith(code) for line in result.outlines)
     assert found[-1].record.repeat in result.outlines
 
 

@@ -205,7 +205,7 @@ def test_same_exception_in_two_tests_is_shown_once(lab: Lab, isolate: list[str])
     result = lab.run_quick("--sim", "--raft=raft.py", *isolate, source=source)
     result.assert_outcomes(failed=2)
     output = result.stdout.str()
-    assert output.count("    return [][self.me]") == 1
+    assert output.count("    return [][self.me]") - output.count("|     return [][self.me]") == 1  # one traceback
     assert "also in TestTermAgain2A" in output
     assert output.count("FAILED test_quick.py::") == 2
 

@@ -27,7 +27,7 @@ RAISES = "    def ticker(self):\n        wanted = 70 + 7\n        self.log[wante
 RAISES_IN_REAL_TIME = "    def ticker(self):\n        self.log[int(time.time() > 1.5e9)]\n"  # or else elects nobody
 SILENT = "    def becomeLeaderIfElected(self):\n        pass\n"
 COUNTS_KILLS = "    def Kill(self):\n        super().Kill()\n        import os\n        os.write(1, b'<killed>')\n"
-OTHER_RUN = "facts of another run that fails alike: --sim --seed 4"
+OTHER_RUN = "virtual time fails in the same way"
 
 
 def run(lab, methods, *options):
@@ -43,7 +43,7 @@ def records_of(lab):
 
 def test_first_failure_on_real_threads_gets_the_facts_of_virtual_time(lab):
     end = run(lab, RAISES, "--report=out").partition("first failure, TestFirst2A")[2]
-    assert "mine.py:11 | self.log[wanted]" in end
+    assert "11 |     self.log[wanted]" in end
     assert "wanted = 77" in end.partition(OTHER_RUN)[2]
     assert [(record["mode"], record["fact_seed"]) for record in records_of(lab)] == [("real", 4), ("real", None)]
 
@@ -131,7 +131,7 @@ def test_output_says_how_to_see_what_it_leaves_out(lab):
 def test_thread_without_a_tuple_is_named_with_the_line_that_started_it(lab):
     starts = "    def ticker(self):\n        threading.Thread(target=self.ask, args=(1)).start()\n"
     output = run(lab, f"{starts}    def ask(self, peer):\n        pass\n", "--sim")
-    assert "the thread was started at mine.py:10: is `args` a tuple?" in output
+    assert "the thread was started at mine.py:10: is `args` a tuple" in output
 
 
 @pytest.mark.slow

@@ -13,7 +13,7 @@ import pytest
 from conftest import Lab, needs_fork
 from labrun.layout.wrapping import count_rows
 from support.changes import INHERITED, changed
-from support.unfinished_raft import without
+from support.course.unfinished_raft import without
 
 WORDS = " ".join(f"word{n}" for n in range(30))
 FAILING_TESTS = f"""
@@ -108,7 +108,7 @@ def test_last_screen_has_the_line_and_its_values(lab: Lab) -> None:
     )
     result = lab.run("-m", "2A", "--sim", "--seed", "1", "--raft", "raft.py", "--trials", "2")
     end = visible(result.outlines).partition("first failure, TestInitialElection2A")[2]
-    assert re.search(r"IndexError: .* \| return self\.log\[.*currentTerm =\s+\d", end, re.DOTALL)
+    assert re.search(r"IndexError: .* \| +return self\.log\[.*currentTerm =\s+\d", end, re.DOTALL)
 
 
 def last_screen(lab, edits, *options):
@@ -154,5 +154,5 @@ def test_failure_on_real_threads_is_told_by_the_run_that_its_command_repeats(lab
 def test_code_and_values_have_colours_in_a_terminal(lab):
     raft = lab.solution(changed(without([]), BRANCHES["if"][0]))
     output = lab.run("--raft", raft.name, "--sim", "--seed=1", "-m2B", "-kBasicAgree", "--color=yes").stdout.str()
-    assert re.search(r"\| +\x1b\[\d+mif\x1b", output)
+    assert re.search(r"\d \| .*\x1b\[\d+mif\x1b", output)
     assert re.search(r"\| \x1b\[31m\x1b\[1m +\^ false", output)

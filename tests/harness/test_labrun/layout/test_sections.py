@@ -14,18 +14,20 @@ def failure(**fields: object) -> Record:
     return Record(nodeid="", test="TestX2A", trial=0, seed=1, mode="virtual", outcome="failed").changed(**fields)
 
 
-@pytest.mark.parametrize(("fact_words", "kept"), [(3, [0, 1, 2, 3, 4, 5]), (15, [0, 2, 4, 5]), (60, [2])])
+@pytest.mark.parametrize("fact_words", [3, 15, 60])
 @pytest.mark.parametrize("message_lines", [1, 40])
-def test_long_failure_keeps_its_most_telling_facts_whole(fact_words: int, kept: list[int], message_lines: int) -> None:
+def test_long_failure_keeps_its_most_telling_facts_whole(fact_words: int, message_lines: int) -> None:
     facts = tuple(f"{n}.000 s {'change ' * fact_words}(raft.py:{n})" for n in range(6))
     repeat = f"pytest --raft {'folder/' * 12}raft.py"
     record = failure(facts=facts, fact_ranks=(3, 5, 0, 4, 1, 2), causes=(WORDS, WORDS * 3), repeat=repeat)
     screen = fit_failure(record, "\n".join([WORDS] * message_lines), 80, 20)
     assert count_rows(["title", *screen.message, *rows_of(screen.sections, 80)], 80) <= 20
     assert screen.message[0].startswith("word0 word1")
-    assert [text for _, text in screen.sections] == [WORDS, "\n".join(facts[n] for n in kept), repeat]
+    causes, kept, command = (text.split("\n") for _, text in screen.sections)
+    by_rank = [facts[n] for n in (2, 4, 5, 0, 3, 1)]
+    assert (causes[0], kept, command) == (WORDS, sorted(by_rank[: len(kept)]), [repeat])
     omitted = [line for _, text in screen.omitted for line in text.split("\n")]
-    assert omitted == [WORDS * 3, *(facts[n] for n in range(6) if n not in kept)]
+    assert sorted([*causes, *kept, *omitted]) == sorted([*record.causes, *facts])
 
 
 def test_tiny_terminal_keeps_the_cause_and_the_most_telling_fact() -> None:

@@ -29,7 +29,7 @@ def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: str) -> None
     assert "voted for" in trial["message"]
     assert trial["message"].endswith("RequestVote, rule 2)")
     result.stdout.fnmatch_lines(
-        ["*likely causes*", "server * See RequestVote (forgets_vote.py:*", "pytest -m 2A *--paper --seed 2"]
+        ["*likely causes*", "server *", "*forgets_vote.py:* in RequestVote*", "pytest -m 2A *--paper --seed 2"]
     )
     result.stdout.no_fnmatch_line("the paper forbids this: *")  # the broken rule is an effect of that step
 
@@ -38,9 +38,7 @@ def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: str) -> None
 def test_section_on_the_rules_does_not_repeat_the_cause(lab: Lab) -> None:
     raft = BROKEN / "never_resets_its_vote_count.py"
     result = lab.run("-m", "2A", "-k", "ReElection", "--raft", raft, "--seed", "1", "--sim", "--paper")
-    (cause,) = {
-        line for line in result.outlines if line.startswith("the paper forbids this: ") and "see " in line.lower()
-    }
+    (cause,) = {line for line in result.outlines if line.startswith("the paper forbids this: ") and line.endswith("?")}
     assert not [line for line in result.outlines if line.startswith("broken: ") and line[8:60] in cause]
 
 

@@ -286,7 +286,7 @@ def test_holder_of_a_lock_is_named_with_its_wait(tmp_path, statement, call, is_e
     jobs = Jobs(tmp_path, HOLDER.format(statement))
     found = jobs.explanation()
     (cause,) = found.causes
-    said = rf"^server \d work waits at @waits while it holds other of server \d\. Its {call} has kept work_later "
+    said = rf"^server \d work waits at @waits while it holds other of server \d, and its {call} has kept work_later "
     assert jobs.matches(rf"{said}from that lock since 0\.[35]\d\d s", cause)
     assert any(jobs.matches(r"began to wait for that lock  in take \(@needs\)", fact) for fact in found.facts)
     assert [warning.place for warning in jobs.inspection().findings] == [jobs.place("waits")] * is_endless
@@ -363,7 +363,7 @@ SENDERS = """
         (
             "self.ping(1)",
             "self.ping(2)",
-            r"^server 0 sent server 1 nothing .* Ping to server 2\. work_for_1, .* @calls",
+            r"^server 0 sent server 1 nothing .* Ping to server 2; work_for_1, .* @calls",
         ),
         ("spawn(self.ping).join()", "pass", r"^server 0 work_for_1 waits at @waits for a thread .* Call at @calls"),
         ("spawn(self.ping)", "self.ping(2)", None),

@@ -88,7 +88,7 @@ def test_earliest_wrong_step_is_shown():
 
 
 @pytest.mark.parametrize(
-    ("seen", "causes"), [([1], ("saw a",)), ([], ("saw a. Does that line run?", "saw b"))], ids=["ran", "may have run"]
+    ("seen", "causes"), [([1], ("saw a",)), ([], ("saw a: does that line run?", "saw b"))], ids=["ran", "may have run"]
 )
 def test_line_explains_nothing_unless_it_has_run(tmp_path, seen, causes):
     file = tmp_path / "a.py"
@@ -102,9 +102,7 @@ def test_line_explains_nothing_unless_it_has_run(tmp_path, seen, causes):
 def test_question_is_shown_beside_facts(lab):
     raft = SOLUTIONS / "broken/keeps_conflicting_entries.py"
     result = lab.run("-m", "2B", "-k", "Rejoin", "--raft", raft, "--sim", "--seed", "1")
-    result.stdout.fnmatch_lines(
-        ["*: does it check the log and remove conflicts *?*", "* s  server ?  commitIndex: 1 -> 2 *"]
-    )
+    result.stdout.fnmatch_lines(["*: does it check the log and remove conflicts *?*", "*^ commitIndex: 1 -> 2*"])
 
 
 def test_every_kind_that_is_referred_to_exists():

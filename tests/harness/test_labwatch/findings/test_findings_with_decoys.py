@@ -93,7 +93,7 @@ def test_decoys_do_not_change_the_explanation_of_a_students_mistake(tmp_path, ra
 
 
 @pytest.mark.slow
-def test_line_is_blamed_as_a_fact_only_if_it_is_known_to_have_run(tmp_path):
+def test_sleep_in_which_no_thread_stood_is_not_blamed(tmp_path):
     text = (REPOSITORY / "raft/raft.py").read_text()
     start = '        self.go("ticker", self.ticker)\n'
     (raft := tmp_path / "myraft.py").write_text(
@@ -101,7 +101,7 @@ def test_line_is_blamed_as_a_fact_only_if_it_is_known_to_have_run(tmp_path):
     )
     assert not [line for line in explanation(raft, "TestInitialElection2A", 1) if "300" in line]
     unrecorded = explanation(raft, "TestInitialElection2A", 1, recorded=False)
-    assert ["Does that line run?" in line for line in unrecorded if "300" in line] == [True]
+    assert not [line for line in unrecorded if "300" in line]
     assert any("no line calls or starts ticker" in line for line in unrecorded)
 
 

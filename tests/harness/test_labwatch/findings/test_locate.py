@@ -383,7 +383,7 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
             "    def expire(self):\n        with self.mu:\n            if self.role != LEADER and not self.killed():\n"
             "                self.startElection()\n\n",
             "TestInitialElection2A",
-            "is an older Timer cancelled",
+            "no line cancels the Timers",
         ),
     ],
     ids=["comprehension", "None", "Timers"],
@@ -456,7 +456,7 @@ def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
 @pytest.mark.slow
 def test_facts_follow_the_message_of_a_hunt(lab: Lab) -> None:
     result = lab.run("-m", "2A", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "1", "--hunt", "50x")
-    result.stdout.fnmatch_lines(["--- FAIL: TestHunt2A*", "*votedFor: ? -> None  in RequestVote (forgets_vote.py:*"])
+    result.stdout.fnmatch_lines(["--- FAIL: TestHunt2A*", "* in RequestVote, on *", "*^ votedFor: ? -> None*"])
 
 
 @pytest.mark.slow

@@ -59,7 +59,7 @@ SAVED = '        self.readPersist()\n        self.go("ticker", self.ticker)\n'
             "            self.commitIndex = majority\n",
             "",
             "TestUnreliableAgree2C",
-            r"^server \d, leader of term 1, and servers \d, \d, \d and \d had entry \d+, a majority",
+            r"^servers \d, \d, \d and \d acknowledged entry \d+ to the leader",
         ),
         (
             SAVED,
@@ -138,7 +138,7 @@ VARIANTS = {
         ThreadPoolExecutor().submit(lambda: self.peers[0].Call('Raft.RequestVote', Nonsense(), RequestVoteReply()))
 """,
         "TestInitialElection2A",
-        r"the Call at myraft.py:11 reached\? Does the pool hide an exception",
+        r"the Call at myraft.py:11 reached, or does the pool hide an exception",
     ),
     "saves nothing": (
         """\
@@ -461,7 +461,7 @@ def test_reused_reply_that_hides_a_refusal_is_the_first_cause() -> None:
         Finding("LeaderCommit 7", family=WRONG_STEP, certainty="proved", events=events, variables=["commit"])
     ]
     reused, rule = likely(evidence)
-    assert "PlainReply.Term already held a value" in reused
+    assert "PlainReply.Term keeps its old value" in reused
     assert rule.startswith("the paper forbids this")
 
 

@@ -56,7 +56,7 @@ def test_hunt_asks_about_the_followers_snapshot(tmp_path):
     outcome = run_pattern(tmp_path, "2D", ungraded_patterns.newer_snapshot, raft.read_text())
     (tmp_path / "test_scenario.py").write_text(PLANS["2D"].as_test(outcome.scenario, outcome.lines, "seed=1"))
     output = run_module("pytest", "test_scenario.py", "--raft", raft, cwd=tmp_path).stdout
-    assert "That follower has a snapshot up to index" in " ".join(output.split())
+    assert ", and has a snapshot up to index" in " ".join(output.split())
 
 
 @pytest.fixture

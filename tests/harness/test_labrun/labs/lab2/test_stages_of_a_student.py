@@ -6,8 +6,8 @@ import pytest
 
 from labrun import HOME
 from support.changes import write_raft
+from support.course.unfinished_raft import without
 from support.diagnosis import diagnose
-from support.unfinished_raft import without
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 

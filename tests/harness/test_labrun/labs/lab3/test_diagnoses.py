@@ -46,9 +46,10 @@ MISTAKES = {
         {NUMBER: NUMBER.replace("1", "self.number != 7")}, "TestBasic3A",
         r"^two operations of one clerk had the same number.* both have Client=\d+, Number=7; see .*PutAppend \(client.py:\d+\)$",
     ),
-    "decreases its number": (
-        {NUMBER: NUMBER.replace("1", "1 if self.number < 20 else -1000")}, "TestBasic3A",
-        r"^the clerk sent Number=-\d+ for .* after Number=\d+ at ",
+    "forgets to notify": ({"self.applied.notify_all()": "pass"}, "TestSpeed3A", "that applies notify the handler"),
+    "makes a new reply": (
+        {"reply.Err = OK if committed else ErrWrongLeader": "reply = PutAppendReply(OK if committed else ErrWrongLeader)"},
+        "TestBasic3A", r"^PutAppend assigns a new object to `reply` at server.py:\d+",
     ),
     "answers in a minority": (EARLY, "TestOnePartition3A", r"^server \d had no majority, and answered client 2's Put\('1', '15'\)"),
     "reads in a minority": (
@@ -120,7 +121,7 @@ MISTAKES = {
             "        self.me = me\n": "        self.me, self.box = me, queue.Queue(3)\n",
         },
         "TestBasic3A",
-        r"^service \d applier waits at server.py:\d+, in execute, while it holds \w+ of server \d. Its box.put has kept \w+",
+        r"^service \d applier waits at server.py:\d+, in execute, while it holds \w+ of server \d, and its box.put has kept \w+",
     ),
     "pauses between operations": (
         {

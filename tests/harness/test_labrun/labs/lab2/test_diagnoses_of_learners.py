@@ -1,0 +1,26 @@
+"""Natural mistakes whose first cause must not get lost, or be replaced by a false one."""
+
+import pytest
+
+from support.changes import changed, write_raft
+from support.course.unfinished_raft import without
+from support.diagnosis import diagnose
+
+pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
+
+MISTAKES = {
+    "placeholder sent": ({"self.log[prev + 1 :]": "self.log[prev:]"}, "TestBasicAgree2B"),
+    "long sleep": ({"time.sleep(0.1)": "time.sleep(100)"}, "TestReElection2A"),
+    "no candidate": ({"    go(rf.ticker)\n": "    go(lambda: time.sleep(300))\n"}, "TestInitialElection2A"),
+    "field without a type": ({"Command: Any = None": "Command = None"}, "TestBasicAgree2B"),
+}
+
+
+@pytest.mark.parametrize("kind", MISTAKES)
+def test_mistake_in_a_raft_is_the_first_cause(tmp_path, kind):
+    edits, test = MISTAKES[kind]
+    raft = write_raft(tmp_path, changed(without([]), edits))
+    trials = (diagnose(raft, test, seed, if_passed=False) for seed in range(1, 20))
+    failure = next(trial for trial in trials if trial.message)
+    assert failure.kinds[:1] == (kind,), failure
+    assert "NoneType" not in failure.causes[0]
