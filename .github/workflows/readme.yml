@@ -1,0 +1,45 @@
+# Runs the README's commands. `.ci/run` checks much more, and decides whether a change lands.
+name: README
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  linux:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - name: Install the lab, and run the quick tests
+        shell: bash
+        run: |
+          grep -A1 'sh set-up$' README.md | grep -F .venv >"$RUNNER_TEMP/commands"
+          while read -r command; do
+            bash -xc "$command" </dev/null
+          done <"$RUNNER_TEMP/commands"
+
+  students:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.12"
+      - run: python -m pip install -e .
+      - run: pytest -m 2A
+      - run: cp raft/raft.py myraft.py
+      - run: pytest -m 2A --raft myraft.py --sim
+      - run: pytest -m 2A --raft myraft.py --check
