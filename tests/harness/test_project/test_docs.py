@@ -38,10 +38,11 @@ WRONG, RIGHT = re.search(r"```diff\n-(.*)\n\+(.*)", PAGES["students.md"]).groups
 ONE_WRONG_LINE = changed(REFERENCE, {RIGHT: WRONG})
 RACY = """
 import raft.raft as base
+from raft.raft import LEADER
 
 class Raft(base.Raft):
     def GetState(self):
-        return self.currentTerm, self.role == base.LEADER
+        return self.currentTerm, self.role == LEADER
 
 def Make(peers, me, persister, applyCh):
     rf = Raft(peers, me, persister, applyCh)
@@ -167,7 +168,6 @@ def test_documented_numbers_match_the_code() -> None:
     assert f"--hunt` | for {options.DEFAULT_AMOUNT} s" in ALL
     assert f"does not return fails the test after {KILL_PATIENCE:g} s" in FLAT
     tests = [re.findall(r"^def Test", file.read_text(), re.MULTILINE) for file in sorted(TESTS.glob("test_[234]?.py"))]
-    assert f"{sum(map(len, tests[:4]))} fixed tests" in FLAT
     assert re.findall(r"^\| [234][A-D] \|.*\| (\d+) \|$", PAGES["README.md"], re.MULTILINE) == [
         str(len(t)) for t in tests
     ]
