@@ -51,7 +51,12 @@ SCORES = "scores.csv"
 PLATFORM_CSV = {platform: f"{platform.name}.csv" for platform in PLATFORMS}
 FEEDBACK, FEEDBACK_ZIP = "feedback", "feedback.zip"
 RESERVED = (
-    *("grading.json", "grades.csv", "grades.json", "index.html", "anonymous", LOCK),
+    "grading.json",
+    "grades.csv",
+    "grades.json",
+    "index.html",
+    "anonymous",
+    LOCK,
     *(ROSTER, GROUPS, MEANINGS, SCORES, *PLATFORM_CSV.values(), FEEDBACK, FEEDBACK_ZIP),
 )
 """The names of files and folders that no submission can have."""
@@ -124,7 +129,8 @@ def read_grading(out: Path) -> tuple[Grading, dict[str, str]]:
 def read_submissions(out: Path) -> dict[str, Submission]:
     """The submissions that have results, by name. One with a damaged description is left out, and so graded again."""
     submissions = {s.name: s for s in _read_descriptions(out, out.glob("*/submission.json"))}
-    if unseen := [s for s in submissions.values() if s.release and not s.stamp]:
+    unseen = [s for s in submissions.values() if s.release and not s.stamp]  # no command of this release has read them
+    if unseen:
         submissions |= {s.name: s for s in _with_unstored_facts(out, unseen)}
     return submissions
 

@@ -76,18 +76,21 @@ def _former_confirm(settings: dict[str, Any]) -> int:
     return int(settings.get("former_confirm", settings.get("policy", {}).get("confirm", 0)))
 
 
+def _was_replaced_by_staff(attempt: Submission, current: Submission) -> bool:
+    """Whether `regrade --file` has put `current` in the place of an attempt, as a later download would not have."""
+    if current.has_substitute:
+        return attempt.id == current.id and not attempt.has_substitute
+    if current.platform:
+        return attempt.came_after(current)
+    if current.receipt:
+        is_other_file = attempt.receipt == current.receipt and attempt.path != current.path
+        return attempt.came_after(current) or is_other_file
+    return attempt.path.name != current.path.name
+
+
 def with_replaced_attempts(s: Submission, earlier_attempts: Iterable[Submission]) -> Submission:
     """Add what `regrade --file` has replaced. Earlier releases stored only the upload's number, or not even that."""
-    if s.has_substitute:
-        replaced = [old for old in earlier_attempts if old.id == s.id and not old.has_substitute]
-    elif s.platform:
-        replaced = [old for old in earlier_attempts if old.came_after(s)]
-    elif s.receipt:
-        replaced = [
-            old for old in earlier_attempts if old.came_after(s) or (old.receipt == s.receipt and old.path != s.path)
-        ]
-    else:
-        replaced = [old for old in earlier_attempts if old.path.name != s.path.name]
+    replaced = [attempt for attempt in earlier_attempts if _was_replaced_by_staff(attempt, s)]
     upload = s.upload or max((old.upload for old in replaced), default=0)
     return s.deciding(replaced_upload=upload, overruled=tuple(old.content for old in replaced))
 

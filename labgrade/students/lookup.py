@@ -72,7 +72,9 @@ class Lookup:
         users = self._participants(name.id) if name.platform.numbers_groups else self._users(name.id)
         is_user = bool(users) and self._index.has_user_numbers
         may_be_group = is_user and not self._index.by_group_cell and not name.is_unusual  # the groups are not known
-        return 2 if may_be_group or any(user.who in named for user in users) else int(is_user or bool(named))
+        if may_be_group or any(user.who in named for user in users):
+            return 2
+        return 1 if is_user or named else 0
 
     def clues(self, s: Submission) -> list[Clue]:
         """The clues in the name of a submission's file. A clue without students contradicts the others."""
@@ -160,8 +162,11 @@ class Lookup:
             members = [member for member in members if member.group_cell in own]
         elif not members or any(student in senders for student in namesakes):
             return []
-        elif outsiders := [x for x in namesakes if x.who not in {member.who for member in members}]:
-            return [Clue(s.student, [*outsiders, *members])]
+        else:
+            people = {member.who for member in members}
+            outsiders = [namesake for namesake in namesakes if namesake.who not in people]
+            if outsiders:  # the file may be a namesake's or the group's, so the staff must decide
+                return [Clue(s.student, [*outsiders, *members])]
         return [Clue(s.student, members, is_group=True, is_personal=False)]
 
     def _in_text(self, text: str, general: set[str] = GENERAL) -> list[Clue]:
@@ -181,7 +186,8 @@ class Lookup:
         if not clues or any(len(name) > 1 and name <= set(all_words) for name in names):
             return clues
         # Beside an ID, an address or a single name, a first or last name is a clue, too
-        rest = [word for word in all_words if len(word) >= MIN_WORD and not any(word in part for part in longest)]
+        used_words = set(itertools.chain(*longest))
+        rest = [word for word in all_words if len(word) >= MIN_WORD and word not in used_words]
         more = [clue._replace(is_guess=False) for word in rest for clue in self._part_of_name(word, general)]
         is_single_name = len(clues) == 1 and any(clues[0].text in name for name in names)
         is_year = all(YEAR.fullmatch(clue.text) for clue in clues)
@@ -225,10 +231,12 @@ def _with_same_accents(students: list[Student], text: str) -> list[Student]:
     if len(students) < 2 or len({frozenset(words(student.name)) for student in students}) > 1:
         return students
     written = unicodedata.normalize("NFC", text).lower()
-    names = {
-        student: re.findall(r"[^\W_]+", unicodedata.normalize("NFC", student.name).lower()) for student in students
-    }
-    return [student for student, name in names.items() if all(word in written for word in name)] or students
+    exact_matches = []
+    for student in students:
+        name = unicodedata.normalize("NFC", student.name).lower()
+        if all(word in written for word in re.findall(r"[^\W_]+", name)):
+            exact_matches.append(student)
+    return exact_matches or students
 
 
 def _is_named_by_moodle(student: Student, s: Submission) -> bool:

@@ -100,7 +100,8 @@ class Roster:
     def _notes_on_groups(self) -> list[str]:
         """Name the words that several students have in the column Group, and that make no group."""
         counts = Counter(self._group_cell(student.row) for student in self.students if not student.group_cell)
-        if not (shared := listed([repr(cell) for cell, count in counts.items() if cell and count > 1])):
+        shared = listed([repr(cell) for cell, count in counts.items() if cell and count > 1])
+        if not shared:
             return []
         return [f"{self.file}: students with {shared} in the column Group have no group; rename a real group"]
 

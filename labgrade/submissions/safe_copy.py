@@ -26,10 +26,29 @@ MEGABYTE = 1_000_000
 PIECE = 1 << 16  # bytes of one read; Python allocates more than that with mmap, which is slower
 NOTES = 20  # notes that a submission gets; the others are only counted
 IGNORED = {  # folders and files that tools leave behind
-    *(".git", ".hg", ".svn", ".venv", "venv", ".tox", ".nox", "node_modules", ".idea", ".vscode", "__pycache__"),
-    *(".mypy_cache", ".pytest_cache", ".ruff_cache", ".hypothesis", ".DS_Store", "__MACOSX"),
-    *(".ipynb_checkpoints", ".history"),  # earlier versions of files, which JupyterLab and VS Code keep
-    *("desktop.ini", "Desktop.ini", "Thumbs.db", "thumbs.db"),
+    ".git",
+    ".hg",
+    ".svn",
+    ".venv",
+    "venv",
+    ".tox",
+    ".nox",
+    "node_modules",
+    ".idea",
+    ".vscode",
+    "__pycache__",
+    ".mypy_cache",
+    ".pytest_cache",
+    ".ruff_cache",
+    ".hypothesis",
+    ".DS_Store",
+    "__MACOSX",
+    ".ipynb_checkpoints",  # JupyterLab's earlier versions of files
+    ".history",  # the same for VS Code
+    "desktop.ini",
+    "Desktop.ini",
+    "Thumbs.db",
+    "thumbs.db",
 }
 SPECIAL = "a link or a special file"
 IMPOSSIBLE_NAME = {errno.ENAMETOOLONG, errno.EEXIST, errno.ENOTDIR, errno.EILSEQ, errno.EINVAL}
