@@ -33,13 +33,21 @@ def exception(trial: AnyTrial) -> Iterator[Finding]:
         return
     starts = _starts_of_thread(source, died) if died else []
     start = f"was started at {joined(starts[:MAX_LINES], 'or')}" if starts else ""
-    where = f"at {line}, in {line.function}" if line else died and died.where  # isolated servers send no traceback
-    said, question = f"the exception was raised {where}{start and f'; its thread {start}'}" if where else "", ""
+    where = ""
+    if line:
+        where = f"at {line}, in {line.function}"
+    elif died:  # isolated servers send no traceback
+        where = died.where
+    observation = question = ""
+    if where:
+        observation = f"the exception was raised {where}"
+        if start:
+            observation += f"; its thread {start}"
     if start and line is None and "argument after * must be an iterable" in error.text:
-        said = f"the thread {start}"
+        observation = f"the thread {start}"
         question = "is `args` a tuple, which with one argument needs a comma, as in `args=(peer,)`?"
     facts = list(_state_at(state, raised, error.text)) if state and raised else []
-    yield Finding(said, question, facts=facts, quoted=line or source.first(starts), explains=(STALL,))
+    yield Finding(observation, question, facts=facts, quoted=line or source.first(starts), explains=(STALL,))
 
 
 def _starts_of_thread(source: Source, died: j.Died) -> list[Line]:

@@ -33,10 +33,11 @@ def shared_object(trial: AnyTrial) -> Iterator[Finding]:
 
 def _was_changed(state: StateIndex[Any], alias: Alias) -> bool:
     """Whether one execution of a line has changed something at both places."""
-    one, other = (
-        {c.origin for c in state.changes[owner] if c.path[: len(path)] == path and not _replaces(c, path)}
-        for owner, path in (alias.first, alias.second)
-    )
+    origins = []
+    for owner, path in (alias.first, alias.second):
+        changes_inside = [change for change in state.changes[owner] if change.path[: len(path)] == path]
+        origins.append({change.origin for change in changes_inside if not _replaces(change, path)})
+    one, other = origins
     return any(alias.origin.time <= origin.time for origin in (one & other) - {alias.origin})
 
 

@@ -45,7 +45,9 @@ def call_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
     """A line of the solution called another server inside `with lock`, or between acquire and release."""
     if call := trial.evidence.locked_call:
         blockages = live_blockages(trial.state) if trial.state else ()
-        at_line = [blockage for blockage in blockages if blockage.lock and blockage.holder.line[:2] == call.line[:2]]
+        at_line = [
+            blockage for blockage in blockages if blockage.lock and blockage.holder.line.location == call.line.location
+        ]
         yield Finding(
             f"server {call.server} calls {call.method} at {call.line}, in {call.line.function}, while it holds "
             f"{' and '.join(call.held)}: a Call can take seconds, and every thread that needs the lock waits as long",
@@ -196,7 +198,9 @@ def _locks_held_at_failure(trial: AnyTrial) -> Iterator[Finding]:
     for holder in threads:
         if holder.holds and holder.awaits is None and _is_blocked(holder):
             said = f"{describe_wait(wait_of(holder))} while it holds {holder.holds[0]}"
-            if waiter := next((wait_of(t) for t in threads if t.awaits and t.awaits.holder == holder.ident), None):
+            waiters = [thread for thread in threads if thread.awaits and thread.awaits.holder == holder.ident]
+            if waiters:
+                waiter = wait_of(waiters[0])
                 said += f", and {waiter.name} needs that lock at {waiter.line}"
             yield Finding(said, "can it release the lock while it waits?", blamed=wait_of(holder).line)
 
@@ -214,7 +218,11 @@ def line_of(trial: AnyTrial, thread: ThreadFacts) -> Line:
 
 def slow_requests(trial: AnyTrial, seconds: float = SLOW_HANDLER) -> list[Call]:
     """The requests whose handler took longer than some seconds, in the order of their arrival."""
-    slow = (c for c in trial.calls.values() if c.began and (c.handled or trial.end) - c.began.time > seconds)
+    slow = []
+    for call in trial.calls.values():
+        end = call.handled or trial.end  # the handler may never have returned
+        if call.began and end - call.began.time > seconds:
+            slow.append(call)
     return sorted(slow, key=lambda call: call.began.number)
 
 

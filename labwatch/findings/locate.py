@@ -5,13 +5,13 @@ Each generator yields the most telling facts first, because only a few are shown
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice, zip_longest
+from itertools import islice
 from typing import Any, NamedTuple
 
 from labwatch import journal as j
 from labwatch.findings.builders import request_built
+from labwatch.findings.busy_senders import busiest_senders
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Family, Finding
@@ -19,14 +19,11 @@ from labwatch.findings.state_index import StateIndex, concerns, is_constant, quo
 from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.source.lines import distinct
-from labwatch.state.recording import Change, Decision, Origin, Owner
+from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Object
 from labwatch.trial_model import Call
 
 MAX_LIKELY_FIELDS = 2
-MAX_PAUSE = 0.05  # s between the end of a wait and the RPC that it has led to
-MAX_GROUPS = 2  # of RPCs
-MAX_RPCS_OF_THREAD = 2  # a thread that sends more counts as sending in a loop
 
 
 class Action(NamedTuple):
@@ -85,7 +82,7 @@ def locate(finding: Finding, trial: AnyTrial) -> Iterator[Fact]:
     yield from finding.facts
     actions = [_action_in(state, event) for event in finding.events if isinstance(event, j.OfServer)]
     if actions and not finding.variables and all(isinstance(event, j.Sent) for event in finding.events):
-        yield from _busiest_senders(state, [event for event in finding.events if isinstance(event, j.Sent)])
+        yield from busiest_senders(state, [event for event in finding.events if isinstance(event, j.Sent)])
     elif actions:
         fields = list(filter(None, map(trial.field, finding.variables))) or _likely_fields(trial, state, actions)
         yield from _changes_behind(trial, state, actions, fields)
@@ -170,9 +167,11 @@ def _work_of_handler(state: StateIndex[Any], call: Call, field: str) -> Iterator
     """The first condition on a field that held in a handler, or else its last check; and the field's changes."""
     decisions = state.decisions_in_handler(call)
     looks = [d for d in decisions if any(read[0] == field for read in state.code.variables_read(d.line))]
-    guards = {at[:2] for line in state.accepting_lines(call) for at, _ in state.code.guards(line)}
-    checks = (decision for decision in reversed(decisions) if decision in looks or decision.line[:2] in guards)
-    if decisive := next((decision for decision in looks if decision.outcome), None) or next(checks, None):
+    guards = {at.location for line in state.accepting_lines(call) for at, _ in state.code.guards(line)}
+    checks = (decision for decision in reversed(decisions) if decision in looks or decision.line.location in guards)
+    true_conditions = [decision for decision in looks if decision.outcome]
+    decisive = true_conditions[0] if true_conditions else next(checks, None)
+    if decisive:
         yield state.decided(decisive, f"got {quote_request(call)}; ")
     yield from state.facts(change for change in state.changes_in_handler(call) if change.field == field)
 
@@ -181,48 +180,3 @@ def _is_decrease(change: Change) -> bool:
     """Whether a number in a field has decreased. Most numbers of a protocol only grow; a negative one is a mark."""
     is_field = len(change.path) == len(change.variable)
     return is_field and type(change.old) is int and type(change.new) is int and 0 <= change.new < change.old
-
-
-# --- many RPCs: the lines that sent them, the lines that started their threads, and the conditions ---
-
-
-def _busiest_senders(state: StateIndex[Any], requests: Iterable[j.Sent]) -> Iterator[Fact]:
-    groups: dict[object, list[tuple[j.Sent, Origin]]] = defaultdict(list)
-    for sent in requests:
-        if origin := state.recording.origins.get(sent.number):
-            start = state.start_of(origin)
-            groups[state.owner_of(sent), sent.request.method, origin.stack, start and start.stack].append(
-                (sent, origin)
-            )
-    largest = sorted(groups.values(), key=len, reverse=True)[:MAX_GROUPS]
-    described = [_describe_group(state, group) for group in largest if len(group) > max(1, len(largest[0]) // 3)]
-    for facts in zip_longest(*described):  # in turns, so that each group gets some of the lines
-        yield from filter(None, facts)
-
-
-def _describe_group(state: StateIndex[Any], group: list[tuple[j.Sent, Origin]]) -> Iterator[Fact]:
-    """Describe RPCs of one server and method, which one line has sent in threads that one line has started."""
-    (first, _), (last, origin) = group[0], group[-1]
-    owner, method = state.owner_of(last), last.method_name
-    threads = Counter(each.ident for _, each in group)
-    yield state.action(origin, owner, f"had sent {len(group)} {method} from here since {first.time:.3f} s")
-
-    # If a thread sends many RPCs, its own loop lets it go on. Otherwise a condition lets another thread start it.
-    thread, count = threads.most_common(1)[0]
-    start = state.start_of(origin)
-    if count > MAX_RPCS_OF_THREAD or start is None:
-        cause = next(each for _, each in reversed(group) if each.ident == thread)
-        decisions = state.guards_passed(owner, cause, state.position_at(cause.time))
-        decisions = [decision for decision in decisions if state.code.is_loop(decision.line)] or decisions
-    else:
-        yield Fact.at(start, owner, f"had started {len(threads)} threads for {method}")
-        guards = state.guards_passed(owner, start, state.position_at(start.time))
-        decisions = _early_wake_ups(state, owner, start) or guards
-    if decisions:
-        yield from islice(state.with_inputs(decisions[0]), 4 if state.code.is_wait(decisions[0].line) else 1)
-
-
-def _early_wake_ups(state: StateIndex[Any], owner: Owner, start: Origin) -> list[Decision]:
-    """The true predicates of `wait_for` in a thread shortly before it started another one; the last one first."""
-    own = (d for d in reversed(state.decisions[owner]) if d.ident == start.ident and d.outcome)
-    return [d for d in own if start.time - MAX_PAUSE <= d.time <= start.time and state.code.is_wait(d.line)]

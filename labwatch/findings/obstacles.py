@@ -27,7 +27,7 @@ class Obstacles:
 
     def __init__(self, source: Source, code: Code, decisions: Iterable[Decision]) -> None:
         self._source, self._code = source, code
-        self._outcomes = {(decision.line[:2], decision.outcome) for decision in decisions}
+        self._outcomes = {(decision.line.location, decision.outcome) for decision in decisions}
 
     def find(
         self, lines: Iterable[Line], tested: Iterable[Decision], since: float = 0.0, max_callers: int = MAX_CALLERS
@@ -40,14 +40,14 @@ class Obstacles:
         by_line: dict[tuple[str, int], list[Decision]] = {}  # in the order of their last decisions
         for decision in tested:
             if decision.time >= since or not self._has_had(decision.line, not decision.outcome):
-                by_line[decision.line[:2]] = by_line.pop(decision.line[:2], [])
-                by_line[decision.line[:2]].append(decision)
+                by_line[decision.line.location] = by_line.pop(decision.line.location, [])
+                by_line[decision.line.location].append(decision)
         order = list(by_line)
 
         def likelihood(obstacle: Obstacle) -> tuple[int, int]:
             last = obstacle.decisions[-1]
             is_recent = last.time >= since
-            return obstacle.is_permanent + is_recent - obstacle.callers, order.index(last.line[:2])
+            return obstacle.is_permanent + is_recent - obstacle.callers, order.index(last.line.location)
 
         return max(self._search(list(lines), by_line, since, max_callers), key=likelihood, default=None)
 
@@ -57,7 +57,11 @@ class Obstacles:
         for callers in range(max_callers + 1):
             unreached = set()
             for line in lines:
-                met = [(at, by_line[at[:2]], needed) for at, needed in self._code.guards(line) if at[:2] in by_line]
+                met = [
+                    (at, by_line[at.location], needed)
+                    for at, needed in self._code.guards(line)
+                    if at.location in by_line
+                ]
                 for at, decisions, needed in met:
                     if all(decision.outcome != needed for decision in decisions):
                         recent = [decision for decision in decisions if decision.time >= since]
@@ -69,4 +73,4 @@ class Obstacles:
             seen |= unreached
 
     def _has_had(self, line: Line, outcome: bool) -> bool:
-        return (line[:2], outcome) in self._outcomes
+        return (line.location, outcome) in self._outcomes

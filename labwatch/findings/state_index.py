@@ -144,8 +144,12 @@ class StateIndex(Generic[CallType]):
     def changes_before(self, owner: Owner, variables: Iterable[Variable], position: int) -> list[Change]:
         """The last change of each variable before a position."""
         earlier = self._until(owner, position)[::-1]
-        found = (next((c for c in earlier if concerns(c, variable)), None) for variable in variables if variable)
-        return list(dict.fromkeys(filter(None, found)))
+        changes = []
+        for variable in filter(None, variables):
+            change = next((change for change in earlier if concerns(change, variable)), None)
+            if change and change not in changes:
+                changes.append(change)
+        return changes
 
     def position_at(self, time: float) -> int:
         return bisect_right(self.recording.changes, time, key=lambda change: change.time)
@@ -228,9 +232,9 @@ class StateIndex(Generic[CallType]):
         """How a function has answered the harness just before an event: the `return`, and the condition before it."""
         owner, position = self.owner_of(event), self.position_at(event.time)
         recent = (d for d in self.decisions[owner] if event.time - MAX_STEP <= d.time and d.event < event.number)
-        last = {decision.line[:2]: decision for decision in recent}
+        last = {decision.line.location: decision for decision in recent}
         for line in self.code.returns(function):
-            guards = [(last[at[:2]], needed) for at, needed in self.code.guards(line) if at[:2] in last]
+            guards = [(last[at.location], needed) for at, needed in self.code.guards(line) if at.location in last]
             if all(decision.outcome == needed for decision, needed in guards):
                 values = ", ".join(self.describe_values(owner, self.code.variables_read(line), position)[:MAX_VALUES])
                 yield Fact(event.time, owner, f"returned, with {values}" if values else "returned", (line,))
@@ -304,12 +308,12 @@ class StateIndex(Generic[CallType]):
 
     def guards_passed(self, owner: Owner, origin: Origin, position: int) -> list[Decision]:
         """The decisions that have just let a thread get to its line, or to one of the callers; the last one first."""
-        guards = {(at[:2], needed) for line in origin.stack for at, needed in self.code.guards(line)}
+        guards = {(at.location, needed) for line in origin.stack for at, needed in self.code.guards(line)}
         decisions = self.decisions[owner]
         first = bisect_right(decisions, origin.time - MAX_STEP, key=lambda decision: decision.time)
         last = bisect_right(decisions, position, key=lambda decision: decision.changes)
         own = (d for d in reversed(decisions[first:last]) if d.ident == origin.ident and d.time <= origin.time)
-        return [decision for decision in own if (decision.line[:2], decision.outcome) in guards]
+        return [decision for decision in own if (decision.line.location, decision.outcome) in guards]
 
     def decision_in_helper(self, owner: Owner, line: Line, time: float) -> Decision | None:
         """The last decision in the functions that a line has called at a time, if its condition reads fields."""
@@ -322,7 +326,7 @@ class StateIndex(Generic[CallType]):
         """The decision that kept a handler from the lines that accept a request, or else its last one."""
         decisions = self.decisions_in_handler(call)
         accepting = self.accepting_lines(call) if has_refused else []
-        obstacle = self._obstacles.find(accepting, {d.line[:2]: d for d in decisions}.values(), max_callers=0)
+        obstacle = self._obstacles.find(accepting, {d.line.location: d for d in decisions}.values(), max_callers=0)
         blocking = obstacle.decisions if obstacle else []
         leaving = [d for d in decisions if d.outcome and self.code.leaves(d.line)]
         own = [decision for decision in decisions if decision.line.function == call.sent.method_name]
@@ -408,7 +412,7 @@ class StateIndex(Generic[CallType]):
 
     def stopped(self, owner: Owner, lines: Sequence[Line]) -> Iterator[Fact]:
         """The condition whose last outcome keeps an owner from some lines, however long ago a thread has tested it."""
-        last = {decision.line[:2]: decision for decision in self._branches(owner, self.end)}
+        last = {decision.line.location: decision for decision in self._branches(owner, self.end)}
         before = [*lines, *(at for line in lines for at, _ in self.code.guards(line))]
         helpers = {helper for line in before for helper in self.code.helpers(line)}
         by_time = sorted(last.values(), key=lambda decision: decision.time)

@@ -93,8 +93,8 @@ class CallGraph:
         threads = list(unstarted_threads(self.source))
         if not self.source.reads("start"):
             return next(iter(threads), None)
-        only_uses = (self._uses[name][0][:2] for name in self._ways_to(line) if len(self._uses[name]) == 1)
-        return next((thread for use in only_uses for thread in threads if thread[:2] == use), None)
+        only_uses = (self._uses[name][0].location for name in self._ways_to(line) if len(self._uses[name]) == 1)
+        return next((thread for use in only_uses for thread in threads if thread.location == use), None)
 
     def _nodes_of_function(self, line: Line) -> list[ast.AST]:
         """The nodes of the outermost function around a line, in order."""

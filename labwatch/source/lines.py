@@ -16,6 +16,11 @@ class Line(NamedTuple):
     function: str = ""
     name: str = ""  # of the file, for messages; without one, they show the path
 
+    @property
+    def location(self) -> tuple[str, int]:
+        """The file and the number. Two Lines for the same code may name different functions, as in a lambda."""
+        return self.file, self.number
+
     def __str__(self) -> str:
         return f"{self.name or self.file}:{self.number}"
 

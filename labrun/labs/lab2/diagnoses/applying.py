@@ -66,8 +66,10 @@ def _heard(trial: TrialIndex, put: j.Applied) -> list[RaftCall]:
 
 def _skipped_rule(heard: Sequence[RaftCall], index: int) -> tuple[str, RaftCall | None]:
     """Ask about the rule that would have given a follower its leader's entry, and return the request for it."""
-    if bringing := next((c for c in heard if c.reply.success and (c.previous or 0) < index <= c.last), None):
-        return "does AppendEntries remove the entries that conflict with new ones before it commits?", bringing
+    for call in heard:
+        has_entry = (call.previous or 0) < index <= call.last
+        if has_entry and call.reply.success:
+            return "does AppendEntries remove the entries that conflict with new ones before it commits?", call
     committing = [call for call in heard if call.commit >= index]
     if accepted := next((call for call in committing if call.yes), None):
         if (accepted.previous or 0) >= index:
@@ -155,7 +157,9 @@ def _describe_gap(trial: TrialIndex, put: j.Applied, last: int, covered: list[in
         said += f" without the snapshot up to index {index - 1}, which it had received at {time_of(received)}"
         return Finding(said, one_thread, places=[*puts, trial.places.handler("install")])
     snapshots = [e for e in trial.servers[put.server].applied_snapshots if e.time <= put.time]
-    if newer := [e for e in snapshots if e.incarnation == put.incarnation and e.index >= index]:
+    since_start = [snapshot for snapshot in snapshots if snapshot.incarnation == put.incarnation]
+    newer = [snapshot for snapshot in since_start if snapshot.index >= index]
+    if newer:
         said += f", after a snapshot up to index {newer[-1].index} at {time_of(newer[-1])}"
         return Finding(said, one_thread, places=puts)
     if last:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from functools import partial
 
 from labrpc.harness.wording import counted, named_servers, time_of
 from labrun.labs.lab2.diagnoses.common import REACTION_TIME, answered_at, unsent
@@ -22,7 +21,7 @@ def asks_for_votes(phase: LastPhase) -> Iterator[Finding]:
     trial = phase.trial
     if phase.leader or phase.votes:
         return
-    facts = recorded(phase, lambda of: of.no_candidate([phase.servers[server] for server in phase.actors]))
+    facts = recorded(phase, StageFacts.no_candidate, [phase.servers[server] for server in phase.actors])
     own = [call.sent.time for call in trial.calls.values() if call.sent.server in phase.actors]
     heard = [began.time for _, began in trial.received("append", "install") if began.server in phase.actors]
     since = max([phase.calm, *own, *heard])
@@ -51,6 +50,11 @@ def _won_elections(phase: LastPhase) -> list[list[RaftCall]]:
     ]
 
 
+def _claim_to_a_vote(call: RaftCall) -> tuple[int, int, float]:
+    """A sort key. The refusal of the candidate with the most up-to-date log is the hardest one to justify."""
+    return call.args.lastlogterm or 0, call.args.lastlogindex or 0, call.sent.time
+
+
 @detects("no vote granted", STALL)
 def gets_votes(phase: LastPhase) -> Iterator[Finding]:
     trial = phase.trial
@@ -62,12 +66,12 @@ def gets_votes(phase: LastPhase) -> Iterator[Finding]:
     voted = asked | {(call.sent.to, call.term) for call in trial.calls_of("vote") if call.reply.votegranted}
     free = [call for call in refused if (call.sent.to, call.term) not in voted and call.reply_term <= call.term]
     if not refused:
-        facts = recorded(phase, lambda of: of.new_election(phase.votes[-1].sent))
+        facts = recorded(phase, StageFacts.new_election, phase.votes[-1].sent)
         is_readable = all(call.yes is not None for call in phase.votes if call.delivered)
         way = trial.places.way_to_call("vote")
         yield Finding(said if is_readable else "", "does a candidate ask all peers?", places=way, facts=facts)
         return
-    best = max(free or refused, key=lambda c: (c.args.lastlogterm or 0, c.args.lastlogindex or 0, c.sent.time))
+    best = max(free or refused, key=_claim_to_a_vote)
     said += f"; server {best.sent.to} refused {quote_request(best)}"
     places = [trial.places.handler("vote")]
     if not best.term or all(call.term == best.term for call in trial.calls_of("vote")):
@@ -83,7 +87,7 @@ def gets_votes(phase: LastPhase) -> Iterator[Finding]:
         said += ", although it had not voted in that term"
         question = "is votedFor cleared for a newer term, and does a log that is as up-to-date get the vote?"
         places += trial.places.term_adopters()
-    yield Finding(said, question, places=places, facts=recorded(phase, lambda of: of.vote_refused(best)))
+    yield Finding(said, question, places=places, facts=recorded(phase, StageFacts.vote_refused, best))
 
 
 @detects("winner does not lead", STALL)
@@ -99,7 +103,7 @@ def leads(phase: LastPhase) -> Iterator[Finding]:
             f"{requests[0].term} by {max(map(answered_at, granted)):.3f} s, its own included, and sent no heartbeat",
             "does it count its own vote, is it still a candidate, and does it become leader and send at once?",
             places=[*trial.places.users("votes"), *trial.places.after_call("vote"), trial.places.election()],
-            facts=recorded(phase, lambda of: of.winner_does_not_lead(requests)),
+            facts=recorded(phase, StageFacts.winner_does_not_lead, requests),
         )
         return
     for said in reversed(trial.servers[leader.server].states):
@@ -113,7 +117,7 @@ def leads(phase: LastPhase) -> Iterator[Finding]:
                 "that it does not lead that term",
                 "must it send AppendEntries to itself?" if is_own else "does it step down only for a newer term?",
                 places=[trial.source.head("GetState"), trial.places.call_site("append"), *trial.places.term_adopters()],
-                facts=recorded(phase, partial(StageFacts.answer, event=said)),
+                facts=recorded(phase, StageFacts.answer, said),
             )
 
 
@@ -123,7 +127,8 @@ def tells_its_state(phase: LastPhase) -> Iterator[Finding]:
     trial = phase.trial
     for (server, incarnation, term), requests in trial.elections.items():
         states = [said for said in trial.servers[server].states if said.incarnation == incarnation]
-        if not (term and states) or any(said.leads or said.term != states[0].term for said in states):
+        answers = {(said.term, said.leads) for said in states}
+        if not term or len(answers) != 1 or states[0].leads:
             continue
         said = states[-1]
         if (said.term or 0) < term and requests[0].sent.time + REACTION_TIME < said.time:
@@ -145,7 +150,7 @@ def ever_sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
         return
     last = max(claims, key=lambda said: said.number)
     leader = phase.leader or Owner("server", last.server, last.incarnation)
-    facts = recorded(phase, lambda of: of.sends_nothing(leader))
+    facts = recorded(phase, StageFacts.sends_nothing, leader)
     found = unsent(trial, "append", f"{leader} said that it leads, and no server ever sent AppendEntries", facts)
     yield with_waiting_thread(found, trial, [leader.server], trial.places.call_sites("append"))
 
@@ -156,7 +161,7 @@ def sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
     neglected = [peer for peer, calls in phase.links.items() if not calls]
     if leader is None or not neglected:
         return
-    facts = recorded(phase, lambda of: of.sends_nothing(leader))
+    facts = recorded(phase, StageFacts.sends_nothing, leader)
     found = Finding(
         f"{leader} has led, and sent {named_servers(neglected)} no AppendEntries from {phase.since:.3f} s on",
         "does each new leader send heartbeats to every peer, without waiting for an earlier Call?",
@@ -211,5 +216,5 @@ def new_election(phase: LastPhase) -> Finding:
         f"the servers began {count} from {phase.calm:.3f} s on; {said}",
         question,
         places=[trial.places.handler("append"), *trial.places.way_to_call("append")],
-        facts=recorded(phase, lambda of: of.new_election(sent)),
+        facts=recorded(phase, StageFacts.new_election, sent),
     )

@@ -123,10 +123,11 @@ def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
 @detects("invalid message on applyCh", DEFECT, explains=(SYMPTOM,))
 def ignored_message(trial: TrialIndex) -> Iterator[Finding]:
     """A message on applyCh had an index, but neither CommandValid nor SnapshotValid."""
-    ignored = sorted((e for s in trial.servers.values() for e in s.ignored if e.index), key=lambda e: e.number)
+    ignored = [message for server in trial.servers.values() for message in server.ignored if message.index]
     if not ignored:
         return
-    first, times = ignored[0], "once" if len(ignored) == 1 else f"{len(ignored)} times"
+    first = min(ignored, key=lambda message: message.number)
+    times = "once" if len(ignored) == 1 else f"{len(ignored)} times"
     yield Finding(
         f"{times} a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; the first "
         f"came from server {first.server} at {time_of(first)}, with index {first.index}",

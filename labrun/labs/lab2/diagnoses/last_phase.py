@@ -61,15 +61,24 @@ class LastPhase:
     @functools.cached_property
     def wanted(self) -> int:
         """The last index that the leader's Start has returned in this term, or 0."""
-        own = (took for took in self.trial.accepted if self.leader and took.server == self.leader.server)
-        return max((took.index or 0 for took in own if took.term == self.term and took.time < self.settled), default=0)
+        if self.leader is None:
+            return 0
+        indices = []
+        for took in self.trial.accepted:
+            is_of_leader = took.server == self.leader.server and took.term == self.term
+            if is_of_leader and took.time < self.settled:
+                indices.append(took.index or 0)
+        return max(indices, default=0)
 
     @functools.cached_property
     def links(self) -> dict[int, list[RaftCall]]:
         """The leader's requests to each follower."""
         leader = self.leader.server if self.leader else None
-        sent = [call for call in self.calls if call.sent.server == leader and call.kind != "vote"]
-        return {peer: [call for call in sent if call.sent.to == peer] for peer in self.servers if peer != leader}
+        links: dict[int, list[RaftCall]] = {peer: [] for peer in self.servers if peer != leader}
+        for call in self.calls:
+            if call.sent.server == leader and call.kind != "vote" and call.sent.to in links:
+                links[call.sent.to].append(call)
+        return links
 
     def answered_by(self, peer: int) -> list[RaftCall]:
         """All requests of the leader's term to which a follower's reply has arrived."""

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from labrpc.harness.wording import counted, named_servers, time_of
 from labrun.labs.lab2.diagnoses.common import unsent, with_hidden_errors
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
-from labrun.labs.lab2.diagnoses.stage_facts import recorded
+from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.detectors.waits import with_waiting_thread
@@ -27,7 +27,7 @@ def accepts_commands(phase: LastPhase) -> Iterator[Finding]:
             f"{leader} leads term {phase.term}, but its Start returned {took.index, took.term, took.leads}",
             "does Start append the command to a leader's log, and return its index, the term and True?",
             places=[trial.source.head("Start")],
-            facts=recorded(phase, lambda of: of.answer(took)),
+            facts=recorded(phase, StageFacts.answer, took),
         )
 
 
@@ -40,16 +40,26 @@ def replicates(phase: LastPhase) -> Iterator[Finding]:
     """For each follower: the entries or a snapshot are sent, and accepted."""
     for peer, calls in phase.links.items():
         answered = [call for call in calls if call.delivered]
-        if phase.trial.accepted and answered and not any(call.yes and call.last >= phase.wanted for call in answered):
+        if phase.trial.accepted and answered and not _has_acknowledged(answered, phase.wanted):
             yield _why_behind(phase, peer, answered[-1])
+
+
+def _has_acknowledged(calls: list[RaftCall], index: int) -> bool:
+    return any(call.yes and call.last >= index for call in calls)
+
+
+def _has_list(call: RaftCall) -> bool:
+    """Whether a request may carry entries, even in a field that the lab does not recognise."""
+    fields = call.args.sent or {}
+    return any(type(value) is list and value for value in fields.values())
 
 
 def _why_behind(phase: LastPhase, peer: int, last: RaftCall) -> Finding:
     trial, leader = phase.trial, phase.servers[last.sent.server]
     appends = [call for call in phase.answered_by(peer) if call.kind == "append"]
     telling = appends[-1] if appends and appends[-1].yes is False else last
-    facts = recorded(phase, lambda of: of.follower_lags(leader, phase.servers[peer], telling))
-    has_data = any(type(v) is list and v for c in trial.calls_of("append") for v in (c.args.sent or {}).values())
+    facts = recorded(phase, StageFacts.follower_lags, leader, phase.servers[peer], telling)
+    has_data = any(map(_has_list, trial.calls_of("append")))
     if installs := [call for call in phase.links[peer] if call.kind == "install"]:
         return Finding(
             f"server {peer} stays behind, although {leader} sent it {counted(len(installs), 'snapshot')} from "
@@ -104,7 +114,7 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
 def commits(phase: LastPhase) -> Iterator[Finding]:
     """The leader commits, and announces it."""
     trial, leader, index = phase.trial, phase.leader, phase.wanted
-    have = [peer for peer, calls in phase.links.items() if any(call.yes and call.last >= index for call in calls)]
+    have = [peer for peer, calls in phase.links.items() if _has_acknowledged(calls, index)]
     if not (leader and phase.newest) or phase.newest.commit >= index or len(have) < trial.n // 2:
         return
     said = f"{named_servers(have)} acknowledged entry {index} to the leader, {leader}, which makes a majority, but "
@@ -120,7 +130,7 @@ def commits(phase: LastPhase) -> Iterator[Finding]:
         said += f"LeaderCommit was still {commit} at {time_of(phase.newest.sent)}"
     else:
         said += "no field of AppendEntries is recognised as LeaderCommit"
-    facts = recorded(phase, lambda of: of.not_committed(leader, index))
+    facts = recorded(phase, StageFacts.not_committed, leader, index)
     yield Finding(said, with_hidden_errors(question, trial), places=places, facts=facts)
 
 
@@ -145,7 +155,7 @@ def applies(phase: LastPhase) -> Iterator[Finding]:
     owner = phase.leader if phase.leader.server in behind else phase.servers[behind[0]]
     last = phase.applied(owner.server)
     said = f"entry {index} is committed, but {owner} put nothing {f'after index {last} ' if last else ''}on applyCh"
-    facts, puts = recorded(phase, lambda of: of.not_applied(owner, index)), trial.places.puts()
+    facts, puts = recorded(phase, StageFacts.not_applied, owner, index), trial.places.puts()
     if not trial.source.uses("put"):
         found = Finding(said, "which thread calls applyCh.put?", facts=facts)
     elif puts and (reason := trial.places.why_unreached(puts)):

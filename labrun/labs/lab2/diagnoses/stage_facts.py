@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Container, Iterator
 from itertools import islice
+from typing import Concatenate, ParamSpec
 
 from labrun.labs.lab2.apply_messages import puts_in
 from labrun.labs.lab2.diagnoses.common import REACTION_TIME
@@ -18,10 +19,17 @@ from labwatch.findings.state_index import StateIndex, concerns, is_constant, quo
 from labwatch.state.recording import Owner
 from labwatch.state.values import Key, value_text
 
+P = ParamSpec("P")
 
-def recorded(phase: LastPhase, choose: Callable[[StageFacts], Iterator[Fact]]) -> list[Fact]:
-    """Return the facts of a stage; none without a recording."""
-    return list(choose(StageFacts(phase, phase.trial.state))) if phase.trial.state else []
+
+def recorded(
+    phase: LastPhase, method: Callable[Concatenate[StageFacts, P], Iterator[Fact]], *args: P.args, **kwargs: P.kwargs
+) -> list[Fact]:
+    """Return the facts that a method of StageFacts yields for some arguments; none without a recording."""
+    state = phase.trial.state
+    if state is None:
+        return []
+    return list(method(StageFacts(phase, state), *args, **kwargs))
 
 
 class StageFacts:
@@ -66,7 +74,9 @@ class StageFacts:
         made = next((e for e in reversed(trial.servers[saved.server].made_snapshots) if e.time <= state.end), None)
         since = max(made.time if made else 0.0, state.end - LAST_PHASE)
         yield from state.stalled(owner._replace(part="service"), state.source.uses("Snapshot"), since)
-        if decisions := [d for d in state.decisions[owner] if d.line.function == "Snapshot" and d.time <= state.end]:
+        in_snapshot = [decision for decision in state.decisions[owner] if decision.line.function == "Snapshot"]
+        decisions = [decision for decision in in_snapshot if decision.time <= state.end]
+        if decisions:
             yield state.decided(decisions[-1], f"was given a snapshot up to index {made.index}; " if made else "")
         trims = [c for c in state.changes[owner] if concerns(c, log) and c.start is not None and c.old]
         yield from state.facts(trims[-1:] or state.last_changes(owner, [log]))
@@ -119,22 +129,29 @@ class StageFacts:
             return
         yield state.fact(began)
         yield from self._last(candidate, "timer", "role", until=began.time - 0.001)
-        if heard := [
-            (c, e) for c, e in self._trial.received("append") if e.server == candidate.server and e.time < time
-        ]:
-            call, arrival = heard[-1]
-            text = f"received its last AppendEntries, of term {call.term} from server {call.sent.server}"
-            yield Fact(arrival.time, candidate, text)
-            timer, handled = self._variables["timer"], call.handled or arrival.time
-            if not state.between(candidate, [timer], arrival.time, handled):
-                yield from islice(state.unchanged(candidate, timer, arrival.time, handled), 1)
-            leader = state.owner_of(call.sent)
-            deposed = state.between(leader, [self._variables["role"]], arrival.time, time)
-            until = deposed[0].time - 0.001 if deposed else time
-            sending = self._trial.places.call_sites("append")
-            yield from islice(state.stalled(leader, sending, arrival.time + 0.01, until), 1)
+        for call, arrival in reversed(self._trial.received("append")):
+            if arrival.server == candidate.server and arrival.time < time:
+                yield from self._last_heartbeat(candidate, call, arrival.time, time)
+                break
         if decision := state.decision_behind(began):
             yield state.decided(decision)
+
+    def _last_heartbeat(self, candidate: Owner, call: RaftCall, arrival: float, election: float) -> Iterator[Fact]:
+        """Why a heartbeat has not reset the timer, and why the leader has sent no further one. Times are in s."""
+        state = self._state
+        text = f"received its last AppendEntries, of term {call.term} from server {call.sent.server}"
+        yield Fact(arrival, candidate, text)
+
+        timer = self._variables["timer"]
+        handled = call.handled or arrival
+        if not state.between(candidate, [timer], arrival, handled):
+            yield from islice(state.unchanged(candidate, timer, arrival, handled), 1)
+
+        # A leader that has stepped down is right to send nothing, so only the time before that counts
+        leader = state.owner_of(call.sent)
+        role_changes = state.between(leader, [self._variables["role"]], arrival, election)
+        until = role_changes[0].time - 0.001 if role_changes else election
+        yield from islice(state.stalled(leader, self._trial.places.call_sites("append"), arrival + 0.01, until), 1)
 
     def follower_lags(self, leader: Owner, follower: Owner, call: RaftCall) -> Iterator[Fact]:
         """The follower's last answer, and how the leader came to send what it sends."""
@@ -148,7 +165,7 @@ class StageFacts:
         if call.yes is not True:
             yield from islice(self._refusal(call), 1)
         link = (c for c in reversed(self._trial.calls.values()) if (c.term, c.sent.to) == (call.term, call.sent.to))
-        brought = next((c for c in link if c.delivered and (c.kind == "install" or (c.yes and c.entries))), None)
+        brought = next(filter(_should_change_log, link), None)
         if brought and not any(concerns(change, log) for change in state.changes_in_handler(brought)):
             yield from islice(self._refusal(brought), 1)  # the follower has answered, and stored nothing
         if move is None or move.time < self._since:
@@ -210,6 +227,13 @@ class StageFacts:
         """The condition that keeps a server from sending AppendEntries."""
         yield from islice(self._state.stalled(owner, self._trial.places.call_sites("append"), self._since), 4)
         yield from self._last(owner, "role")
+
+
+def _should_change_log(call: RaftCall) -> bool:
+    """Whether a follower has answered a snapshot, or has accepted entries."""
+    if not call.delivered:
+        return False
+    return call.kind == "install" or bool(call.yes and call.entries)
 
 
 def _may_concern(path: tuple[object, ...], peer: int) -> bool:

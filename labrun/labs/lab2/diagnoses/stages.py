@@ -11,7 +11,7 @@ from dataclasses import replace
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses import election_stages, log_stages
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
-from labrun.labs.lab2.diagnoses.stage_facts import recorded
+from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labwatch.detectors.waits import has_stalled
 from labwatch.findings.finding import HINT, STALL, Finding, detects, first_missing
@@ -53,12 +53,12 @@ def stalled_stage(trial: TrialIndex) -> Iterator[Finding]:
     if found := first_missing(UNWRITTEN, phase):
         yield replace(found, explains=(HINT,))
     elif leader and not phase.has_majority and not phase.newest:
-        yield Finding(facts=recorded(phase, lambda of: of.role(leader)))
+        yield Finding(facts=recorded(phase, StageFacts.role, leader))
     elif found := first_missing([*STAGES, log_stages.has_entry_of_its_term, election_stages.keeps_its_command], phase):
         is_cause = found.observation and has_stalled(trial) and phase.has_majority
         yield replace(found, explains=(HINT,)) if is_cause else replace(found, observation="")
     elif leader:
-        yield Finding(facts=recorded(phase, lambda of: of.last_command(leader)))
+        yield Finding(facts=recorded(phase, StageFacts.last_command, leader))
 
 
 @detects("log not trimmed", STALL)
@@ -68,7 +68,7 @@ def untrimmed_log(trial: TrialIndex) -> Iterator[Finding]:
     if trial.evidence.failure != "log too large" or not saves:
         return
     saved = max(saves, key=lambda saved: saved.state)
-    facts = recorded(LastPhase(trial), lambda of: of.not_trimmed(saved))
+    facts = recorded(LastPhase(trial), StageFacts.not_trimmed, saved)
     for made in trial.servers[saved.server].made_snapshots[-1:]:
         yield Finding(
             f"server {saved.server} got a snapshot up to index {made.index} at {time_of(made)}, and its saved state "

@@ -76,9 +76,9 @@ def _has_reset(server: Instance) -> bool:
     usual_locations = set()
     for change in usual_changes:
         if change and change.origin.line:
-            usual_locations.add(change.origin.line[:2])
+            usual_locations.add(change.origin.line.location)
     writers = state.code.writers(server.variables["match"])
-    return any(state.source.has_run(line) and line[:2] not in usual_locations for line in writers)
+    return any(state.source.has_run(line) and line.location not in usual_locations for line in writers)
 
 
 def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> Iterator[WrongStep]:

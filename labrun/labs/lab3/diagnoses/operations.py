@@ -247,7 +247,7 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
 def _decision_to_execute(state: State, decisions: list[Decision], stores: list[Change]) -> Decision | None:
     """Choose the decision that best explains why a service has made `stores` for an entry, or has made none."""
     needed_outcomes = _guards_of_stores(state)
-    guards = [decision for decision in decisions if decision.line[:2] in needed_outcomes]
+    guards = [decision for decision in decisions if decision.line.location in needed_outcomes]
     if stores:
         # Conditions on stored data matter most. Take the last one before the first store.
         for guard in reversed(guards):
@@ -256,7 +256,7 @@ def _decision_to_execute(state: State, decisions: list[Decision], stores: list[C
                 return guard
         return None
     for guard in guards:
-        if guard.outcome not in needed_outcomes[guard.line[:2]]:  # it has kept the service from storing
+        if guard.outcome not in needed_outcomes[guard.line.location]:  # it has kept the service from storing
             return guard
     return guards[-1] if guards else None
 
@@ -273,7 +273,7 @@ def _guards_of_stores(state: State) -> dict[tuple[str, int], set[bool]]:
     needed_outcomes: dict[tuple[str, int], set[bool]] = {}
     for line in storing_lines:
         for guard_line, outcome in state.code.guards(line):
-            needed_outcomes.setdefault(guard_line[:2], set()).add(outcome)
+            needed_outcomes.setdefault(guard_line.location, set()).add(outcome)
     return needed_outcomes
 
 
