@@ -27,7 +27,7 @@ def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId) ->
     if not settings.sim:  # it has no effect on real threads
         omitted.add("--schedule")
     words += [word for option in OPTIONS_OF_TRIAL if option not in omitted for word in words_of(config, option)]
-    if settings.sim and "--sim" not in (*words, *omitted):  # as for the repetition of a failure on real threads
+    if settings.sim and not get_settings(config).sim:  # a trial that fails like one on real threads
         words += ["--sim"]
     if get_option(config, "--paper-rules") == "fail" and "--paper" not in (*words, *omitted):
         words += ["--paper"]  # which students' handouts of all releases know

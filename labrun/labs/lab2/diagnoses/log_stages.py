@@ -75,7 +75,7 @@ def _why_behind(phase: LastPhase, peer: int, last: RaftCall) -> Finding:
         return Finding(facts=facts)  # the leader has no command, or its messages have other indices than Start
     found = Finding(
         f"{leader} accepted a command with index {phase.wanted}, but its last AppendEntries to server {peer} "
-        + (f"ended at index {last.last}" if has_data else "had no entries, like all others"),
+        + (f"ended at index {last.last}" if has_data else "had no entries, nor had any other"),
         "does Start append to the log, and does the leader send all entries from nextIndex on?",
         kind="no entries sent",
         places=[*trial.places.way_to_call("append")[:2], trial.source.head("Start")],
@@ -89,7 +89,7 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
     refused = answered[max((n + 1 for n, call in enumerate(answered[:-1]) if call.yes), default=0) :]
     said = (
         f"server {last.sent.to} refused {counted(len(refused), 'request')} in a row from {time_of(refused[0].sent)} "
-        f"on, at last {quote_request(last)}"
+        f"on, most recently {quote_request(last)}"
     )
     covered = max((e.index for e in trial.servers[last.sent.server].snapshots), default=0)
     if covered and (last.previous or 0) <= covered and not any(trial.calls_of("install")):

@@ -97,5 +97,5 @@ class Monitor:
 
     @property
     def leader(self) -> int | None:
-        """The server that has sent as leader of the newest term, or None if no message showed that."""
+        """The server that has acted as leader of the newest term, or None if no message showed that."""
         return self._checked().leader

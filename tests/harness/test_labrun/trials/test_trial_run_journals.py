@@ -348,7 +348,7 @@ def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) 
     )
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--report", "out", *how)
     result.assert_outcomes(passed=1)
-    warning = "the paper forbids this: servers * and * both sent as leader of term *, at * (section 5.2, *"
+    warning = "the paper forbids this: servers * and * both acted as leader of term *, at * (section 5.2, *"
     result.stdout.fnmatch_lines(["  ... Passed*", f"  warning: {warning}"])
     (record,) = map(from_line, (lab.pytester.path / "out/records.jsonl").read_bytes().splitlines())
     assert record.warnings[0].startswith("the paper forbids this: servers ")
@@ -358,7 +358,7 @@ def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) 
 def test_unexplained_broken_rule_has_its_own_section(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     result = lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", "1", "--trials", "2")
-    result.stdout.fnmatch_lines(["*- the paper's rules -*", "broken: servers * both sent as leader of term *"])
+    result.stdout.fnmatch_lines(["*- the paper's rules -*", "broken: servers * both acted as leader of term *"])
 
 
 @pytest.mark.slow
@@ -375,7 +375,7 @@ def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -
         [
             "*- what happened -*",
             "     time  server 0  *",
-            "*PAPER: server* sent as leader*",  # on real threads, either of two rules may be broken first
+            "*PAPER: server* acted as leader*",  # on real threads, either of two rules may be broken first
             "pytest -m 2A *",
         ]
     )

@@ -58,7 +58,7 @@ def test_two_leaders_of_one_term_break_a_rule(trial: FakeTrial) -> None:
     trial.append(0, 1, term=4)
     trial.append(2, 1, term=4)
     assert re.fullmatch(
-        r"servers 0 and 2 both sent as leader of term 4, at 0\.\d+ s and 0\.\d+ s "
+        r"servers 0 and 2 both acted as leader of term 4, at 0\.\d+ s and 0\.\d+ s "
         r"\(section 5\.2, Figure 3, Election Safety\)",
         trial.broken[0],
     )

@@ -34,7 +34,7 @@ UNWRITTEN = {
         AGREEMENT,
         r"Start returned \(-1, -1, False\).* \(myraft.py:9\)",
     ),
-    "no entries sent": ("entriesSender", WITHOUT_ENTRIES, AGREEMENT, "had no entries, like all others"),
+    "no entries sent": ("entriesSender", WITHOUT_ENTRIES, AGREEMENT, "had no entries, nor had any other"),
     "majority not committed": ("advanceCommitIndex", "pass", AGREEMENT, "a majority, but LeaderCommit was still 0"),
     "nothing applied": ("applier", "pass", AGREEMENT, r"entry 1 is committed, but server \d put nothing on applyCh"),
     "log not trimmed": (
