@@ -35,7 +35,7 @@ def endless_loop(trial: AnyTrial) -> Iterator[Finding]:
     evidence = trial.evidence
     if evidence.has_endless_loop and evidence.error:
         lines = evidence.source.lines_named_in(evidence.error.text)
-        yield Finding(facts=[Fact(trial.end, None, "was still running here", (line,)) for line in lines[:1]])
+        yield Finding(quoted=next(iter(lines), None), places=lines)
 
 
 @detects("busy loop", CONTEXT, explains=("waits for a Call",))

@@ -37,7 +37,8 @@ def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
         fact_code = tuple(quote(f.stack[0], trial) if f.stack and not f.has_code else "" for f in in_order)
         line = next((finding.blamed or finding.quoted for finding in shown), None)
         code = quote(line, trial, str(line)) if line else ""
-        leads = find_leads(next(iter(shown), None), ranked, trial)
+        with_line = (finding for finding in findings if finding.quoted)
+        leads = find_leads(next(chain(shown, with_line), None), ranked, trial)
         found = Explanation(tuple(facts), (), (), ranks, fact_code, code, leads, _name_mistake(findings, trial))
         if shown:
             found = replace(found, brief_cause=word_briefly(shown[0], trial))

@@ -97,6 +97,8 @@ class StageFacts:
         yield from self._last(winner, "role", until=until)
         if not any(c.origin.event > requests[0].sent.number for c in state.between(winner, [role], since, until)):
             yield from self._counting(requests, since, until)
+        else:  # it has taken a new role, so something else keeps it from sending
+            yield from islice(state.stalled(winner, self._trial.places.call_sites("append"), since + 0.01, until), 1)
 
     def _counting(self, requests: list[RaftCall], since: float, until: float) -> Iterator[Fact]:
         """Show why a candidate has kept its role: the branch before a new role, and what it did with the last vote."""
