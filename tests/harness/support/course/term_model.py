@@ -57,6 +57,10 @@ LAYOUTS = CLEAR_LAYOUTS | {
     },
     "with a huge log": lambda work, backup: {"raft.py": work, "debug.log": bytes(MAX_BYTES + 1)},
     "backup in its place": lambda work, backup: {"final.py": work, "raft.py": backup},
+    "packed beside a backup": lambda work, backup: {
+        "final.zip": pack("zip", {"final.py": work})["lab.zip"],
+        "raft.py": backup,
+    },
     "no usual name": lambda work, backup: {"two.py": work, "one.py": backup},
     "unreadable": lambda work, backup: {"work.rar": work, "raft.py": backup},
     "beside the skeleton": lambda work, backup: {"work.pdf": work, "raft.py": SKELETON},
