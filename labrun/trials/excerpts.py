@@ -109,6 +109,8 @@ def _make_excerpt(scope: ast.stmt, leads: Sequence[Lead], source: Source, journa
         if lines[0].lstrip().startswith(("def ", "with ")) and not notes:
             weight *= FRAME
         statements.append(Statement(span.start, lines, round(weight, 4), _column(lines[0]), notes))
+    if statements:  # the title names the statement that every report shows
+        main = main._replace(number=max(statements, key=lambda statement: statement.weight).number)
     title = f"{main} in {scope.name}" if isinstance(scope, ast.FunctionDef | ast.ClassDef) else str(main)
     if main_fact:
         title += f", {_occasion(main_fact)}"

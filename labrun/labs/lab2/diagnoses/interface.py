@@ -92,7 +92,7 @@ def start_on_a_follower(trial: TrialIndex) -> Iterator[Finding]:
 
 @detects("placeholder sent", DEFECT, explains=("wrong first index", WRONG_STEP, SYMPTOM, STALL))
 def placeholder_sent(trial: TrialIndex) -> Iterator[Finding]:
-    """A request has an entry of term 0 after PrevLogIndex 0. No leader has that term, so it is the placeholder."""
+    """A request has an entry of term 0 after PrevLogIndex 0. No leader has that term."""
     if trial.evidence.error is None or not trial.counts_from_one():
         return
     for call in trial.calls_of("append"):
@@ -102,8 +102,8 @@ def placeholder_sent(trial: TrialIndex) -> Iterator[Finding]:
             yield Finding(
                 f"server {call.sent.server} sent an entry of term 0 without a command as entry 1, at "
                 f"{time_of(call.sent)}",
-                "is that the placeholder at index 0, and do the entries begin after PrevLogIndex?",
-                places=trial.places.way_to_call("append")[:2],
+                "is that the placeholder at index 0, or has Start left its entry empty?",
+                places=[trial.source.head("Start"), *trial.places.way_to_call("append")[:2]],
                 facts=list(request_built(trial.state, call.sent, trial.field("log"))) if trial.state else (),
             )
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import bisect
 from collections.abc import Iterator
 
+from labrpc.harness.stacks.source_files import name_of
 from labrpc.harness.wording import joined, time_of
 from labrun.labs.lab2.diagnoses.common import REACTION_TIME, by_link
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
@@ -13,7 +14,7 @@ from labrun.labs.lab2.model.history import HANDLERS
 from labwatch.detectors.locks import SLOW_HANDLER, slow_requests
 from labwatch.detectors.waits import lasts, wait_fact
 from labwatch.findings.finding import PITFALL, SYMPTOM, Finding, detects
-from labwatch.source import code_patterns
+from labwatch.source import Line, code_patterns
 
 FEW_HEARTBEATS = 3  # to one follower in a whole term
 STORM = 4  # elections of one server
@@ -102,7 +103,7 @@ def long_sleep(trial: TrialIndex) -> Iterator[Finding]:
             yield Finding(
                 f"the thread that sends {HANDLERS[kind]} for {wait.owner} has waited at {wait.line} from "
                 f"{wait.since:.3f} s to the end at {state.end:.1f} s",
-                "is that time given in seconds, and not in milliseconds?",
+                "should it wait so long, given that Python counts seconds?",
                 blamed=wait.line,
                 facts=[wait_fact(wait, "began to wait")],
             )
@@ -120,7 +121,7 @@ def uncancelled_timers(trial: TrialIndex) -> Iterator[Finding]:
     """A server has started elections faster than any election timeout allows, and no line cancels their Timers."""
     if trial.source.reads("cancel"):
         return
-    timers = [line for _, line in code_patterns.executed_calls(trial.source, "Timer")]
+    timers = list(_election_timers(trial))
     if not timers:
         return
     for server in sorted(trial.servers):
@@ -133,3 +134,15 @@ def uncancelled_timers(trial: TrialIndex) -> Iterator[Finding]:
                     "does an old Timer still start an election?",
                     blamed=timers[0],
                 )
+
+
+def _election_timers(trial: TrialIndex) -> Iterator[Line]:
+    """The lines that make a Timer whose function can begin an election, without first making another Timer."""
+    timers = list(code_patterns.executed_calls(trial.source, "Timer"))
+    makers = {line.function for _, line in timers}
+    for call, line in timers:
+        arguments = [*call.args, *(keyword.value for keyword in call.keywords)]
+        for _, head in trial.source.functions(*map(name_of, arguments)):
+            ways = (trial.places.way_from(head, site) for site in trial.places.call_sites("vote"))
+            if any(way and makers.isdisjoint(step.function for step in way[1:]) for way in ways):
+                yield line

@@ -352,7 +352,9 @@ def test_limits_and_polling_are_kept_for_the_next_check() -> None:
 # --- the list ---
 
 VOTE_CODE = ShownCode((Excerpt("my.py:10", (Statement(10, ("vote = 1",), 1.0),)),), loose_facts=("a fact",))
-VOTE = WordedFinding("vote changed", "proved", "my.py:10", "it voted twice", ("a fact",), shown_code=VOTE_CODE)
+VOTE = WordedFinding(
+    "vote changed", "proved", "my.py:10", "it voted twice", ("a fact",), "my.py:10 | vote = 1", shown_code=VOTE_CODE
+)
 OTHER_VOTE = replace(VOTE, place="my.py:20")
 WAIT = WordedFinding("long wait", "warning", "my.py:30", "it waits", code="my.py:30 | wait()")
 TWO_VOTES = {"cause": "paper", "broken_rules": ("two votes",), "mistake": "two votes at my.py:5"}
