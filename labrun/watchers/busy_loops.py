@@ -54,7 +54,7 @@ class BusyLoop(NamedTuple):
     def message(self, source: Source) -> str:
         return (
             f"the loop at {source.line(*self)}, in {self.function}, never waits: it uses all processor time, and "
-            "other threads hardly get to run. Add time.sleep(0.01) outside the lock, or wait for a Condition"
+            "other threads hardly get to run; can it sleep outside the lock, or wait for a Condition?"
         )
 
 
