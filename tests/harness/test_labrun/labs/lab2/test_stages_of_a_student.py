@@ -70,6 +70,8 @@ def test_report_names_the_next_step(tmp_path, state):
         unwritten += STEPS_2B
     raft = write_raft(tmp_path, without(unwritten))
     words = next(words for step, words in steps.items() if step in unwritten)
+    if state == "restriction retrying":  # the seed decides which of the two a test misses first
+        words += f"|{steps['restriction']}"
     for seed in SEEDS:
         cause = first_cause(raft, tests, seed)
         assert re.search(words, cause or ""), f"seed {seed}: {cause}"
