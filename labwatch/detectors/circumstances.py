@@ -31,7 +31,10 @@ def standstill(trial: AnyTrial) -> Iterator[Finding]:
 
 @detects("endless loop", CONTEXT, explains=(WARNING, SYMPTOM, STALL, HINT))
 def endless_loop(trial: AnyTrial) -> Iterator[Finding]:
-    """The failure's message names the loop. Whatever else has not happened follows from it."""
+    """A thread has computed for seconds without waiting, so the simulator has stopped the trial.
+
+    Show that thread's line. No other thread could run, so leave out the findings about missing elections or messages.
+    """
     evidence = trial.evidence
     if evidence.has_endless_loop and evidence.error:
         lines = evidence.source.lines_named_in(evidence.error.text)
