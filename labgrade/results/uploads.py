@@ -103,7 +103,7 @@ def _why_deleted(file: Path, results: ClassResults) -> str:
 def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str]]:
     """Write the files with scores that fit the class list. Return what to upload, and what to enter by hand."""
     roster = results.roster
-    scores = {g.name: g for g in results.final if has_score(g)}
+    scores = {grade.name: grade for grade in results.final if has_score(grade)}
     uploads: list[str] = []
     by_hand: list[str] = []
     if roster:
@@ -116,7 +116,7 @@ def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str
             f"{listed(duplicates)} cannot be uploaded, because the same number occurs twice: `remove` the older one"
         )
     for platform in PLATFORMS:
-        platform_grades = [g for g in grades if g.platform == platform.name]
+        platform_grades = [grade for grade in grades if grade.platform == platform.name]
         file = own_file(out, PLATFORM_CSV[platform])
         uploads += gradebooks.write_for_platform(file, platform, platform_grades, results.grading)
     return uploads, by_hand
@@ -199,13 +199,13 @@ def _notes_on_excused(roster: Roster, excused: Mapping[Student, str]) -> list[st
 def _write_feedback(out: Path, results: ClassResults) -> list[str]:
     """Write the feedback files. Return what to upload, and which pages the staff must send by hand."""
     matches = results.matches
-    submissions = [results.submissions[g.name] for g in results.final]
+    submissions = [results.submissions[grade.name] for grade in results.final]
     names_in_zip = write_feedback(out, submissions, matches)
     if not names_in_zip:
         return []
     zip_file = own_file(out, FEEDBACK_ZIP)
     lines = [f"then upload {zip_file}: the feedback pages of {counted(len(names_in_zip), 'submission')}"]
-    missing_names = [s.name for s in submissions if s.name not in names_in_zip]
+    missing_names = [submission.name for submission in submissions if submission.name not in names_in_zip]
     if missing_names:
         lines.append(f"the zip lacks {listed(missing_names)}: send the pages in {own_file(out, FEEDBACK)} yourself")
     # A platform gives a page to the whole group only if the group has handed the file in.

@@ -147,27 +147,28 @@ class Lookup:
         """The members of the groups that a platform spells so. An anonymous file has neither a name nor a number."""
         return self._index.by_group_cell.get(letters(group), []) if group or number.isdigit() else []
 
-    def _exported_group(self, s: Submission, senders: Sequence[Student]) -> list[Clue]:
+    def _exported_group(self, submission: Submission, senders: Sequence[Student]) -> list[Clue]:
         """The group after which a platform has named a file. `senders` are the students with the file's user number.
 
         Several groups and students may have the same name in a file. Only the sender tells them apart.
         """
-        members = self._members(s.student, s.id)
+        members = self._members(submission.student, submission.id)
         if not members:
             return []
-        namesakes = self.called(s.student)
+        namesakes = self.called(submission.student)
         if namesakes:  # the name is a student's, so it does not show that "Solo" is a real group
             members = [member for member in members if member.group]
-        if own := {member.group_cell for member in members if member in senders}:
-            members = [member for member in members if member.group_cell in own]
+        senders_groups = {member.group_cell for member in members if member in senders}
+        if senders_groups:
+            members = [member for member in members if member.group_cell in senders_groups]
         elif not members or any(student in senders for student in namesakes):
             return []
         else:
             people = {member.who for member in members}
             outsiders = [namesake for namesake in namesakes if namesake.who not in people]
             if outsiders:  # the file may be a namesake's or the group's, so the staff must decide
-                return [Clue(s.student, [*outsiders, *members])]
-        return [Clue(s.student, members, is_group=True, is_personal=False)]
+                return [Clue(submission.student, [*outsiders, *members])]
+        return [Clue(submission.student, members, is_group=True, is_personal=False)]
 
     def _in_text(self, text: str, general: set[str] = GENERAL) -> list[Clue]:
         """The clues in a text. The `general` words are no part of anybody's name."""
