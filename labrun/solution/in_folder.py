@@ -220,9 +220,9 @@ class Folder:
         return certain, doubtful
 
     def pieces_in(self, name: str) -> list[Piece]:
-        """Return the pieces of several files whose main file this is; empty if nothing tells.
+        """Return the services of which the file `name` may be the main file; an empty list if nothing tells.
 
-        These pieces give their files, and even their entry points, the same names, and students swap folders. So the
+        The services give their files, and even their entry points, the same names, and students swap folders. So the
         entry point's parameters decide, or else the last lab whose `api` the file imports, or else the folder's name.
         """
         file = self.root / name

@@ -107,7 +107,7 @@ def _evidence(
         error=None if error is None else _raised(source, error),
         failure=kind_of(error),
         threads=run.trial.threads if run.trial else (),
-        locked_call=call and call._replace(line=source.line(*call.line[:3])),
+        locked_call=call and call._replace(line=source.line(call.line.file, call.line.number, call.line.function)),
         self_deadlocks=[
             SelfDeadlock(thread, lock, _line_of(source, at), _line_of(source, held))
             for thread, lock, at, held in run.findings.self_deadlocks

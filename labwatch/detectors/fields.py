@@ -37,8 +37,8 @@ def _was_changed(state: StateIndex[Any], alias: Alias) -> bool:
     for owner, path in (alias.first, alias.second):
         changes_inside = [change for change in state.changes[owner] if change.path[: len(path)] == path]
         origins.append({change.origin for change in changes_inside if not _replaces(change, path)})
-    one, other = origins
-    return any(alias.origin.time <= origin.time for origin in (one & other) - {alias.origin})
+    first_origins, second_origins = origins
+    return any(alias.origin.time <= origin.time for origin in (first_origins & second_origins) - {alias.origin})
 
 
 def _replaces(change: Change, path: Path) -> bool:
@@ -54,5 +54,5 @@ def last_changes(trial: AnyTrial) -> Iterator[Finding]:
     newest: dict[object, Change] = {}
     for change in reversed(state.recording.changes_until(state.end)):
         if not (is_constant(change) or is_opaque(change.new) or type(change.new) is float):  # a float is mostly a time
-            newest.setdefault((change.owner[:2], change.field), change)
+            newest.setdefault((change.owner.identity, change.field), change)
     yield Finding(facts=list(state.facts(islice(newest.values(), MAX_FACTS))))

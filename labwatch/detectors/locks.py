@@ -197,12 +197,12 @@ def _locks_held_at_failure(trial: AnyTrial) -> Iterator[Finding]:
     threads = trial.evidence.threads
     for holder in threads:
         if holder.holds and holder.awaits is None and _is_blocked(holder):
-            said = f"{describe_wait(wait_of(holder))} while it holds {holder.holds[0]}"
+            observation = f"{describe_wait(wait_of(holder))} while it holds {holder.holds[0]}"
             waiters = [thread for thread in threads if thread.awaits and thread.awaits.holder == holder.ident]
             if waiters:
                 waiter = wait_of(waiters[0])
-                said += f", and {waiter.name} needs that lock at {waiter.line}"
-            yield Finding(said, "can it release the lock while it waits?", blamed=wait_of(holder).line)
+                observation += f", and {waiter.name} needs that lock at {waiter.line}"
+            yield Finding(observation, "can it release the lock while it waits?", blamed=wait_of(holder).line)
 
 
 def _is_blocked(thread: ThreadFacts) -> bool:

@@ -123,7 +123,7 @@ def _changes_behind(
             yield from _work_of_handler(state, action.handled, fields[0][0] if fields else "")
 
     newest = state.last_changes(last.owner, fields, last.time)
-    instances = [owner for owner in state.changes if owner[:2] == last.owner[:2]]
+    instances = [owner for owner in state.changes if owner.identity == last.owner.identity]
     between = [change for owner in instances for change in state.between(owner, main, first.time, last.time)]
     resets = [change for change in between if change.new in (None, -1) and not change.is_initial]
     decrease = min(filter(_is_decrease, [*newest, *between]), key=state.position.__getitem__, default=None)
@@ -165,14 +165,19 @@ def _is_computed_from(state: StateIndex[Any], sent: j.Sent, field: Variable) -> 
 
 def _work_of_handler(state: StateIndex[Any], call: Call, field: str) -> Iterator[Fact]:
     """The first condition on a field that held in a handler, or else its last check; and the field's changes."""
-    decisions = state.decisions_in_handler(call)
-    looks = [d for d in decisions if any(read[0] == field for read in state.code.variables_read(d.line))]
-    guards = {at.location for line in state.accepting_lines(call) for at, _ in state.code.guards(line)}
-    checks = (decision for decision in reversed(decisions) if decision in looks or decision.line.location in guards)
-    true_conditions = [decision for decision in looks if decision.outcome]
-    decisive = true_conditions[0] if true_conditions else next(checks, None)
-    if decisive:
-        yield state.decided(decisive, f"got {quote_request(call)}; ")
+    guards: set[tuple[str, int]] = set()  # the conditions that a request must pass to be accepted
+    for line in state.accepting_lines(call):
+        guards.update(guard.location for guard, _ in state.code.guards(line))
+
+    last_check = None
+    for decision in state.decisions_in_handler(call):
+        reads_field = any(variable[0] == field for variable in state.code.variables_read(decision.line))
+        if reads_field or decision.line.location in guards:
+            last_check = decision
+        if reads_field and decision.outcome:
+            break
+    if last_check:
+        yield state.decided(last_check, f"got {quote_request(call)}; ")
     yield from state.facts(change for change in state.changes_in_handler(call) if change.field == field)
 
 

@@ -103,8 +103,8 @@ class Places(CallGraph):
     def committing(self) -> list[Line]:
         """The functions with which a leader replaces the whole of nextIndex, counts replicas, and commits."""
         stores = (node for node in self.source.nodes(ast.Attribute) if isinstance(node.ctx, ast.Store))
-        replacing = {self.source.lines[node][:2] for node in stores if self._is_variable(node, "next")}
-        initialisers = [line for line in self.setters("next") if line[:2] in replacing]
+        replacing = {self.source.lines[node].location for node in stores if self._is_variable(node, "next")}
+        initialisers = [line for line in self.setters("next") if line.location in replacing]
         return [*initialisers, *self.leader_setters("match"), *self.leader_setters("commit")]
 
     def saves(self) -> list[Line]:
@@ -115,8 +115,8 @@ class Places(CallGraph):
     def puts(self) -> list[Line]:
         """The lines that put messages on applyCh."""
         puts = self.source.attributes("put")
-        channels = {self.source.lines[put][:2] for put in puts if "apply" in ast.unparse(put.value).lower()}
-        return [line for line in self.readers("put") if line[:2] in channels]
+        channels = {self.source.lines[put].location for put in puts if "apply" in ast.unparse(put.value).lower()}
+        return [line for line in self.readers("put") if line.location in channels]
 
     # --- variables ---
 

@@ -86,32 +86,38 @@ def applied_out_of_order(trial: TrialIndex) -> Iterator[Finding]:
 
     A save in the journal has only the size of its snapshot, so a server may restart with any snapshot of that size.
     """
-    made = [snapshot for known in trial.servers.values() for snapshot in known.snapshots]
-    rejected = _rejected(trial)  # otherwise an entry may follow a newer snapshot which CondInstallSnapshot has refused
-    for _, known in sorted(trial.servers.items()):
-        if known.ignored:
+    all_snapshots = [snapshot for server in trial.servers.values() for snapshot in server.snapshots]
+    for _, server in sorted(trial.servers.items()):
+        if server.ignored:
             continue
-        for incarnation, of_instance in itertools.groupby(known.applied, key=lambda put: put.incarnation):
-            snapshots = [e for e in known.applied_snapshots if e.incarnation == incarnation]
-            sizes = _restored_sizes(known, incarnation)
-            covered = {snapshot.index for snapshot in made if snapshot.size and snapshot.size in sizes}
-            expected = {end + 1 for end in covered} | ({1} if 0 in sizes else set())
-            last = 0
-            for put in of_instance:
-                ends = {e.index for e in snapshots if e.time <= put.time and e.index >= last}
-                expected |= {end + 1 for end in ends}
-                is_overtaken = rejected and put.time > trial.end - REACTION_TIME and max(ends, default=0) >= put.index
-                if expected and (put.index not in expected or is_overtaken):
-                    gap = _describe_gap(trial, put, max({last} | ends), sorted(covered))
+        for incarnation, puts in itertools.groupby(server.applied, key=lambda put: put.incarnation):
+            sizes = _restored_sizes(server, incarnation)
+            restored_ends = {snapshot.index for snapshot in all_snapshots if snapshot.size and snapshot.size in sizes}
+            allowed_indices = {end + 1 for end in restored_ends}  # empty if they are unknown
+            if 0 in sizes:  # the server may have started without a snapshot
+                allowed_indices.add(1)
+
+            snapshots = [snapshot for snapshot in server.applied_snapshots if snapshot.incarnation == incarnation]
+            previous_index = 0
+            for put in puts:
+                ends = {event.index for event in snapshots if event.time <= put.time and event.index >= previous_index}
+                allowed_indices |= {end + 1 for end in ends}
+                # An entry may follow a newer snapshot if CondInstallSnapshot has refused that snapshot. So such an
+                # entry is wrong only if it has made the test fail.
+                has_failed_test = _has_rejected_message(trial) and put.time > trial.end - REACTION_TIME
+                is_overtaken = has_failed_test and max(ends, default=0) >= put.index
+                if allowed_indices and (put.index not in allowed_indices or is_overtaken):
+                    gap = _describe_gap(trial, put, max({previous_index} | ends), sorted(restored_ends))
                     yield replace(gap, events=_with_predecessor(trial, put), variables=("applied", "base", "commit"))
-                last, expected = put.index, {put.index + 1}
+                previous_index = put.index
+                allowed_indices = {put.index + 1}
 
 
 @detects("rejected message", WRONG_STEP)
 def rejected_message(trial: TrialIndex) -> Iterator[Finding]:
     """The test's service has rejected a message on applyCh. The failure says why, so this finding only has facts."""
     failure = next((e for e in trial.evidence.journal.events if isinstance(e, j.Failed)), None)
-    if not (_rejected(trial) and failure and failure.background):
+    if not (_has_rejected_message(trial) and failure and failure.background):
         return
     puts = (put for known in trial.servers.values() for put in known.messages if put.number < failure.number)
     put = max(puts, key=lambda put: put.number, default=None)
@@ -122,7 +128,8 @@ def rejected_message(trial: TrialIndex) -> Iterator[Finding]:
         yield Finding(events=[received, put] if received else [put])
 
 
-def _rejected(trial: TrialIndex) -> bool:
+def _has_rejected_message(trial: TrialIndex) -> bool:
+    """Whether the test has failed because of a message that it took from applyCh."""
     return trial.evidence.failure == "wrong result" and trial.serves_the_test
 
 
@@ -148,39 +155,46 @@ def _restored_sizes(server: RaftServer, incarnation: int) -> set[int]:
     return sizes
 
 
-def _describe_gap(trial: TrialIndex, put: j.Applied, last: int, covered: list[int]) -> Finding:
-    """`last` is the index before the entry, and `covered` has those at which a restored snapshot may end."""
-    index, puts = put.index, trial.places.puts()
-    said = f"at {time_of(put)} server {put.server} put index {index} on applyCh"
+def _describe_gap(trial: TrialIndex, put: j.Applied, previous_index: int, snapshot_ends: list[int]) -> Finding:
+    """Explain why a server has put an entry on applyCh whose index does not follow the previous one.
+
+    `previous_index` is 0 for a server's first message. After a restart, `snapshot_ends` has the indices at which the
+    restored snapshot may end.
+    """
+    index = put.index
+    puts = trial.places.puts()
+    observation = f"at {time_of(put)} server {put.server} put index {index} on applyCh"
     one_thread = "does one thread put both snapshots and entries on applyCh, in order?"
-    if index > last and (received := _snapshot_received(trial, put, index - 1)):
-        said += f" without the snapshot up to index {index - 1}, which it had received at {time_of(received)}"
-        return Finding(said, one_thread, places=[*puts, trial.places.handler("install")])
-    snapshots = [e for e in trial.servers[put.server].applied_snapshots if e.time <= put.time]
+    if index > previous_index and (arrival := _snapshot_received(trial, put, index - 1)):
+        observation += f" without the snapshot up to index {index - 1}, which it had received at {time_of(arrival)}"
+        return Finding(observation, one_thread, places=[*puts, trial.places.handler("install")])
+
+    snapshots = [event for event in trial.servers[put.server].applied_snapshots if event.time <= put.time]
     since_start = [snapshot for snapshot in snapshots if snapshot.incarnation == put.incarnation]
-    newer = [snapshot for snapshot in since_start if snapshot.index >= index]
-    if newer:
-        said += f", after a snapshot up to index {newer[-1].index} at {time_of(newer[-1])}"
-        return Finding(said, one_thread, places=puts)
-    if last:
+    newer_snapshots = [snapshot for snapshot in since_start if snapshot.index >= index]
+    if newer_snapshots:
+        observation += f", after a snapshot up to index {newer_snapshots[-1].index} at {time_of(newer_snapshots[-1])}"
+        return Finding(observation, one_thread, places=puts)
+    if previous_index:
         starters = trial.places.starters(puts[-1]) if puts else []
         question = f"can the threads from {joined(starters[:2])} put at once?" if len(starters) > 1 else ""
-        return Finding(f"{said} after index {last}", question, places=puts)
-    if snapshots and snapshots[-1].index == index - 1 and index - 1 not in covered:
+        return Finding(f"{observation} after index {previous_index}", question, places=puts)
+
+    if snapshots and snapshots[-1].index == index - 1 and index - 1 not in snapshot_ends:
         return Finding(
-            f"{said} first, and had restarted without the snapshot up to index {index - 1}, which it had installed at "
-            f"{time_of(snapshots[-1])}",
+            f"{observation} first, and had restarted without the snapshot up to index {index - 1}, which it had "
+            f"installed at {time_of(snapshots[-1])}",
             "does InstallSnapshot save the snapshot together with the log?",
             places=[trial.places.handler("install")],
         )
-    if covered:
-        ends = f" up to index {joined(covered, 'or')}" if len(covered) <= 3 else ""
+    if snapshot_ends:
+        ends = f" up to index {joined(snapshot_ends, 'or')}" if len(snapshot_ends) <= 3 else ""
         return Finding(
-            f"{said} first, and had restarted with a snapshot{ends}",
+            f"{observation} first, and had restarted with a snapshot{ends}",
             "are the log and its snapshot saved together, and does Make continue after the snapshot?",
             places=[trial.source.head("Snapshot"), *trial.places.readers("ReadRaftState")],
         )
-    return Finding(f"{said} first, and it must be 1", places=puts)
+    return Finding(f"{observation} first, and it must be 1", places=puts)
 
 
 def _snapshot_received(trial: TrialIndex, put: j.OfServer, index: int) -> j.Began | None:

@@ -57,37 +57,49 @@ def _claim_to_a_vote(call: RaftCall) -> tuple[int, int, float]:
 
 @detects("no vote granted", STALL)
 def gets_votes(phase: LastPhase) -> Iterator[Finding]:
+    """A candidate gets the votes of a majority. If none does, explain the refusal that is hardest to justify."""
     trial = phase.trial
     if phase.leader or _won_elections(phase):
         return
-    said = f"no candidate got the votes of a majority from {phase.calm:.3f} s to the end at {phase.end:.1f} s"
-    refused = [call for call in phase.votes if call.yes is False]
-    asked = {(call.sent.server, call.term) for call in trial.calls_of("vote")}
-    voted = asked | {(call.sent.to, call.term) for call in trial.calls_of("vote") if call.reply.votegranted}
-    free = [call for call in refused if (call.sent.to, call.term) not in voted and call.reply_term <= call.term]
-    if not refused:
+    observation = f"no candidate got the votes of a majority from {phase.calm:.3f} s to the end at {phase.end:.1f} s"
+    refusals = [call for call in phase.votes if call.yes is False]
+    if not refusals:
+        if any(call.delivered and call.yes is None for call in phase.votes):
+            observation = ""  # a reply that the lab cannot read may be a vote
         facts = recorded(phase, StageFacts.new_election, phase.votes[-1].sent)
-        is_readable = all(call.yes is not None for call in phase.votes if call.delivered)
         way = trial.places.way_to_call("vote")
-        yield Finding(said if is_readable else "", "does a candidate ask all peers?", places=way, facts=facts)
+        yield Finding(observation, "does a candidate ask all peers?", places=way, facts=facts)
         return
-    best = max(free or refused, key=_claim_to_a_vote)
-    said += f"; server {best.sent.to} refused {quote_request(best)}"
+
+    requests = list(trial.calls_of("vote"))
+    used_votes = set()  # pairs of a server and a term
+    for call in requests:
+        used_votes.add((call.sent.server, call.term))  # a candidate votes for itself
+        if call.reply.votegranted:
+            used_votes.add((call.sent.to, call.term))
+    refusals_of_free_voters = [
+        call for call in refusals if (call.sent.to, call.term) not in used_votes and call.reply_term <= call.term
+    ]
+    refusal = max(refusals_of_free_voters or refusals, key=_claim_to_a_vote)
+    voter = refusal.sent.to
+
+    observation += f"; server {voter} refused {quote_request(refusal)}"
     places = [trial.places.handler("vote")]
-    if not best.term or all(call.term == best.term for call in trial.calls_of("vote")):
-        question, places = "does each election begin a new term?", [trial.places.election(), *places]
-    elif not free:
-        said += ", and was no longer free to vote in that term"
+    if not refusal.term or all(call.term == refusal.term for call in requests):
+        question = "does each election begin a new term?"
+        places.insert(0, trial.places.election())
+    elif not refusals_of_free_voters:
+        observation += ", and was no longer free to vote in that term"
         question = "does a voter adopt a newer term, and are election timeouts random and drawn anew each time?"
         places += trial.writers("timer")
-    elif all(call.sent.server != best.sent.to or call.sent.time < phase.calm for call in trial.calls_of("vote")):
-        said += ", and never asked for votes itself"
+    elif not any(call.sent.server == voter and call.sent.time >= phase.calm for call in requests):
+        observation += ", and never asked for votes itself"
         question = "does its election timer run, and does RequestVote reset it only when it grants the vote?"
     else:
-        said += ", although it had not voted in that term"
+        observation += ", although it had not voted in that term"
         question = "is votedFor cleared for a newer term, and does a log that is as up-to-date get the vote?"
         places += trial.places.term_adopters()
-    yield Finding(said, question, places=places, facts=recorded(phase, StageFacts.vote_refused, best))
+    yield Finding(observation, question, places=places, facts=recorded(phase, StageFacts.vote_refused, refusal))
 
 
 @detects("winner does not lead", STALL)

@@ -54,12 +54,14 @@ def _has_list(call: RaftCall) -> bool:
     return any(type(value) is list and value for value in fields.values())
 
 
-def _why_behind(phase: LastPhase, peer: int, last: RaftCall) -> Finding:
-    trial, leader = phase.trial, phase.servers[last.sent.server]
+def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
+    """Explain why a follower lacks entries: it ignores a snapshot, it refuses them, or the leader sends none."""
+    trial = phase.trial
+    leader = phase.servers[last_call.sent.server]
     appends = [call for call in phase.answered_by(peer) if call.kind == "append"]
-    telling = appends[-1] if appends and appends[-1].yes is False else last
-    facts = recorded(phase, StageFacts.follower_lags, leader, phase.servers[peer], telling)
-    has_data = any(map(_has_list, trial.calls_of("append")))
+    shown_call = appends[-1] if appends and appends[-1].yes is False else last_call
+    facts = recorded(phase, StageFacts.follower_lags, leader, phase.servers[peer], shown_call)
+    has_sent_entries = any(map(_has_list, trial.calls_of("append")))
     if installs := [call for call in phase.links[peer] if call.kind == "install"]:
         return Finding(
             f"server {peer} stays behind, although {leader} sent it {counted(len(installs), 'snapshot')} from "
@@ -69,19 +71,23 @@ def _why_behind(phase: LastPhase, peer: int, last: RaftCall) -> Finding:
             places=[trial.places.handler("install"), trial.places.call_site("install")],
             facts=facts,
         )
-    if last.yes is False and (has_data or last.previous is not None):
-        return _refusals(phase, appends or [last], facts)
-    if not phase.wanted or (has_data and not (trial.counts_from_one() and trial.has_field("append", "entries"))):
-        return Finding(facts=facts)  # the leader has no command, or its messages have other indices than Start
-    found = Finding(
+    if last_call.yes is False and (has_sent_entries or last_call.previous is not None):
+        return _refusals(phase, appends or [last_call], facts)
+    if not phase.wanted:  # the leader has no command
+        return Finding(facts=facts)
+    if has_sent_entries and not (trial.counts_from_one() and trial.has_field("append", "entries")):
+        return Finding(facts=facts)  # the indices in the messages cannot be compared with the result of Start
+
+    contents = f"ended at index {last_call.last}" if has_sent_entries else "had no entries, nor had any other"
+    finding = Finding(
         f"{leader} accepted a command with index {phase.wanted}, but its last AppendEntries to server {peer} "
-        + (f"ended at index {last.last}" if has_data else "had no entries, nor had any other"),
+        f"{contents}",
         "does Start append to the log, and does the leader send all entries from nextIndex on?",
         kind="no entries sent",
         places=[*trial.places.way_to_call("append")[:2], trial.source.head("Start")],
         facts=facts,
     )
-    return with_waiting_thread(found, trial, [leader.server], trial.places.call_sites("append"))
+    return with_waiting_thread(finding, trial, [leader.server], trial.places.call_sites("append"))
 
 
 def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> Finding:
@@ -113,25 +119,34 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
 @detects("majority not committed", STALL)
 def commits(phase: LastPhase) -> Iterator[Finding]:
     """The leader commits, and announces it."""
-    trial, leader, index = phase.trial, phase.leader, phase.wanted
-    have = [peer for peer, calls in phase.links.items() if _has_acknowledged(calls, index)]
-    if not (leader and phase.newest) or phase.newest.commit >= index or len(have) < trial.n // 2:
+    trial = phase.trial
+    leader = phase.leader
+    index = phase.wanted
+    if not leader or not phase.newest or phase.newest.commit >= index:
         return
-    said = f"{named_servers(have)} acknowledged entry {index} to the leader, {leader}, which makes a majority, but "
-    question = "does the leader update matchIndex after a reply, count its own copy, and advance commitIndex?"
-    places = [*trial.places.committing(), *trial.places.after_call("append")]
-    if phase.applied(leader.server) >= index:
-        if all(phase.applied(peer) >= index for peer in have):
-            return
-        said = f"{leader} applied entry {index}, but "
-        question, places = "does the leader send its commitIndex?", trial.places.way_to_call("append")
+    followers = [peer for peer, calls in phase.links.items() if _has_acknowledged(calls, index)]
+    if len(followers) < trial.n // 2:  # no majority, even with the leader
+        return
+
+    if phase.applied(leader.server) < index:
+        observation = f"{named_servers(followers)} acknowledged entry {index} to the leader, {leader}, "
+        observation += "which makes a majority, but "
+        question = "does the leader update matchIndex after a reply, count its own copy, and advance commitIndex?"
+        places = [*trial.places.committing(), *trial.places.after_call("append")]
+    elif any(phase.applied(peer) < index for peer in followers):
+        observation = f"{leader} applied entry {index}, but "
+        question = "does the leader send its commitIndex?"
+        places = trial.places.way_to_call("append")
+    else:
+        return
+
     if trial.has_field("append", "leadercommit"):
         commit = trial.as_sent("leadercommit", phase.newest.commit)
-        said += f"LeaderCommit was still {commit} at {time_of(phase.newest.sent)}"
+        observation += f"LeaderCommit was still {commit} at {time_of(phase.newest.sent)}"
     else:
-        said += "no field of AppendEntries is recognised as LeaderCommit"
+        observation += "no field of AppendEntries is recognised as LeaderCommit"
     facts = recorded(phase, StageFacts.not_committed, leader, index)
-    yield Finding(said, with_hidden_errors(question, trial), places=places, facts=facts)
+    yield Finding(observation, with_hidden_errors(question, trial), places=places, facts=facts)
 
 
 @detects("entry of an older term waits", STALL)

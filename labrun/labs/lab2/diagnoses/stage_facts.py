@@ -19,6 +19,9 @@ from labwatch.findings.state_index import StateIndex, concerns, is_constant, quo
 from labwatch.state.recording import Owner
 from labwatch.state.values import Key, value_text
 
+INSTANT = 0.001  # s by which a period ends before a step, so that it leaves out all changes of that step
+ROUND_TIME = 0.01  # s after a heartbeat's arrival in which the leader may still send to its other peers
+
 P = ParamSpec("P")
 
 
@@ -69,16 +72,22 @@ class StageFacts:
 
     def not_trimmed(self, saved: j.Saved) -> Iterator[Fact]:
         """What a server's last call of Snapshot did, or what keeps it from one."""
-        trial, state = self._trial, self._state
-        owner, log = state.owner_of(saved), trial.field("log")
-        made = next((e for e in reversed(trial.servers[saved.server].made_snapshots) if e.time <= state.end), None)
-        since = max(made.time if made else 0.0, state.end - LAST_PHASE)
+        trial = self._trial
+        state = self._state
+        owner = state.owner_of(saved)
+        snapshots = [event for event in trial.servers[saved.server].made_snapshots if event.time <= state.end]
+        since = max(snapshots[-1].time if snapshots else 0.0, state.end - LAST_PHASE)
         yield from state.stalled(owner._replace(part="service"), state.source.uses("Snapshot"), since)
-        in_snapshot = [decision for decision in state.decisions[owner] if decision.line.function == "Snapshot"]
-        decisions = [decision for decision in in_snapshot if decision.time <= state.end]
-        if decisions:
-            yield state.decided(decisions[-1], f"was given a snapshot up to index {made.index}; " if made else "")
-        trims = [c for c in state.changes[owner] if concerns(c, log) and c.start is not None and c.old]
+
+        for decision in reversed(state.decisions[owner]):
+            if decision.line.function == "Snapshot" and decision.time <= state.end:
+                context = f"was given a snapshot up to index {snapshots[-1].index}; " if snapshots else ""
+                yield state.decided(decision, context)
+                break
+
+        log = trial.field("log")
+        log_changes = [change for change in state.changes[owner] if concerns(change, log)]
+        trims = [change for change in log_changes if change.start is not None and change.old]  # entries were removed
         yield from state.facts(trims[-1:] or state.last_changes(owner, [log]))
         yield from state.facts(state.last_changes(owner, [trial.field("base")]))
         yield from state.save(saved, f"saved {saved.state} bytes")
@@ -125,17 +134,18 @@ class StageFacts:
     def new_election(self, request: j.Sent) -> Iterator[Fact]:
         """How an election began, and when the candidate had last changed its timer and role."""
         state = self._state
-        candidate, time = state.owner_of(request), request.time
-        began = next(iter(state.last_changes(candidate, [self._variables["term"]], time)), None)
-        if began is None:
+        candidate = state.owner_of(request)
+        term_changes = state.last_changes(candidate, [self._variables["term"]], request.time)
+        if not term_changes:
             return
-        yield state.fact(began)
-        yield from self._last(candidate, "timer", "role", until=began.time - 0.001)
+        term_change = term_changes[0]
+        yield state.fact(term_change)
+        yield from self._last(candidate, "timer", "role", until=term_change.time - INSTANT)
         for call, arrival in reversed(self._trial.received("append")):
-            if arrival.server == candidate.server and arrival.time < time:
-                yield from self._last_heartbeat(candidate, call, arrival.time, time)
+            if arrival.server == candidate.server and arrival.time < request.time:
+                yield from self._last_heartbeat(candidate, call, arrival.time, request.time)
                 break
-        if decision := state.decision_behind(began):
+        if decision := state.decision_behind(term_change):
             yield state.decided(decision)
 
     def _last_heartbeat(self, candidate: Owner, call: RaftCall, arrival: float, election: float) -> Iterator[Fact]:
@@ -152,31 +162,41 @@ class StageFacts:
         # A leader that has stepped down is right to send nothing, so only the time before that counts
         leader = state.owner_of(call.sent)
         role_changes = state.between(leader, [self._variables["role"]], arrival, election)
-        until = role_changes[0].time - 0.001 if role_changes else election
-        yield from islice(state.stalled(leader, self._trial.places.call_sites("append"), arrival + 0.01, until), 1)
+        until = role_changes[0].time - INSTANT if role_changes else election
+        call_sites = self._trial.places.call_sites("append")
+        yield from islice(state.stalled(leader, call_sites, arrival + ROUND_TIME, until), 1)
 
     def follower_lags(self, leader: Owner, follower: Owner, call: RaftCall) -> Iterator[Fact]:
-        """The follower's last answer, and how the leader came to send what it sends."""
-        state, next_index, log = self._state, self._variables["next"], self._variables["log"]
-        steps = [s for s in state.steps if s.owner == leader and s.changes[0].time <= state.end]
-        peer = follower.server - self._trial.numbers.start
-        moves = [c for step in steps for c in step.of(next_index) if _may_concern(c.path, peer)]
-        move = moves.pop() if moves else None
-        if move:
-            yield state.fact(move)
-        if call.yes is not True:
-            yield from islice(self._refusal(call), 1)
-        link = (c for c in reversed(self._trial.calls.values()) if (c.term, c.sent.to) == (call.term, call.sent.to))
-        brought = next(filter(_should_change_log, link), None)
-        if brought and not any(concerns(change, log) for change in state.changes_in_handler(brought)):
-            yield from islice(self._refusal(brought), 1)  # the follower has answered, and stored nothing
-        if move is None or move.time < self._since:
-            yield from islice(state.unchanged(leader, next_index, self._since), 2)
-            yield from request_built(state, call.sent, log)
-        if call.yes is not True:
-            yield from islice(self._refusal(call), 1, 3)
+        """The follower's answer to `call`, and the changes of nextIndex that decide what the leader sends to it."""
+        state = self._state
+        next_index = self._variables["next"]
+        log = self._variables["log"]
+        peer = follower.server - self._trial.numbers.start  # within its group
+        moves = []  # of the follower's nextIndex
+        for step in state.steps:
+            if step.owner == leader and step.changes[0].time <= state.end:
+                moves += [change for change in step.of(next_index) if _may_concern(change.path, peer)]
+
         if moves:
             yield state.fact(moves[-1])
+        if call.yes is not True:
+            yield from islice(self._refusal(call), 1)
+
+        for request in reversed(self._trial.calls.values()):
+            if request.term == call.term and request.sent.to == call.sent.to and _should_change_log(request):
+                if not any(concerns(change, log) for change in state.changes_in_handler(request)):
+                    yield from islice(self._refusal(request), 1)  # the follower has answered, and stored nothing
+                break
+
+        if not moves or moves[-1].time < self._since:
+            yield from islice(state.unchanged(leader, next_index, self._since), 2)
+            yield from request_built(state, call.sent, log)
+
+        # The remaining facts matter less, and a report shows them only if it has room
+        if call.yes is not True:
+            yield from islice(self._refusal(call), 1, 3)
+        if len(moves) > 1:
+            yield state.fact(moves[-2])
         yield from self._last(leader, "log", "match", "base")
 
     def not_committed(self, leader: Owner, wanted: int) -> Iterator[Fact]:

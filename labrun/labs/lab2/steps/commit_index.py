@@ -21,7 +21,7 @@ def commit_has_a_reason(server: Instance) -> Iterator[WrongStep]:
         change, index = edit.change, min(edit.after or 0, server.completed(server.commit, edit.change) or 0)
         if index <= (edit.before or 0):
             continue
-        if index <= _told(server, change):
+        if index <= _highest_known_commit(server, change):
             trouble = _check_entry(server, index, change)
         else:
             trouble = _check_count(server, index, change)
@@ -34,11 +34,11 @@ def commit_has_a_reason(server: Instance) -> Iterator[WrongStep]:
             return  # later commits may build on this one
 
 
-def _told(server: Instance, change: Change) -> int:
-    """The highest index of whose commit a server may have heard, or that it has committed before.
+def _highest_known_commit(server: Instance, change: Change) -> int:
+    """Return the highest index that a server may know to be committed when it makes `change`.
 
-    A field that the paper lacks may pass on what any server has committed. Of three servers, a follower and its leader
-    are a majority, so a handler may commit the entries of its request.
+    The bound is generous, because a commit beyond it is reported as a wrong step. If a message has a field that the
+    paper lacks (`says_more`), this field may pass on what any server has committed.
     """
     now = change.origin.event
     commits = list(_highest_commits(server, change))
@@ -52,6 +52,7 @@ def _told(server: Instance, change: Change) -> int:
             indices.append(call.args.lastincludedindex or 0)
             indices.append(cluster_commit if is_unclear else 0)
 
+    # With three servers, a follower and its leader are a majority, so a handler may commit its request's entries
     request = server.state.step_of[change].handling
     if request and server.history.n <= 3:
         indices.append(request.last)
@@ -61,7 +62,7 @@ def _told(server: Instance, change: Change) -> int:
         if is_answered and call.reply.says_more:
             for value in filter(None, call.reply.own):
                 if type(value) is int:
-                    indices.append(min(cluster_commit, value + 1))
+                    indices.append(min(cluster_commit, value + 1))  # the field may count entries from 0
                 else:
                     indices.append(cluster_commit)
     return max(indices)

@@ -166,5 +166,7 @@ def _test_after(server: Instance, arrival: j.Delivered) -> Decision | None:
 def _guard_of_adoption(server: Instance, decisions: Sequence[Decision]) -> Decision | None:
     """The first of some decisions that has kept a thread from a line which assigns the term."""
     code = server.state.code
-    guards = {(at[:2], needed) for line in code.writers(server.variables["term"]) for at, needed in code.guards(line)}
-    return next((decision for decision in decisions if (decision.line[:2], not decision.outcome) in guards), None)
+    guards: set[tuple[tuple[str, int], bool]] = set()  # conditions, each with the outcome that leads to the line
+    for line in code.writers(server.variables["term"]):
+        guards.update((guard.location, outcome) for guard, outcome in code.guards(line))
+    return next((decision for decision in decisions if (decision.line.location, not decision.outcome) in guards), None)

@@ -123,7 +123,8 @@ def _forgotten(
             question = f"Make does not reach {readers[0]}, which reads the saved state, because {reason}"
     elif made and made.old is ABSENT:  # no line has replaced the constructor's value
         idle = next(state.unchanged(server.owner, made.variable, start.time, start.time + MAX_STEP), None)
-        if idle and idle.stack and idle.stack[0][:2] in {at[:2] for at in state.code.writers(made.variable)}:
+        writers = {writer.location for writer in state.code.writers(made.variable)}
+        if idle and idle.stack and idle.stack[0].location in writers:
             change, line = None, idle.stack[0]
         context.append(idle)
     return WrongStep(

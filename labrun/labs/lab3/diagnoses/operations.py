@@ -119,7 +119,7 @@ def _lost_in_restart(state: StateIndex[Any], owner: Owner, fields: Container[obj
 
 def changes_of_service(state: StateIndex[Any], server: int, key: str, until: float) -> list[Change]:
     """The changes that may concern a key. A constructor begins with an empty table, also if it then restores data."""
-    changes = [c for c in state.recording.changes_until(until) if c.owner[:2] == ("service", server)]
+    changes = [c for c in state.recording.changes_until(until) if c.owner.identity == ("service", server)]
     changes = [c for c in changes if Key(key) in c.path or {type(c.old), type(c.new)} & {dict, Object, tuple}]
     restored = {(c.owner, c.field): c for c in changes if c.is_initial}
     restored |= {(c.owner, c.field): c for c in changes if c.is_initial and values_for(c, key)}
