@@ -125,6 +125,8 @@ class Record:
     fact_code: tuple[str, ...] = ()  # for each of the `facts`: its line as "LINE | CODE", or ""
     fact_seed: int | None = None  # if the `facts` come from another run, in virtual time: its seed
     excused: tuple[str, ...] = ()  # the messages of the failures that a busy machine has excused in this trial
+    mistake_kind: str = ""  # the first part of `mistake`, such as "two votes"
+    mistake_place: str = ""  # its second part, such as "myraft.py:169"
     shown_code: ShownCode | None = None  # for the report; its fields may change in any release
     similar: Record | None = None  # after a failure on real threads: a trial in virtual time that fails in the same way
 

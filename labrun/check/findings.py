@@ -6,7 +6,6 @@ of another one appears in the next check.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -50,7 +49,8 @@ class Finding:
 
 
 def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]:
-    record, finding = outcome.record, partial(Finding, part.name, check.name, listed_rules=outcome.listed_rules)
+    record = outcome.record
+    finding = partial(Finding, part.name, check.name, listed_rules=outcome.listed_rules)
     trouble = frozenset((*record.broken_rules, *record.warning_kinds))
     for step in record.findings:
         level: Level = "wrong step" if step.certainty == "proved" else "warning"
@@ -62,11 +62,11 @@ def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]
             yield finding(record.changed(message=text), text, "warning", kind, stands_alone=stands_alone)
         return
     symptom = without_numbers(record.message)[:MAX_KIND]
-    located = re.fullmatch(r"(.*) at (.*:\d+)", record.mistake)
-    kind, place = located.groups() if located else (record.mistake or symptom, "")
+    kind = record.mistake_kind or symptom
     is_past_listed_rule = record.cause == "paper" and bool(outcome.listed_rules)  # its entry says so
     text = outcome.text or record.message
-    yield finding(record, text, "failure", kind, place, trouble | {symptom}, stands_alone=is_past_listed_rule)
+    effects = trouble | {symptom}
+    yield finding(record, text, "failure", kind, record.mistake_place, effects, stands_alone=is_past_listed_rule)
 
 
 def _warnings(outcome: Outcome) -> Iterator[tuple[str, str]]:

@@ -39,7 +39,7 @@ from labrun.record import Record, cause_of, facts_of, message_of
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
-from labwatch.findings.explanation import Explanation
+from labwatch.findings.explanation import Explanation, Mistake
 
 __tracebackhide__ = True
 
@@ -208,7 +208,7 @@ class HuntRunner(ItemRunner):
             return
         if outcome.kind:
             self.keep_failure(outcome, number)
-        recorded.update(dict.fromkeys(new, (self.node.test, "")))
+        recorded.update(dict.fromkeys(new, (self.node.test, Mistake())))
         earlier = self.findings
         self._repeat_with_journal(outcome, Window())
         self.inspect(LabTest(), self.error)

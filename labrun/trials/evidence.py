@@ -21,7 +21,7 @@ from labrun.record import cause_of
 from labsim.modules.time_shims import CLOCK_STARTS
 from labwatch import Journal
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.explanation import Explanation, no_cause, no_facts
+from labwatch.findings.explanation import Explanation, Mistake, no_cause, no_facts
 from labwatch.source import Complaint, Line, Raised, SelfDeadlock, Source
 
 if TYPE_CHECKING:
@@ -46,24 +46,23 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
         return Explanation()
     try:
         trial = examined_trial(run, seen, error)
-        found = present(trial, run.tools.detectors())
+        explanation = present(trial, run.tools.detectors())
     except Exception as e:
         return Explanation(causes=(shown(no_cause(e)),))
     if error is not None and cause_of(error) == "died":  # one line's exception is one mistake, whatever led to it
         line = trial.evidence.error.line
-        found = replace(found, mistake=f"exception at {line}" if line else "")
+        explanation = replace(explanation, mistake=Mistake("exception", str(line)) if line else Mistake())
     if not run.is_repeatable:
-        found = replace(found, facts=(NOT_REPEATABLE,), fact_code=())
+        explanation = replace(explanation, facts=(NOT_REPEATABLE,), fact_code=())
     elif run.recording and run.recording.error and has_facts(error):
-        found = replace(found, facts=(no_facts(run.recording.error),), fact_code=())
-    facts, causes = shown_facts(found.facts, run.journal), tuple(map(shown, found.causes))
+        explanation = replace(explanation, facts=(no_facts(run.recording.error),), fact_code=())
     return replace(
-        found,
-        facts=facts,
-        causes=causes,
-        fact_code=tuple(map(shown, found.fact_code)),
-        code=shown(found.code),
-        mistake=shown(found.mistake),
+        explanation,
+        facts=shown_facts(explanation.facts, run.journal),
+        causes=tuple(map(shown, explanation.causes)),
+        fact_code=tuple(map(shown, explanation.fact_code)),
+        code=shown(explanation.code),
+        mistake=Mistake(shown(explanation.mistake.kind), shown(explanation.mistake.place)),
     )
 
 

@@ -52,7 +52,9 @@ def with_explanation(record: Record, explanation: Explanation, run: TrialRun) ->
         fact_code=explanation.fact_code,
         causes=explanation.causes,
         code=explanation.code,
-        mistake=explanation.mistake,
+        mistake=str(explanation.mistake),
+        mistake_kind=explanation.mistake.kind,
+        mistake_place=explanation.mistake.place,
     )
 
 

@@ -12,6 +12,17 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
+class Mistake:
+    """The kind and the line of a failure's main finding. They are equal in all failures that one mistake causes."""
+
+    kind: str = ""  # such as "two votes"; empty if no finding explains the failure
+    place: str = ""  # such as "myraft.py:169"; empty if the line is unknown
+
+    def __str__(self) -> str:
+        return f"{self.kind} at {self.place}" if self.place else self.kind
+
+
+@dataclass(frozen=True)
 class Explanation:
     facts: tuple[str, ...] = ()  # in the order of time
     causes: tuple[str, ...] = ()  # the most telling one first
@@ -20,7 +31,7 @@ class Explanation:
     fact_code: tuple[str, ...] = ()  # for each fact: its line as "LINE | CODE", or ""
     code: str = ""  # the line that the main finding blames, as "FILE:LINE | CODE"
     leads: tuple[Lead, ...] = ()  # the lines to show
-    mistake: str = ""  # the kind and the line of the main finding, which are equal in all failures that it causes
+    mistake: Mistake = Mistake()
     brief_cause: str = ""  # the beginning of the cause that `leads` belong to, without the names of its functions
 
 

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from labrpc.harness.wording import one_line, servers_named_in
 from labwatch.findings.examined_trial import AnyTrial
-from labwatch.findings.explanation import Explanation, no_cause, no_facts
+from labwatch.findings.explanation import Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
 from labwatch.findings.finding import Detector, Family, Finding
 from labwatch.findings.leads import find_leads
@@ -31,26 +31,41 @@ def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
     worded = (finding for finding in findings if finding.observation)
     shown = sorted(worded, key=lambda finding: finding.kind == "exception")[:MAX_CAUSES]  # its reason says more
     try:
-        ranked = _choose_facts(findings, trial)
-        in_order = in_order_of_time(ranked)
-        facts, ranks = list(map(str, in_order)), tuple(map(ranked.index, in_order))
-        fact_code = tuple(quote(f.stack[0], trial) if f.stack and not f.has_code else "" for f in in_order)
-        line = next((finding.blamed or finding.quoted for finding in shown), None)
-        code = quote(line, trial, str(line)) if line else ""
-        with_line = (finding for finding in findings if finding.quoted)
-        leads = find_leads(next(chain(shown, with_line), None), ranked, trial)
-        found = Explanation(tuple(facts), (), (), ranks, fact_code, code, leads, _name_mistake(findings, trial))
-        if shown:
-            found = replace(found, brief_cause=word_briefly(shown[0], trial))
+        explanation = _facts_and_code(findings, shown, trial)
     except Exception as e:
-        found = Explanation((no_facts(e),))
+        explanation = Explanation((no_facts(e),))
     causes = []
     for finding in shown:
         try:
             causes.append(word(finding, trial))
         except Exception as e:
             causes.append(no_cause(e))
-    return replace(found, causes=tuple(causes), kinds=tuple(finding.kind for finding in shown))
+    return replace(explanation, causes=tuple(causes), kinds=tuple(finding.kind for finding in shown))
+
+
+def _facts_and_code(findings: Sequence[Finding], causes: Sequence[Finding], trial: AnyTrial) -> Explanation:
+    """Return all of an explanation except its causes. `causes` are the findings that it will word."""
+    ranked_facts = _choose_facts(findings, trial)
+    facts = in_order_of_time(ranked_facts)
+    if causes:
+        leading: Finding | None = causes[0]
+        line = causes[0].blamed or causes[0].quoted
+    else:
+        leading = next((finding for finding in findings if finding.quoted), None)
+        line = None
+    return Explanation(
+        facts=tuple(map(str, facts)),
+        fact_ranks=tuple(map(ranked_facts.index, facts)),
+        fact_code=tuple(_code_of(fact, trial) for fact in facts),
+        code=quote(line, trial, str(line)) if line else "",
+        leads=find_leads(leading, ranked_facts, trial),
+        mistake=_name_mistake(findings, trial),
+        brief_cause=word_briefly(causes[0], trial) if causes else "",
+    )
+
+
+def _code_of(fact: Fact, trial: AnyTrial) -> str:
+    return quote(fact.stack[0], trial) if fact.stack and not fact.has_code else ""
 
 
 def _choose_facts(findings: Sequence[Finding], trial: AnyTrial) -> list[Fact]:
@@ -77,18 +92,17 @@ def quote(line: Line, trial: AnyTrial, place: str = "") -> str:
     return f"{place or line.number} | {one_line(linecache.getline(line.file, line.number).strip(), MAX_CODE)}"
 
 
-def _name_mistake(findings: Iterable[Finding], trial: AnyTrial) -> str:
-    """Return the kind and the line of the first finding that explains the failure, or "" if none does."""
+def _name_mistake(findings: Iterable[Finding], trial: AnyTrial) -> Mistake:
     main = _main_finding(findings)
     if main is None:
-        return ""
+        return Mistake()
     lines = chain(
         [main.blamed, main.quoted],
         functions_of(main, trial),
         (fact.stack[0] for fact in locate(main, trial) if fact.stack),
     )
     line = next(filter(None, lines), None)
-    return f"{main.kind} at {line}" if line else main.kind
+    return Mistake(main.kind, str(line) if line else "")
 
 
 def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Iterator[Finding]:
@@ -104,6 +118,8 @@ def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> 
                 if finding.family is Family.STALL and Family.SYMPTOM in explained:
                     finding = replace(finding, observation="")
                 yield finding
+                # Later facts should be about the servers that the user has just read about. So the wording counts
+                # here, and not the finding's events, which also have servers that its text leaves out.
                 trial.named_servers += servers_named_in(finding.observation)
                 explained |= finding.consequences if _has_happened(finding, trial) else {finding.kind}
 

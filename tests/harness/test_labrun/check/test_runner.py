@@ -357,7 +357,7 @@ VOTE = WordedFinding(
 )
 OTHER_VOTE = replace(VOTE, place="my.py:20")
 WAIT = WordedFinding("long wait", "warning", "my.py:30", "it waits", code="my.py:30 | wait()")
-TWO_VOTES = {"cause": "paper", "broken_rules": ("two votes",), "mistake": "two votes at my.py:5"}
+TWO_VOTES = {"cause": "paper", "broken_rules": ("two votes",), "mistake_kind": "two votes", "mistake_place": "my.py:5"}
 
 
 def listed(scenarios: dict[str, list[dict[str, Any]]]) -> list[tuple[str, str, str]]:
@@ -375,7 +375,12 @@ def test_each_line_is_listed_once_in_its_earliest_part() -> None:
 
 
 def test_failure_is_left_out_if_another_trial_shows_its_wrong_step() -> None:
-    explained = TWO_VOTES | {"mistake": "vote changed at my.py:10", "code": VOTE.code, "findings": (VOTE,)}
+    explained = TWO_VOTES | {
+        "mistake_kind": "vote changed",
+        "mistake_place": "my.py:10",
+        "code": VOTE.code,
+        "findings": (VOTE,),
+    }
     assert listed({"2A": [TWO_VOTES, explained]}) == [("2A", "failure", "my.py:10")]
 
 
@@ -415,7 +420,9 @@ def test_listed_rule_hides_no_other_mistake_and_still_costs_points() -> None:
 def test_rule_that_is_always_broken_after_a_listed_one_has_an_entry() -> None:
     results = Results("version", 1)
     both = record_of("TestY2A", **TWO_VOTES | {"broken_rules": ("two votes", "older term")})
-    second = record_of("TestY2A", cause="paper", broken_rules=("older term",), mistake="older term at my.py:9")
+    second = record_of(
+        "TestY2A", cause="paper", broken_rules=("older term",), mistake_kind="older term", mistake_place="my.py:9"
+    )
     for outcome in (Outcome(both), Outcome(second, listed_rules=("two votes",))):
         results.add_findings(PARTS[0], TESTS, outcome)
     assert [finding.kind for finding in results.mistakes(PARTS)] == ["two votes", "older term"]
