@@ -186,7 +186,7 @@ def _follow_class_list(graded_class: GradedClass) -> list[str]:
     for graded in graded_class:
         s = with_facts(graded.submission, graded_class.matches)
         if s.late != graded.submission.late:
-            news.append(f"{s.name} counts as {'late' if s.late else 'in time'} from now on")
+            news.append(f"{s.name} counts as {'late' if s.late else 'on time'} from now on")
         graded_class.update(s)
     return news
 

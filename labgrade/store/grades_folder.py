@@ -283,7 +283,7 @@ class GradesFolder:
             self.news.append(f"{why}; its earlier results are in {shown_path(aside)}")
             graded = read_results(self.out, submission, settings)
         if before and before.late != submission.late:
-            now = "late" if submission.late else "in time"
+            now = "late" if submission.late else "on time"
             self.news.append(f"{name} counts as {now} from now on (--late and --on-time change it)")
         self.store(submission)
         if submission.log:
@@ -298,7 +298,7 @@ class GradesFolder:
         if before is None or not s.has_same_files(before):
             where = f" (now {shown_path(s.path)})" if before and before.path != s.path else ""
             is_decided = s.decisions.late is not None
-            kept = f", and still counts as {'late' if s.late else 'in time'} by your decision" if is_decided else ""
+            kept = f", and still counts as {'late' if s.late else 'on time'} by your decision" if is_decided else ""
             return f"{s.name} has changed{where}{kept}"
         if not s.has_same_solution(before):
             return f"{s.name} is graded again, with another choice among its files"

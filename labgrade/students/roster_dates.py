@@ -63,7 +63,7 @@ def _zone(date: re.Match[str]) -> timezone | None:
 
 
 def is_after(time: datetime, deadline: datetime) -> bool:
-    """Whether a time is late. A deadline includes its whole minute: 23:59:20 is in time for 23:59.
+    """Whether a time is late. A deadline includes its whole minute: 23:59:20 is on time for 23:59.
 
     If only one of the two has a zone, it applies to both.
     """

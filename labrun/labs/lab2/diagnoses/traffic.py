@@ -57,10 +57,14 @@ def _in_quick_succession(trial: TrialIndex) -> Iterator[Finding]:
     for (sender, receiver), calls in links.items():
         quick = sum(later.sent.time - earlier.sent.time < SHORT_GAP for earlier, later in itertools.pairwise(calls))
         if quick > max(len(calls) / 2, allowed):
-            gaps = f"{quick} RPCs within {1000 * SHORT_GAP:.0f} ms of the one before"
-            found = _describe(trial, calls)
-            said = f"server {sender} sent server {receiver} {gaps}"
-            yield replace(found, observation=f"{said}; {found.observation}" if found.observation else said)
+            observation = (
+                f"server {sender} sent {quick} RPCs to server {receiver}, "
+                f"each within {1000 * SHORT_GAP:.0f} ms of the one before"
+            )
+            finding = _describe(trial, calls)
+            if finding.observation:
+                observation += f"; {finding.observation}"
+            yield replace(finding, observation=observation)
 
 
 def _describe(trial: TrialIndex, calls: Sequence[RaftCall]) -> Finding:

@@ -112,7 +112,7 @@ def test_late_mark_stays_until_on_time_option(course: Course, capsys: pytest.Cap
         capsys.readouterr()
         assert course.grade(*everybody, *said) == 0
         assert {name for name, grade in grades_of(course.out).items() if grade["late"]} == late
-        assert ("ann counts as in time from now on" in capsys.readouterr().out) == ("--on-time" in said)
+        assert ("ann counts as on time from now on" in capsys.readouterr().out) == ("--on-time" in said)
     assert course.grade(*everybody, "--only", "ann", "--late", "doe_123") == 2
     assert "--late doe_123: the submissions are ann" in capsys.readouterr().err
 

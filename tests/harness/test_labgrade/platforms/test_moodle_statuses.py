@@ -88,7 +88,7 @@ def test_file_keeps_its_lateness_whatever_follows(course: SmallCourse, first: st
 
 def test_late_attempt_counts_only_once_its_file_is_graded(course: SmallCourse) -> None:
     grade(course, worksheet(IN_TIME))
-    assert "Ada_Bos_70 came in time, but the class list has a late attempt" in pass_list(course, worksheet(LATE, 24))
+    assert "Ada_Bos_70 arrived on time, but the class list has a late attempt" in pass_list(course, worksheet(LATE, 24))
     assert score(course) == "10"
     assert "questions" not in grade(course, worksheet(LATE, 25), code=f"{PASSES}# better\n")
     assert score(course) == "5"

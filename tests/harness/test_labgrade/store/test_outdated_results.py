@@ -28,7 +28,7 @@ def graded(course: SmallCourse) -> SmallCourse:
 
 
 def test_return_applies_an_extension_everywhere(graded: SmallCourse) -> None:
-    assert "ada_bos counts as in time from now on" in graded.run("return", "out", "--roster", "extended.csv")
+    assert "ada_bos counts as on time from now on" in graded.run("return", "out", "--roster", "extended.csv")
     assert graded.upload() == {"Ada Bos": "10", "Ben Eng": "10"}
     assert graded.scores()["ada_bos"] == 10
     assert "points are lost" not in Path("out/feedback/ada_bos.html").read_text()
@@ -57,7 +57,7 @@ def test_resubmission_asks_for_a_newer_class_list(graded: SmallCourse) -> None:
 def test_submission_without_a_time_in_the_class_list_is_asked_about(course: SmallCourse) -> None:
     course.write("in/ada_bos.py", PASSES)
     course.write("class.csv", "Name,Due,Submitted\nAda Bos,2026-12-22,\n")
-    assert "no time of submission for ada_bos: these count as in time" in course.grade("--roster", "class.csv")
+    assert "no time of submission for ada_bos: these count as on time" in course.grade("--roster", "class.csv")
 
 
 def test_all_submissions_run_again_if_a_test_of_the_course_changes(graded: SmallCourse) -> None:

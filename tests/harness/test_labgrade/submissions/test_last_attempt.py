@@ -105,7 +105,7 @@ def test_older_attempt_is_not_graded_for_one_that_cannot_be(
 def test_grader_asks_if_only_a_report_came_late(course: SmallCourse) -> None:
     course.write("in/bosada_12_9001_raft.py", PASSES)
     course.write("in/bosada_LATE_12_9500_plots.zip", "print('no Raft')")
-    assert "counts as late, but the file with the Raft that is graded came in time" in course.grade()
+    assert "counts as late, but the file with the Raft that is graded arrived on time" in course.grade()
 
 
 def test_grader_asks_about_lateness_after_going_back_to_a_punctual_attempt(course: SmallCourse) -> None:

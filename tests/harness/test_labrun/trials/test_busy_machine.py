@@ -118,7 +118,7 @@ def test_broken_rule_is_not_excused() -> None:
 def test_flood_is_named_unless_commands_explain_it() -> None:
     run = failed_trial((12.0, 19.0), gap=0.01)
     assert cause_after(run) == "lab"
-    assert explain(run, ()).causes[0].startswith("server 0 sent server 1 199 RPCs within 30 ms")
+    assert explain(run, ()).causes[0].startswith("server 0 sent 199 RPCs to server 1, each within 30 ms")
     assert cause_after(failed_trial((12.0, 19.0), gap=0.01, commands=50)) == "load"
 
 
