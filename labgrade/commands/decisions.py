@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Sequence
 
 from labgrade.base.errors import GradingError
@@ -18,6 +19,7 @@ from labgrade.students.matching import find, match
 from labgrade.students.readings import NameReader, choices
 from labgrade.students.roster import Roster
 from labgrade.students.student import Student
+from labgrade.submissions.decisions import NOBODY
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, one_line
 
@@ -97,8 +99,11 @@ def _open_status(s: Submission, roster: Roster | None) -> Status:
     return status if status in NOT_HANDED_IN else ""
 
 
-def assign(folder: GradesFolder, name: str, student: str) -> None:
-    """Decide that a submission is from the student with this ID, e-mail address or name, or from a platform's user."""
+def assign(folder: GradesFolder, name: str, student: str, submitter_text: str = "") -> None:
+    """Decide that a submission is from the student with this ID, e-mail address or name, or from a platform's user.
+
+    In a group from Gradescope, `submitter_text` names the member whom the student stands for. Raises GradingError.
+    """
     roster = load_roster(folder.out)
     (s,) = find_stored(folder, [name], roster)
     called = Lookup(roster).called(student) if roster else []
@@ -122,30 +127,57 @@ def assign(folder: GradesFolder, name: str, student: str) -> None:
         who = listed(list(found.values())) or "nobody in the class list"
         raise GradingError(f"{one_line(student)} fits {who}: write the student's whole ID, e-mail address or name")
     label = found.popitem()[1]
-    if submitters := _submitters_meant(s, called[0], Lookup(roster)):
-        partners = dict(s.decisions.partners) | {submitter.key: student for submitter in submitters}
-        s = s.deciding(partners=tuple(partners.items()), assigned="")
-        names = listed([submitter.label for submitter in submitters])
-        folder.news.append(f"in {s.name}, {label} stands for {names} from now on")
-    else:
+    lookup = Lookup(roster)
+    submitter = _submitter_meant(s, called[0], lookup, submitter_text)
+    if submitter is None:
         s = s.deciding(assigned=student)
         folder.news.append(f"{s.name} is from {label} from now on")
+    elif _is_member(called[0], s, lookup):
+        # Do not store this member, who would then keep the score after leaving the group
+        s = _with_answer(s, submitter, NOBODY)
+        folder.news.append(f"in {s.name}, {submitter.label} is left out from now on")
+    else:
+        s = _with_answer(s, submitter, student)
+        folder.news.append(f"in {s.name}, {label} stands for {submitter.label} from now on")
     return_class(folder, roster, [s])
 
 
-def _submitters_meant(s: Submission, student: Student, lookup: Lookup) -> list[Submitter]:
-    """Return the unclear submitters from Gradescope for whom `assign` names a student."""
+def _submitter_meant(s: Submission, student: Student, lookup: Lookup, text: str) -> Submitter | None:
+    """Return the unclear submitter from Gradescope for whom `assign` names a student; None if there is none.
+
+    `text` is the value of --for. Raises GradingError.
+    """
     submitters = s.receipt.submitters if s.receipt else ()
     unclear = [submitter for submitter in submitters if not lookup.students_for(submitter, s)]
-    answers = dict(s.decisions.partners)
-    for submitter in unclear:
-        if student in lookup.called(answers.get(submitter.key, "")):  # the command is a repetition
-            return [submitter]
-    unanswered = [submitter for submitter in unclear if submitter.key not in answers]
-    if not unanswered:  # the command corrects the last answer
-        return unclear[-1:]
-    is_member = any(student in lookup.students_for(submitter, s) for submitter in submitters)
-    return unanswered if is_member else unanswered[:1]
+    if not unclear:
+        if text:
+            raise GradingError(f"{s.name} has no submitter from Gradescope whom the class list lacks: remove --for")
+        return None
+
+    if text:
+        candidates = [submitter for submitter in unclear if submitter.is_called(text)]
+    elif len(unclear) == 1 or _is_member(student, s, lookup):
+        candidates = unclear
+    else:  # a repeated command changes nothing, and a new one answers the first open question
+        answers = dict(s.decisions.partners)
+        repeated = [submitter for submitter in unclear if student in lookup.called(answers.get(submitter.key, ""))]
+        unanswered = [submitter for submitter in unclear if submitter.key not in answers]
+        candidates = [*repeated, *unanswered][:1]
+    if len(candidates) != 1:
+        options = " or ".join(f"--for {shlex.quote(submitter.key)}" for submitter in unclear)
+        raise GradingError(f"say which submitter of {s.name} you mean: {options}")
+    return candidates[0]
+
+
+def _is_member(student: Student, s: Submission, lookup: Lookup) -> bool:
+    """Whether Gradescope's export itself names a student as one of the submitters."""
+    submitters = s.receipt.submitters if s.receipt else ()
+    return any(student in lookup.students_for(submitter, s) for submitter in submitters)
+
+
+def _with_answer(s: Submission, submitter: Submitter, student: str) -> Submission:
+    answers = dict(s.decisions.partners) | {submitter.key: student}
+    return s.deciding(partners=tuple(answers.items()), assigned="")
 
 
 def _with_senders(s: Submission, senders: dict[str, str]) -> Submission:

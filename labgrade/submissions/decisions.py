@@ -6,6 +6,8 @@ from dataclasses import dataclass
 
 from labgrade.platforms.common import Status
 
+NOBODY = ""  # in Decisions.partners: the submitter has left the course
+
 
 @dataclass(frozen=True, slots=True)
 class Decisions:

@@ -175,7 +175,7 @@ NICKNAMES = "  - :name: Addy\n  - :name: Benny\n"
 def test_each_unclear_submitter_takes_one_assign_until_the_group_changes(export):
     export.write(METADATA, entry(2001, CY + NICKNAMES))
     export.grade("--roster=class.csv")
-    for student, questions in [("0101", 1), ("ada@x.example", 1), ("103", 0), ("102", 0), ("102", 0)]:
+    for student, questions in [("0101", 1), ("ada@x.example", 1), ("102", 0), ("102", 0)]:
         assert export.run("assign", "out", "fox", student).count("does not get the score") == questions
     export.write(METADATA, entry(2001, CY.replace("Fox", "M. Fox") + NICKNAMES))
     export.grade()
@@ -183,6 +183,45 @@ def test_each_unclear_submitter_takes_one_assign_until_the_group_changes(export)
     export.write(METADATA, entry(102, CY, LATER))
     export.grade()
     assert export.upload() == {"Cý Fox": "0"}
+
+
+def test_assign_answers_and_corrects_the_question_about_one_submitter(export):
+    export.write(METADATA, entry(2001, CY + NICKNAMES))
+    export.grade("--roster=class.csv")
+    assert "--for Addy or --for Benny" in export.run("assign", "out", "fox", "103", status=2)
+    assert "Benny does not get the score" in export.run("assign", "out", "fox", "103", "--for=addy")
+    export.run("assign", "out", "fox", "102")
+    assert export.upload().keys() == {"Ben Eng", "Cý Fox"}
+    assert "say which submitter" in export.run("assign", "out", "fox", "0101", status=2)
+    export.run("assign", "out", "fox", "0101", "--for=Addy")
+    assert export.upload().keys() == {"Ada Bos", "Ben Eng", "Cý Fox"}
+
+
+def test_member_who_was_named_for_a_former_student_can_leave_the_group(export):
+    former = "  - :name: Zed Gone\n"
+    export.write(METADATA, entry(2001, ADA + CY + former))
+    export.grade("--roster=class.csv")
+    export.run("assign", "out", "fox", "0101")
+    export.write(METADATA, entry(2001, CY + former))
+    assert "does not get the score" not in export.grade()
+    assert export.upload() == {"Cý Fox": "10"}
+
+
+def test_assign_outlasts_a_new_address(export):
+    export.write(METADATA, entry(2001, ADA))
+    export.grade("--roster=class.csv")
+    export.run("assign", "out", "ada", "102")
+    export.write(METADATA, entry(2001, ADA.replace("ada@", "abos@")))
+    export.grade()
+    assert export.upload() == {"Ben Eng": "10"}
+
+
+def test_old_export_over_a_newer_one_changes_no_score(export):
+    export.grade("--roster=class.csv")
+    export.write("in/submission_7/raft.py", PASSES)
+    export.write(METADATA, entry(7, CY, EARLY))
+    assert "a later attempt has been graded: Cý_Fox" in export.grade()
+    assert export.upload()["Cý Fox"] == "0"
 
 
 def test_namesake_with_another_id_and_address_is_asked_about(export):
@@ -193,11 +232,12 @@ def test_namesake_with_another_id_and_address_is_asked_about(export):
 
 @pytest.mark.parametrize(("folder", "time", "points"), [("in", EARLY, "10"), ("b", LATER, "10"), ("b", EARLY, "0")])
 def test_earlier_attempt_counts_again_if_a_later_export_lists_it(export, folder, time, points):
+    export.write(METADATA, entry(102, CY) + entry(2001, ADA + BEN, EARLY))
     export.grade("--roster=class.csv")
     export.write(f"{folder}/submission_7/raft.py", PASSES)
     export.write(f"{folder}/submission_2001/raft.py", PASSES)
     export.write(f"{folder}/submission_metadata.yml", entry(7, CY, EARLY) + entry(2001, ADA + BEN, time))
-    export.grade(files=f"{folder}/*")
+    assert ("an earlier attempt of Cý_Fox counts now" in export.grade(files=f"{folder}/*")) == (points == "10")
     assert export.upload()["Cý Fox"] == points
     export.grade()
     assert export.upload()["Cý Fox"] == points
