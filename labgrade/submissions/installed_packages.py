@@ -18,8 +18,8 @@ _NOT_THE_STUDENTS = LAB - set(STUDENT_PACKAGES)  # folders and files of a whole 
 def foreign_imports(folder: Path) -> tuple[str, ...]:
     """The top-level modules that the files in a folder import, except those of Python, the lab and the folder."""
     files = [file.relative_to(folder) for file in folder.rglob("*.py") if file.is_file()]
-    own = {name for file in files for name in file.with_suffix("").parts}
-    students = [file for file in files if _NOT_THE_STUDENTS.isdisjoint(file.with_suffix("").parts[1:])]
+    own = {name for file in files for name in (*file.parent.parts, file.stem)}
+    students = [file for file in files if _NOT_THE_STUDENTS.isdisjoint((*file.parent.parts, file.stem)[1:])]
     imported = {module.partition(".")[0] for file in students for module in imported_by(folder / file)}
     return tuple(sorted(imported - own - LAB))
 

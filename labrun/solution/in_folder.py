@@ -83,7 +83,7 @@ class Folder:
     def is_of_lab(self, name: str) -> bool:
         """Whether a file belongs to the harness, the tools or the tests in a copy of the lab or of one package."""
         path = PurePosixPath(name)
-        for folder, part in zip(reversed(path.parents), path.with_suffix("").parts, strict=True):
+        for folder, part in zip(reversed(path.parents), (*path.parent.parts, path.stem), strict=True):
             if part in LAB and part not in STUDENT_PACKAGES and self._is_lab(folder):
                 return True
             if part == TOOLS and self._is_lab(folder / TOOLS):  # in the handout of a course's own lab
