@@ -24,3 +24,11 @@ def test_mistake_in_a_raft_is_the_first_cause(tmp_path, kind):
     failure = next(trial for trial in trials if trial.message)
     assert failure.kinds[:1] == (kind,), failure
     assert "NoneType" not in failure.causes[0]
+
+
+def test_no_cause_points_away_from_an_endless_loop(tmp_path):
+    storing = "            if args.PrevLogIndex < len(self.log) and"
+    loop = "            while args.PrevLogIndex >= len(self.log):\n                pass\n"
+    failure = diagnose(write_raft(tmp_path, changed(without([]), {storing: loop + storing})), "TestBackup2B", 1)
+    assert failure.message.endswith("in Raft.AppendEntries")
+    assert not failure.causes

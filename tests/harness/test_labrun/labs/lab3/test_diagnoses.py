@@ -186,6 +186,18 @@ def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mis
     pytest.fail(f"none of the first failures has the diagnosis {said!r}")
 
 
+@pytest.mark.slow
+def test_clerks_with_different_ids_of_bytes_are_not_called_equal(tmp_path):
+    changes = {
+        "random.getrandbits(62)": "random.randbytes(8)",
+        "Client: int = 0": 'Client: bytes = b""',
+        'self.data.get(op.Key, "") + op.Value': "op.Value",
+    }
+    failure = first_failure(write_service(tmp_path, "kvraft", changes), "TestConcurrent3A")
+    assert failure.causes
+    assert "looks repeated" not in failure.kinds
+
+
 def test_handler_that_is_never_woken_is_named_without_a_recording(tmp_path: Path) -> None:
     changes, test, _ = MISTAKES["is never woken"]
     (cause,) = diagnose(write_service(tmp_path, "kvraft", changes), test, seed=1, recorded=False).causes
