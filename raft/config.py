@@ -292,7 +292,7 @@ class Config(shared.Config, RaftGroup):
             check.success = "ended"
             return -1
         if index == -1:
-            facts = f"no connected server accepted it, of {[i for i in range(self.n) if self.connected[i]]}"
+            facts = f"none of the connected servers {[i for i in range(self.n) if self.connected[i]]} accepted it"
         else:
             facts = (
                 f"server {leader} accepted it at index {index}; {self._applied_facts(index)}; wanted {expectedServers}"

@@ -300,7 +300,7 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
     how = f"in {MODES[g.mode]}{option}, with each server in a process of its own (`--isolate`)"
     said = [f"Each test of {g.syllabus.in_words(tests.values())} has {counted(g.all_trials, 'trial')} {how}"]
     if g.rule == "all":
-        said.append("A test has its points if all of its trials pass, and no points if one fails")
+        said.append("A test gives its points if all of its trials pass, and no points if one fails")
     else:
         said.append("A test gives points in proportion to its trials that pass")
     if g.warning_cost:

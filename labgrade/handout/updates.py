@@ -84,7 +84,8 @@ def merge(new: Path, old: Path, manifest: str, stored: dict[str, Any], protected
     lines = [f"{what}: {listed(names)}" for what, names in changes.items() if names]
     if "pyproject.toml" in updated:
         lines.append("install it again, in its folder: python -m pip install -e .")
-    return [f"{old}: from lab {version} to {lab_version()}", *(lines or ["nothing has changed"])]
+    change = f"still lab {version}" if version == lab_version() else f"from lab {version} to {lab_version()}"
+    return [f"{old}: {change}", *(lines or ["nothing has changed"])]
 
 
 def _lies_in(folder: Path, name: str) -> bool:

@@ -156,17 +156,20 @@ def explain(out: Path, name: str, test: str = "") -> list[str]:
     if name not in grades:
         raise GradingError(f"there is no submission {name} in {out}; there are {', '.join(grades)}")
     grade = grades[name]
-    test_names = [t.test for t in grade.tests]
+    test_names = [test_grade.test for test_grade in grade.tests]
     if test and test not in test_names:
         raise GradingError(f"there is no test {test} among {', '.join(test_names)}")
     lines = describe_grade(grade, grading.rule, test)
     lines.insert(1, f"mode {grading.mode}, seeds from {grading.seed} on")
+    file_lines = []
     for test_grade in grade.tests:
         if test and test_grade.test != test:
             continue
         for failure in test_grade.failures:
-            lines += _describe_failure_files(out / name, failure, quote_log=bool(test))
-    return lines
+            file_lines += _describe_failure_files(out / name, failure, quote_log=bool(test))
+    if file_lines and not test:
+        lines += ["", "logs and pictures of the failures:"]
+    return lines + file_lines
 
 
 def _describe_failure_files(folder: Path, failure: Failure, *, quote_log: bool) -> list[str]:

@@ -170,8 +170,8 @@ class Cluster:
 
     def fail(self, message: str, facts: str = "", *, kind: FailureKind = "", cause: str = "") -> NoReturn:
         """End the test with the lab's message and the facts of this run, like Fatalf in Go."""
-        when = f"at {self.seconds():.2f} s"
-        failure = LabFailure(message, f"{facts} {when}" if facts else when, cause=cause, kind=kind)
+        facts = f"{facts or 'the test failed'} at {self.seconds():.2f} s"
+        failure = LabFailure(message, facts, cause=cause, kind=kind)
         self._log(f"FAILED {failure}", "failure")
         self._report(failure, background=False)
         raise failure

@@ -112,7 +112,7 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "nargs": "?",
         "const": "",
         "type": _parse_seconds,
-        "help": "answer 'Am I done?': run the tests in all ways that the lab has, such as hunts, the race detector and "
+        "help": "answer 'Am I done?': run the tests in every mode, such as hunts, the race detector and "
         "real threads, on all cores, and add up the results while the solution is unchanged "
         f"(default: while it finds new mistakes, for at most {MAX_CHECK} s)",
     },

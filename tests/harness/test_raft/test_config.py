@@ -652,7 +652,7 @@ def test_one_with_retry_submits_again_for_ten_seconds(cluster: Cluster, monkeypa
 def test_one_without_retry_waits_until_a_server_accepts(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     cfg = cluster.make(2)
     fake_clock(cluster, monkeypatch)
-    with raises(r"one\(100\) failed to reach agreement: no connected server accepted it, of \[0, 1\]"):
+    with raises(r"one\(100\) failed to reach agreement: none of the connected servers \[0, 1\] accepted it"):
         cfg.one(100, 2, retry=False)
     assert set(cluster.pauses) == {0.05}
     assert sum(cluster.pauses) == pytest.approx(10, abs=0.06)

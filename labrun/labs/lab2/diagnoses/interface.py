@@ -28,7 +28,7 @@ def empty_handler(trial: TrialIndex) -> Iterator[Finding]:
             continue
         for line in code_patterns.empty_handlers(trial.source, service, name):
             yield Finding(
-                f"{name} got {counted(count, 'request')}, but it has no code yet: let it act and fill in its reply",
+                f"{name} got {counted(count, 'request')}, but it has no code yet: write this handler next",
                 quoted=line,
                 places=[line],
             )
@@ -115,7 +115,8 @@ def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
         if took.index not in (1, None) and trial.evidence.error and (trial.serves_the_test or took.index == 0):
             yield Finding(
                 f"Start{where(trial.source.head('Start'))} of server {took.server} returned index {took.index} at "
-                f"{time_of(took)}: the first command has index 1, so a new leader must not append a no-op either",
+                f"{time_of(took)}, but the first command must have index 1",
+                "is the result off by one" + (", or does a new leader append a no-op?" if took.index else "?"),
                 facts=list(trial.action(took)),
             )
 

@@ -18,20 +18,18 @@ def broken_rule(trial: TrialIndex) -> Iterator[Finding]:
     """The first rule that was broken. If one event breaks two rules, a question of the rule knows more."""
     findings = (finding for finding in trial.evidence.of_rules if finding.family is WRONG_STEP)
     for finding in sorted(findings, key=lambda finding: (finding.events[-1].number, not finding.question)):
-        said = (
-            f"the paper forbids this: {finding.observation}" if finding.certainty == "proved" else finding.observation
-        )
+        observation = finding.observation
+        if finding.certainty == "proved":
+            observation = f"the paper forbids this: {observation}"
         question = _ask_about_restart(trial, finding) or finding.question
         places = _readers_of_newer_term(trial, finding)
         if finding.kind == "leader lacks a committed entry" and not trial.has_field("vote", "lastlogterm"):
-            question = "does RequestVote compare logs (section 5.4.1), although its request has no LastLogTerm?"
+            question = "RequestVote has no LastLogTerm, so how does a voter compare logs (section 5.4.1)?"
             places = [trial.places.handler("vote")]
         elif finding.kind == "two leaders in GetState" and not _have_asked_for_votes(trial, finding.events):
-            question, places = (
-                "one of them had never asked for votes; is GetState right?",
-                [trial.source.head("GetState")],
-            )
-        yield replace(finding, observation=said, question=question, places=places)
+            question = "one of them had never asked for votes; is GetState right?"
+            places = [trial.source.head("GetState")]
+        yield replace(finding, observation=observation, question=question, places=places)
 
 
 def _have_asked_for_votes(trial: TrialIndex, events: Sequence[j.Event]) -> bool:

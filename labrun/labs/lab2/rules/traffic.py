@@ -25,8 +25,8 @@ class Traffic:
         times = self._heartbeats[e.server, e.to, commit]
         if len(times) == MAX_HEARTBEATS and times[0] >= e.time - 1.0:
             message = (
-                f"server {e.server} sent server {e.to} {len(times) + 1} heartbeats in the second before {time_of(e)}; "
-                "the lab allows about ten"
+                f"server {e.server} sent {len(times) + 1} heartbeats to server {e.to} in the second before "
+                f"{time_of(e)}; the lab allows about ten"
             )
             self._findings.hint("many heartbeats", message)
         times.append(e.time)

@@ -115,7 +115,7 @@ def test_grading_rules_are_explained_to_students() -> None:
     said = in_words(grading, {"TestInitialElection2A": "2A", "TestReElection2A": "2A"})
     for part in (
         "has 50 trials in virtual time with the race detector (`--race`), with each server in a process of its own",
-        "has its points if all of its trials pass, and no points if one fails.",
+        "gives its points if all of its trials pass, and no points if one fails.",
         "or a thread that outlives Kill) loses 7% of its points.",
         "A late submission loses 12.5% of its points.",
         "300 s of processor time, and a server 1024 MB of memory",

@@ -725,7 +725,7 @@ def test_auto_falls_back_to_separate_users(monkeypatch: pytest.MonkeyPatch) -> N
         pytest.skip("only root can give users of their own")
     monkeypatch.setattr(shutil, "which", lambda name: None)
     chosen = choose("auto", readable=[], python=python_for_other_users())
-    assert chosen.line.startswith("sandbox user: a submission is a user of its own")
+    assert chosen.line.startswith("sandbox user: a submission runs as a separate user")
     assert "bwrap does not work here (it is not installed: install the package bubblewrap)" in chosen.line
 
 

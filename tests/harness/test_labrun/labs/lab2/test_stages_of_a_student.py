@@ -31,7 +31,7 @@ STEPS_2B = {
     "storing": "does AppendEntries store",
     "learning": "LeaderCommit|does AppendEntries .* update commitIndex",
     "retrying": "go back after a refusal|lower nextIndex",
-    "restriction": "does RequestVote compare logs",
+    "restriction": "how does a voter compare logs",
 }
 """The steps in the order in which the lab misses them, each with the words that name it."""
 
