@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 import io
 import re
+import runpy
 import shlex
 import sys
 from pathlib import Path
@@ -23,6 +24,7 @@ from labrpc.harness.cluster import KILL_PATIENCE
 from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS
+from raft.persister import Persister
 from raft.raft import LogEntry
 from support.changes import REFERENCE, changed, write_raft, write_service
 from support.course.own_lab_example import write_example
@@ -88,6 +90,18 @@ def test_console_example_prints_the_documented_output(
     for part in filter(None, map(plain, re.split(r"\.\.\.$", output, flags=re.MULTILINE))):
         assert part in rest, f"{page} shows {part!r}, but the command printed:\n{printed}"
         rest = rest.partition(part)[2]
+
+
+@pytest.mark.parametrize("vote", [None, -1, 0])
+def test_examples_of_the_guide_can_be_pasted(tmp_path, vote):
+    pasted = runpy.run_path(write_raft(tmp_path, "\n".join(blocks("students.md", "python"))))
+    state = {"currentTerm": 3, "votedFor": vote, "log": [pasted["LogEntry"](), pasted["LogEntry"](3, "x")]}
+    server = pasted["Raft"]()
+    vars(server).update(state, persister=Persister())
+    server.persist()
+    restarted = pasted["Raft"]()
+    restarted.readPersist(server.persister.ReadRaftState())
+    assert vars(restarted) == state
 
 
 def test_documented_options_exist() -> None:
