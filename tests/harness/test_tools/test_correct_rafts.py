@@ -15,7 +15,7 @@ LATE_SAVE = Variation("late-save", edits={"args.CandidateId\n            self.pe
 STRAY_TRACEBACK = Variation("stray-traceback", imports="import atexit", top="atexit.register(lambda: 1 / 0)")
 
 
-@pytest.mark.slow_except("sim-3", "race-4", "hunt-1")
+@pytest.mark.slow_except("sim-3")
 @pytest.mark.parametrize(("mode", "seed"), list(itertools.product(USUAL_MODES, SEEDS)))
 def test_generated_raft_has_no_fault(mode, seed):
     faults = Run(mode, seed).faults(draw(seed))

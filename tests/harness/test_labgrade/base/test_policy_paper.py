@@ -66,6 +66,7 @@ def graded(submissions: list[str], out: Path, *how: str) -> dict[str, Any]:
     return {submission["name"]: submission for submission in whole["submissions"]}
 
 
+@pytest.mark.slow
 def test_broken_rules_cost_no_points_by_default(
     submissions: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

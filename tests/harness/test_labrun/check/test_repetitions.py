@@ -202,7 +202,8 @@ class Student(RuleBasedStateMachine):
         assert screen.is_done == ("Done" in text_of(screen))
 
 
-@pytest.mark.parametrize("stories", [3, pytest.param(10, marks=pytest.mark.slow)])
+@pytest.mark.slow_except("TestY2A --sim-3")
+@pytest.mark.parametrize("stories", [3, 10])
 @pytest.mark.parametrize("first", [place for place in PLACES if place[0] in ("TestY2A", "TestHunt2B")], ids=" ".join)
 def test_done_appears_only_after_the_last_fix(first, stories):
     options = settings(

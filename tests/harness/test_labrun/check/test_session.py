@@ -59,6 +59,7 @@ def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
     )
 
 
+@pytest.mark.slow
 def test_real_worker_repeats_an_earlier_failure_in_its_way(lab: Lab) -> None:
     source = f"""{MARKED}
 @pytest.fixture
