@@ -122,57 +122,53 @@ def assign(folder: GradesFolder, name: str, student: str, submitter_text: str = 
             raise GradingError(f"{one_line(file)} is from the user {choices(read.remaining(file))}: write one of these")
     if not roster:
         raise GradingError(f"{folder.out} has no class list: pass one to `return` with --roster")
+    lookup = Lookup(roster)
+    submitter = _submitter_meant(s, called, lookup, submitter_text)
+    if submitter and student == "nobody":
+        folder.news.append(f"in {s.name}, {submitter.label} is left out from now on")
+        return_class(folder, roster, [_with_answer(s, submitter, NOBODY)])
+        return
     found = {x.who: x.label_with_row for x in called}
     if len(found) != 1:
         who = listed(list(found.values())) or "nobody in the class list"
         raise GradingError(f"{one_line(student)} fits {who}: write the student's whole ID, e-mail address or name")
     label = found.popitem()[1]
-    lookup = Lookup(roster)
-    submitter = _submitter_meant(s, called[0], lookup, submitter_text)
-    if submitter is None:
-        s = s.deciding(assigned=student)
-        folder.news.append(f"{s.name} is from {label} from now on")
-    elif _is_member(called[0], s, lookup):
-        # Do not store this member, who would then keep the score after leaving the group
-        s = _with_answer(s, submitter, NOBODY)
-        folder.news.append(f"in {s.name}, {submitter.label} is left out from now on")
-    else:
+    if submitter:
         s = _with_answer(s, submitter, student)
         folder.news.append(f"in {s.name}, {label} stands for {submitter.label} from now on")
+    else:
+        s = s.deciding(assigned=student)
+        folder.news.append(f"{s.name} is from {label} from now on")
     return_class(folder, roster, [s])
 
 
-def _submitter_meant(s: Submission, student: Student, lookup: Lookup, text: str) -> Submitter | None:
-    """Return the unclear submitter from Gradescope for whom `assign` names a student; None if there is none.
+def _submitter_meant(s: Submission, students: list[Student], lookup: Lookup, text: str) -> Submitter | None:
+    """Return the unclear submitter from Gradescope whom `assign` is about; None if there is none.
 
-    `text` is the value of --for. Raises GradingError.
+    `students` fit the command's STUDENT, and `text` is the value of --for. Raises GradingError.
     """
     submitters = s.receipt.submitters if s.receipt else ()
     unclear = [submitter for submitter in submitters if not lookup.students_for(submitter, s)]
     if not unclear:
         if text:
-            raise GradingError(f"{s.name} has no submitter from Gradescope whom the class list lacks: remove --for")
+            raise GradingError(
+                f"--for takes a submitter from Gradescope whom the class list lacks, and {s.name} has none. "
+                "To change a group, edit it on the platform, and download the submissions again"
+            )
         return None
 
+    answers = dict(s.decisions.partners)
     if text:
         candidates = [submitter for submitter in unclear if submitter.is_called(text)]
-    elif len(unclear) == 1 or _is_member(student, s, lookup):
-        candidates = unclear
-    else:  # a repeated command changes nothing, and a new one answers the first open question
-        answers = dict(s.decisions.partners)
-        repeated = [submitter for submitter in unclear if student in lookup.called(answers.get(submitter.key, ""))]
-        unanswered = [submitter for submitter in unclear if submitter.key not in answers]
-        candidates = [*repeated, *unanswered][:1]
+    elif len(unclear) == 1 or not answers:
+        candidates = unclear[:1]
+    else:  # unless the command repeats an answer, it may be a correction or the next answer
+        answered = [submitter for submitter in unclear if submitter.key in answers]
+        candidates = [submitter for submitter in answered if lookup.called(answers[submitter.key]) == students]
     if len(candidates) != 1:
         options = " or ".join(f"--for {shlex.quote(submitter.key)}" for submitter in unclear)
         raise GradingError(f"say which submitter of {s.name} you mean: {options}")
     return candidates[0]
-
-
-def _is_member(student: Student, s: Submission, lookup: Lookup) -> bool:
-    """Whether Gradescope's export itself names a student as one of the submitters."""
-    submitters = s.receipt.submitters if s.receipt else ()
-    return any(student in lookup.students_for(submitter, s) for submitter in submitters)
 
 
 def _with_answer(s: Submission, submitter: Submitter, student: str) -> Submission:

@@ -175,8 +175,8 @@ NICKNAMES = "  - :name: Addy\n  - :name: Benny\n"
 def test_each_unclear_submitter_takes_one_assign_until_the_group_changes(export):
     export.write(METADATA, entry(2001, CY + NICKNAMES))
     export.grade("--roster=class.csv")
-    for student, questions in [("0101", 1), ("ada@x.example", 1), ("102", 0), ("102", 0)]:
-        assert export.run("assign", "out", "fox", student).count("does not get the score") == questions
+    for answer, questions in [("0101", 1), ("ada@x.example", 1), ("102 --for=Benny", 0), ("102", 0)]:
+        assert export.run("assign", "out", "fox", *answer.split()).count("does not get the score") == questions
     export.write(METADATA, entry(2001, CY.replace("Fox", "M. Fox") + NICKNAMES))
     export.grade()
     assert len(export.upload()) == 3
@@ -188,40 +188,52 @@ def test_each_unclear_submitter_takes_one_assign_until_the_group_changes(export)
 def test_assign_answers_and_corrects_the_question_about_one_submitter(export):
     export.write(METADATA, entry(2001, CY + NICKNAMES))
     export.grade("--roster=class.csv")
-    assert "--for Addy or --for Benny" in export.run("assign", "out", "fox", "103", status=2)
-    assert "Benny does not get the score" in export.run("assign", "out", "fox", "103", "--for=addy")
-    export.run("assign", "out", "fox", "102")
+    assert "Benny does not get the score" in export.run("assign", "out", "fox", "nobody", "--for=addy")
+    assert "--for Addy or --for Benny" in export.run("assign", "out", "fox", "102", status=2)
+    assert "does not get the score" not in export.run("assign", "out", "fox", "102", "--for=Benny")
     assert export.upload().keys() == {"Ben Eng", "Cý Fox"}
     assert "say which submitter" in export.run("assign", "out", "fox", "0101", status=2)
     export.run("assign", "out", "fox", "0101", "--for=Addy")
     assert export.upload().keys() == {"Ada Bos", "Ben Eng", "Cý Fox"}
 
 
-def test_member_who_was_named_for_a_former_student_can_leave_the_group(export):
-    former = "  - :name: Zed Gone\n"
-    export.write(METADATA, entry(2001, ADA + CY + former))
+@pytest.mark.parametrize(("answer", "has_score"), [("nobody", False), ("0101", True)])
+def test_member_who_leaves_keeps_the_score_only_through_a_second_account(export, answer, has_score):
+    unknown = "  - :name: Addy\n"
+    export.write(METADATA, entry(2001, ADA + CY + unknown))
     export.grade("--roster=class.csv")
-    export.run("assign", "out", "fox", "0101")
-    export.write(METADATA, entry(2001, CY + former))
+    export.run("assign", "out", "fox", answer)
+    export.write(METADATA, entry(2001, CY + unknown))
     assert "does not get the score" not in export.grade()
-    assert export.upload() == {"Cý Fox": "10"}
+    assert ("Ada Bos" in export.upload()) == has_score
 
 
-def test_assign_outlasts_a_new_address(export):
+@pytest.mark.parametrize(("number", "points"), [(2001, "10"), (102, "0")])
+def test_assign_outlasts_a_new_address(export, number, points):
     export.write(METADATA, entry(2001, ADA))
     export.grade("--roster=class.csv")
     export.run("assign", "out", "ada", "102")
-    export.write(METADATA, entry(2001, ADA.replace("ada@", "abos@")))
+    export.write(METADATA, entry(number, ADA.replace("ada@", "abos@"), LATER))
     export.grade()
-    assert export.upload() == {"Ben Eng": "10"}
+    assert export.upload() == {"Ben Eng": points}
 
 
-def test_old_export_over_a_newer_one_changes_no_score(export):
+@pytest.mark.parametrize("folder", ["in", "b"])
+@pytest.mark.parametrize(("removed", "points"), [("Cý_Fox", "10"), ("{}-Cý_Fox", "0")])
+def test_staff_chooses_the_attempt_if_an_export_may_be_old(export, folder, removed, points):
     export.grade("--roster=class.csv")
-    export.write("in/submission_7/raft.py", PASSES)
-    export.write(METADATA, entry(7, CY, EARLY))
-    assert "a later attempt has been graded: Cý_Fox" in export.grade()
-    assert export.upload()["Cý Fox"] == "0"
+    export.write(f"{folder}/submission_7/raft.py", PASSES)
+    export.write(f"{folder}/submission_metadata.yml", entry(7, CY, EARLY))
+    assert "on Gradescope, `remove` it (Cý_Fox is submission 102" in export.grade(files=f"{folder}/*")
+    assert "Cý Fox" not in export.upload()
+    export.run("remove", "out", removed.format(folder))
+    export.grade(files=f"{folder}/*")
+    assert export.upload()["Cý Fox"] == points
+
+    export.write(f"{folder}/submission_3000/raft.py", PASSES + "# a third attempt")
+    export.write(f"{folder}/submission_metadata.yml", entry(3000, CY, LATER))
+    export.grade(files=f"{folder}/*")
+    assert export.upload()["Cý Fox"] == "10"
 
 
 def test_namesake_with_another_id_and_address_is_asked_about(export):
@@ -230,17 +242,16 @@ def test_namesake_with_another_id_and_address_is_asked_about(export):
     assert export.upload() == {}
 
 
-@pytest.mark.parametrize(("folder", "time", "points"), [("in", EARLY, "10"), ("b", LATER, "10"), ("b", EARLY, "0")])
-def test_earlier_attempt_counts_again_if_a_later_export_lists_it(export, folder, time, points):
-    export.write(METADATA, entry(102, CY) + entry(2001, ADA + BEN, EARLY))
+@pytest.mark.parametrize("folder", ["in", "b"])
+def test_earlier_attempt_counts_again_if_a_later_export_lists_it(export, folder):
     export.grade("--roster=class.csv")
     export.write(f"{folder}/submission_7/raft.py", PASSES)
-    export.write(f"{folder}/submission_2001/raft.py", PASSES)
-    export.write(f"{folder}/submission_metadata.yml", entry(7, CY, EARLY) + entry(2001, ADA + BEN, time))
-    assert ("an earlier attempt of Cý_Fox counts now" in export.grade(files=f"{folder}/*")) == (points == "10")
-    assert export.upload()["Cý Fox"] == points
+    export.write(f"{folder}/submission_2002/raft.py", PASSES)
+    export.write(f"{folder}/submission_metadata.yml", entry(7, CY, EARLY) + entry(2002, ADA + BEN, LATER))
+    assert "a different attempt of Cý_Fox counts now" in export.grade(files=f"{folder}/*")
+    assert export.upload()["Cý Fox"] == "10"
     export.grade()
-    assert export.upload()["Cý Fox"] == points
+    assert export.upload()["Cý Fox"] == "10"
 
 
 def test_older_attempt_of_a_group_counts_for_its_other_member(export):
