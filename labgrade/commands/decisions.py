@@ -18,7 +18,6 @@ from labgrade.students.lookup import Lookup
 from labgrade.students.matching import find, match
 from labgrade.students.readings import NameReader, choices
 from labgrade.students.roster import Roster
-from labgrade.students.student import Student
 from labgrade.submissions.decisions import NOBODY
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, one_line
@@ -122,9 +121,10 @@ def assign(folder: GradesFolder, name: str, student: str, submitter_text: str = 
             raise GradingError(f"{one_line(file)} is from the user {choices(read.remaining(file))}: write one of these")
     if not roster:
         raise GradingError(f"{folder.out} has no class list: pass one to `return` with --roster")
-    lookup = Lookup(roster)
-    submitter = _submitter_meant(s, called, lookup, submitter_text)
-    if submitter and student == "nobody":
+    submitter = _submitter_meant(s, Lookup(roster), submitter_text)
+    if student == "nobody" and not called:
+        if not (submitter and s.receipt and len(s.receipt.submitters) > 1):
+            raise GradingError("`nobody` needs --for and a member of a group. To leave out a submission, use `remove`")
         folder.news.append(f"in {s.name}, {submitter.label} is left out from now on")
         return_class(folder, roster, [_with_answer(s, submitter, NOBODY)])
         return
@@ -142,10 +142,10 @@ def assign(folder: GradesFolder, name: str, student: str, submitter_text: str = 
     return_class(folder, roster, [s])
 
 
-def _submitter_meant(s: Submission, students: list[Student], lookup: Lookup, text: str) -> Submitter | None:
-    """Return the unclear submitter from Gradescope whom `assign` is about; None if there is none.
+def _submitter_meant(s: Submission, lookup: Lookup, text: str) -> Submitter | None:
+    """Return the unclear submitter from Gradescope whom `assign` is about; None if it is about the whole submission.
 
-    `students` fit the command's STUDENT, and `text` is the value of --for. Raises GradingError.
+    `text` is the value of --for. Raises GradingError.
     """
     submitters = s.receipt.submitters if s.receipt else ()
     unclear = [submitter for submitter in submitters if not lookup.students_for(submitter, s)]
@@ -157,14 +157,9 @@ def _submitter_meant(s: Submission, students: list[Student], lookup: Lookup, tex
             )
         return None
 
-    answers = dict(s.decisions.partners)
-    if text:
-        candidates = [submitter for submitter in unclear if submitter.is_called(text)]
-    elif len(unclear) == 1 or not answers:
-        candidates = unclear[:1]
-    else:  # unless the command repeats an answer, it may be a correction or the next answer
-        answered = [submitter for submitter in unclear if submitter.key in answers]
-        candidates = [submitter for submitter in answered if lookup.called(answers[submitter.key]) == students]
+    if not text and len(unclear) > 1 and not s.decisions.partners:
+        return None  # the student gets the score, and the question about each submitter stays open
+    candidates = [submitter for submitter in unclear if not text or submitter.is_called(text)]
     if len(candidates) != 1:
         options = " or ".join(f"--for {shlex.quote(submitter.key)}" for submitter in unclear)
         raise GradingError(f"say which submitter of {s.name} you mean: {options}")

@@ -175,7 +175,7 @@ NICKNAMES = "  - :name: Addy\n  - :name: Benny\n"
 def test_each_unclear_submitter_takes_one_assign_until_the_group_changes(export):
     export.write(METADATA, entry(2001, CY + NICKNAMES))
     export.grade("--roster=class.csv")
-    for answer, questions in [("0101", 1), ("ada@x.example", 1), ("102 --for=Benny", 0), ("102", 0)]:
+    for answer, questions in [("102", 2), ("0101", 2), ("102 --for=Benny", 1), ("0101 --for=Addy", 0)]:
         assert export.run("assign", "out", "fox", *answer.split()).count("does not get the score") == questions
     export.write(METADATA, entry(2001, CY.replace("Fox", "M. Fox") + NICKNAMES))
     export.grade()
@@ -234,6 +234,47 @@ def test_staff_chooses_the_attempt_if_an_export_may_be_old(export, folder, remov
     export.write(f"{folder}/submission_metadata.yml", entry(3000, CY, LATER))
     export.grade(files=f"{folder}/*")
     assert export.upload()["Cý Fox"] == "10"
+
+
+def grade_earlier_attempt(export, other_entries=""):
+    """Grade an export that has a passing attempt of Cy in place of the later, failing one."""
+    export.write("b/submission_7/raft.py", PASSES)
+    export.write("b/submission_metadata.yml", entry(7, CY, EARLY) + other_entries)
+    return export.grade(files="b/*")
+
+
+def test_old_export_does_not_win_because_the_graded_files_are_gone(export):
+    export.grade("--roster=class.csv")
+    shutil.rmtree("in")
+    assert "not the active attempt" in grade_earlier_attempt(export)
+    assert "Cý Fox" not in export.upload()
+
+
+def test_old_export_does_not_undo_remove(export):
+    export.grade("--roster=class.csv")
+    export.run("remove", "out", "fox")
+    grade_earlier_attempt(export)
+    assert "Cý Fox" not in export.upload()
+
+
+def test_decisions_about_the_student_hold_for_both_attempts(export):
+    export.grade("--roster=class.csv", "--late=fox", files="in/*102")
+    export.run("assign", "out", "fox", "0101")
+    grade_earlier_attempt(export)
+    assert export.upload() == {}
+    export.run("remove", "out", "Cý_Fox")
+    assert export.upload() == {"Ada Bos": "5"}
+
+
+def test_only_a_certainly_later_export_overrules_the_choice_of_an_attempt(export):
+    export.grade("--roster=class.csv")
+    grade_earlier_attempt(export)
+    export.run("remove", "out", "b-Cý_Fox")
+    grade_earlier_attempt(export, entry(2001, ADA + BEN))
+    assert export.upload()["Cý Fox"] == "0"
+    for _ in range(2):
+        grade_earlier_attempt(export, entry(2002, ADA + BEN, LATER))
+        assert export.upload()["Cý Fox"] == "10"
 
 
 def test_namesake_with_another_id_and_address_is_asked_about(export):
