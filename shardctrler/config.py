@@ -135,5 +135,8 @@ class Config(ServiceConfig):
             owners = enumerate(zip(configs[0].Shards, configs[1].Shards, strict=False))
             if moves := [f"{shard} ({old} -> {new})" for shard, (old, new) in owners if old != new]:
                 facts = f"the owners differ for the shards {', '.join(moves)}; {facts}"
+            gids = [list(config.Groups) for config in configs]
+            if not moves and set(gids[0]) != set(gids[1]):  # a report may cut the long configurations
+                facts = f"the gids are {gids[0]} and {gids[1]}; {facts}"
         self._trial.rejected = configs
         self.fail(message, facts, kind="wrong result")

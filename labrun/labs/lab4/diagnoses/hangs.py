@@ -70,8 +70,8 @@ def _shard_has_not_arrived(
     links = _calls_between_groups(trial)
     current = [calls for calls in links if (calls[-1].returned or trial.end) > trial.end - LATELY][:MAX_LINKS]
     fetched = {group: _newest_fetched(trial, group) for group in groups if group.leader is not None}
-    behind = [f"{group.name} only {number}" for group, number in fetched.items() if number < newest]
-    said = [f"the controller has {counted(newest, 'configuration')}, and has sent {joined(behind)}"] if behind else []
+    behind = [f"{group.name} last fetched number {number}" for group, number in fetched.items() if number < newest]
+    said = [f"the newest configuration is {newest}, but {joined(behind)}"] if behind else []
     if current:
         said.append(f"the groups still call each other: {'; '.join(_describe_link(trial, calls) for calls in current)}")
     elif behind and links:
