@@ -236,6 +236,14 @@ def test_staff_chooses_the_attempt_if_an_export_may_be_old(export, folder, remov
     assert export.upload()["Cý Fox"] == "10"
 
 
+def test_students_with_the_same_placeholder_id_keep_their_own_submissions(export):
+    export.write(METADATA, entry(2001, ADA.replace("0101", "none")))
+    export.grade()
+    export.write(METADATA, entry(102, CY.replace("103", "none"), LATER))
+    export.grade()
+    assert export.scores() == {"Ada_Bos": 10, "Cý_Fox": 0}
+
+
 def grade_earlier_attempt(export, other_entries=""):
     """Grade an export that has a passing attempt of Cy in place of the later, failing one."""
     export.write("b/submission_7/raft.py", PASSES)
