@@ -244,6 +244,16 @@ def test_students_with_the_same_placeholder_id_keep_their_own_submissions(export
     assert export.scores() == {"Ada_Bos": 10, "Cý_Fox": 0}
 
 
+def test_assign_ends_if_a_student_with_the_same_placeholder_id_takes_over(export):
+    export.write("class.csv", "Name\nAda Bos\nBen Eng\nCý Fox\n")
+    export.write(METADATA, entry(2001, ADA.replace("0101", "none")))
+    export.grade("--roster=class.csv")
+    export.run("assign", "out", "ada", "Ben Eng")
+    export.write(METADATA, entry(2001, CY.replace("103", "none")))
+    export.grade()
+    assert export.upload() == {"Cý Fox": "10"}
+
+
 def grade_earlier_attempt(export, other_entries=""):
     """Grade an export that has a passing attempt of Cy in place of the later, failing one."""
     export.write("b/submission_7/raft.py", PASSES)
