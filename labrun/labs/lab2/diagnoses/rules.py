@@ -24,7 +24,7 @@ def broken_rule(trial: TrialIndex) -> Iterator[Finding]:
         question = _ask_about_restart(trial, finding) or finding.question
         places = _readers_of_newer_term(trial, finding)
         if finding.kind == "leader lacks a committed entry" and not trial.has_field("vote", "lastlogterm"):
-            question = "RequestVote has no LastLogTerm, so how does a voter compare logs (section 5.4.1)?"
+            question = "no field is recognised as LastLogTerm, so how does a voter compare logs (section 5.4.1)?"
             places = [trial.places.handler("vote")]
         elif finding.kind == "two leaders in GetState" and not _have_asked_for_votes(trial, finding.events):
             question = "one of them had never asked for votes; is GetState right?"
