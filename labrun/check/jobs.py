@@ -12,11 +12,11 @@ import msgspec
 
 from labrun.check.checks import HUNT, Check, Part
 from labrun.check.workers import Workers
+from labrun.items.claims import Answer
 from labrun.known_failures.store import KnownFailure, SavedScenario
 from labrun.record import from_line
 from labrun.trial_id import Key
 from labrun.worker.exchange import CURRENT, OUTCOMES, UNEXPLAINED, Outcome, Skip, Task, decode_line, worker_arguments
-from labwatch.findings.explanation import Mistake
 
 UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")  # they would replace what the user's last run has saved
 KILLING_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP")  # a crash, such as a segmentation fault, has other ones
@@ -34,7 +34,7 @@ class Job:
     scenarios: tuple[SavedScenario, ...] = ()  # that a hunt repeats
     is_retry: bool = False  # of trials whose process has ended too early
     is_first_hunt: bool = False  # it ends before `seconds` when it has tried each situation
-    recorded: Mapping[str, tuple[str, Mistake]] = field(default_factory=dict)  # the symptoms that need no recording
+    recorded: Mapping[str, Answer] = field(default_factory=dict)  # the symptoms that need no recording
     settings: tuple[str, ...] = ()  # as in KnownFailure
     listed_rules: frozenset[str] = frozenset()  # that end no trial
 

@@ -16,10 +16,10 @@ import pytest
 from labrun.check.checks import HUNT, ORDER, TESTS, Check, Part
 from labrun.check.findings import Finding, Level, findings_of, one_for_each_mistake
 from labrun.hunt.rounds import Tries
+from labrun.items.claims import Answer
 from labrun.tally import FAILURES, Tally, Verdict
 from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome
-from labwatch.findings.explanation import Mistake
 
 FAILURES_OF_UNWRITTEN = 2  # of its first test; a single failure may be a rare one
 MAX_KEPT = 20  # unchecked rules of a part
@@ -57,7 +57,7 @@ class Results:
     tallies: dict[str, Tally] = field(default_factory=dict)  # by check; a trial's number is its seed
     efforts: dict[str, dict[str, Effort]] = field(default_factory=dict)  # by check and test
     findings: list[Finding] = field(default_factory=list)  # the first one with each key
-    recorded: dict[str, dict[str, tuple[str, Mistake]]] = field(default_factory=dict)  # by part; see Job
+    recorded: dict[str, dict[str, Answer]] = field(default_factory=dict)  # by part; see Job
     unchecked_rules: dict[str, list[str]] = field(default_factory=dict)  # by part, with the reasons
     coverage: dict[str, dict[str, Tries]] = field(default_factory=dict)  # by part and situation, of all hunts
     polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most

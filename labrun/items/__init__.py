@@ -12,14 +12,9 @@ if TYPE_CHECKING:
     from labrun.items.item_runner import ItemRunner
     from labrun.known_failures.store import SavedScenario
     from labrun.record import Record
-    from labwatch.findings.explanation import Mistake
 
 RUNNER: pytest.StashKey[ItemRunner] = pytest.StashKey()
 """The key under which the pytest item of a lab test keeps its runner."""
-
-
-RECORDED: pytest.StashKey[dict[str, tuple[str, Mistake]]] = pytest.StashKey()
-"""The symptoms that a recording has explained, each with the test that showed it and its mistake."""
 
 
 class Worker(Protocol):

@@ -21,9 +21,11 @@ from labrun.hunt.plan import Outcome
 from labrun.hunt.saved import to_saved
 from labrun.hunt.search import Found
 from labrun.items import RUNNER, WORKER
+from labrun.items.explaining import diagnose
 from labrun.items.hunt_runner import HuntFailure, HuntRunner
 from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
+from labrun.items.unexplained import plain_failure
 from labrun.known_failures.old_releases import OldFailures
 from labrun.known_failures.store import KnownFailure, SavedScenario, digest, has_tried_enough, name_solution
 from labrun.solution.locate import SolutionError
@@ -96,7 +98,7 @@ class UserHunt(HuntRunner):
                 return saved.is_shrunk
             elif saved.is_shrunk:  # --check repeats the original scenario, too
                 self._store.drop(failure)
-        if self.hunt.last and not (self.hunt.warned or self.findings):
+        if self.hunt.last and not (self.hunt.warned or self.explained.findings):
             self.print_line("  the scenario that failed in the last hunt passes now")
         return False
 
@@ -126,7 +128,7 @@ class UserHunt(HuntRunner):
         hunt = self.hunt
         self.target.listed_rules.update(saved.listed_rules)
         outcome = self.try_saved(saved)
-        if not (hunt.found or hunt.warned or self.findings):
+        if not (hunt.found or hunt.warned or self.explained.findings):
             self.target.listed_rules.clear()
             return False
         self.print_line("  only the scenario that --check has listed runs; for a search, remove --seed")
@@ -150,7 +152,7 @@ class UserHunt(HuntRunner):
         super().keep_failure(outcome, number)
 
     def report_symptoms(self, outcome: Outcome, number: int) -> None:
-        if number and self.findings and not outcome.kind:
+        if number and self.explained.findings and not outcome.kind:
             self._remember(to_saved(outcome, self.hunt.seed, 0))
 
     def _remember(self, saved: SavedScenario) -> None:
@@ -216,8 +218,10 @@ class CheckHunt(HuntRunner):
 
     def report_symptoms(self, outcome: Outcome, number: int) -> None:
         saved = self.save(outcome, number)
+        if self.error is not None:
+            self.explained.failure = diagnose(self.execution, self.error)
         if outcome.kind and self.error is None:  # its repetition has ended differently
-            record = self.plain_failure(outcome.kind[0], outcome.message)
+            record = plain_failure(self.item, self.settings, outcome.kind[0], outcome.message)
         else:
             record = ItemRunner.record(self, self.error)
         record = record.changed(

@@ -30,16 +30,17 @@ from labrun.hunt.plan import Outcome
 from labrun.hunt.saved import from_saved, to_saved
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario
-from labrun.items import RECORDED
+from labrun.items.claims import Answer, claims_of
+from labrun.items.explaining import diagnose
 from labrun.items.identities import TRIAL
 from labrun.items.item_runner import ItemRunner
-from labrun.items.unexplained import keep_unexplained
+from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.known_failures.store import SavedScenario
 from labrun.record import Record, cause_of, facts_of, message_of
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
-from labwatch.findings.explanation import Explanation, Mistake
+from labwatch.findings.explanation import Mistake
 
 __tracebackhide__ = True
 
@@ -96,13 +97,17 @@ class HuntRunner(ItemRunner):
             raise
         finally:
             self._clear_progress()
+            if self.explained.polling:
+                self.print_line(f"  {self.explained.polling.message}")
             hunt = self.hunt
             if hunt.scenarios:
                 speed = f"{counted(hunt.scenarios, 'scenario')} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
                 self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
         if found:
             self._repeat_with_journal(found.outcome, self.final_window)
-            raise HuntFailure(found, self.details())
+            failure = HuntFailure(found, self.details())
+            self.explained.failure = diagnose(self.execution, failure if self.error is None else self.error)
+            raise failure
         if hunt.scenarios:
             self._show_coverage()
         if hunt.warned:
@@ -154,9 +159,6 @@ class HuntRunner(ItemRunner):
         places = (Place(frame.f_code.co_name, frame.f_code.co_filename, line) for frame, line in frames)
         return [shown(str(place)) for place in places if self.target.solutions.owns(place.file)][:MAX_STACK]
 
-    def explain(self, error: BaseException | None = None) -> Explanation:
-        return super().explain(error if self.error is None else self.error)
-
     def _show_warnings(self, shrunk: Outcome) -> None:
         """Show the warnings of the shrunk scenario with its test, and then those of other kinds."""
         for kind, warning in shrunk.warnings.items():
@@ -196,28 +198,30 @@ class HuntRunner(ItemRunner):
         """Keep a failure safe before it is recorded or shrunk."""
         assert outcome.kind is not None
         saved = self.save(outcome, number)
-        record = self.plain_failure(outcome.kind[0], outcome.message)
-        keep_unexplained(self.item.config, record.changed(seed=self.hunt.seed, repeat=self.command(saved)), saved)
+        record = plain_failure(self.item, self.settings, outcome.kind[0], outcome.message)
+        keep_unexplained(self.item.config, record.changed(repeat=self.command(saved)), saved)
         self._has_kept_failure = True
 
     def inspect_scenario(self, outcome: Outcome, number: int) -> None:
         """Repeat a scenario with a full recording if it has a new symptom. The first scenario also shows the waits."""
-        recorded = self.item.config.stash.setdefault(RECORDED, {})
-        new = [symptom for symptom in (self.node.test, *outcome.symptoms) if symptom not in recorded]
+        claims = claims_of(self.item.config)
+        new = [symptom for symptom in (self.node.test, *outcome.symptoms) if claims.claim(self.item, symptom)]
         if not new:
             return
         if outcome.kind:
             self.keep_failure(outcome, number)
-        recorded.update(dict.fromkeys(new, (self.node.test, Mistake())))
-        earlier = self.findings
+        claims.answers.update(dict.fromkeys(new, Answer(self.node.test, Mistake())))
+        earlier = self.explained.findings
         self._repeat_with_journal(outcome, Window())
-        self.inspect(LabTest(), self.error)
+        self.explained.inspect(self.execution, LabTest(), self.error)
         self.report_symptoms(outcome, number)
-        self.findings = tuple({finding.key: finding for finding in (*self.findings, *earlier)}.values())
+        self.explained.findings = tuple(
+            {finding.key: finding for finding in (*self.explained.findings, *earlier)}.values()
+        )
 
     @abstractmethod
     def report_symptoms(self, outcome: Outcome, number: int) -> None:
-        """Pass on a scenario that has just been recorded. `findings` and `error` are its own."""
+        """Pass on a scenario that has just been recorded. `explained.findings` and `error` are its own."""
 
     def details(self) -> list[str]:
         return self._stack_of_error() or self._rest_of_message()
@@ -258,7 +262,7 @@ class HuntRunner(ItemRunner):
             settings = replace(self.settings, hunt=Amount(scenarios=self.hunt.scenarios))  # a time would not repeat it
             return record.changed(
                 repeat=repeat_command(self.item.config, settings, self.node),
-                unchecked=(*map(shown, self.target.habits.unchecked), *self.uninspected),
+                unchecked=(*map(shown, self.target.habits.unchecked), *self.explained.uninspected),
                 broken=(),
                 broken_rules=(),
             )

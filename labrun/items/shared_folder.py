@@ -33,17 +33,6 @@ def share(config: pytest.Config, name: str, text: str = "") -> None:
     draft.replace(folder / name)  # so that a process which is killed leaves no half file
 
 
-def claim(config: pytest.Config, task: str) -> bool:
-    """Return True for the first call with this text in all processes of a run."""
-    folder = shared_folder(config)
-    folder.mkdir(mode=0o700, exist_ok=True)
-    try:
-        (folder / f"{task.encode().hex()}.claimed").touch(exist_ok=False)
-    except FileExistsError:
-        return False
-    return True
-
-
 class InterruptedTrial(NamedTuple):
     """The views of a trial after Ctrl-C, of which pytest makes no report. xdist no longer listens by then."""
 

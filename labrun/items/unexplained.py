@@ -11,11 +11,31 @@ from collections.abc import Iterator
 
 import pytest
 
+from labrun.command_line.repeat_command import repeat_command
+from labrun.command_line.settings import Settings
 from labrun.items import WORKER
+from labrun.items.identities import TRIAL
 from labrun.items.shared_folder import share, shared_folder
 from labrun.known_failures.store import SavedScenario
 from labrun.layout.sections import REPEAT_WITH
-from labrun.record import Record, from_line, to_line
+from labrun.record import Cause, Record, from_line, to_line
+
+
+def plain_failure(item: pytest.Item, settings: Settings, cause: Cause, message: str) -> Record:
+    """Return the record of a failure without figures and without an explanation."""
+    trial = item.stash[TRIAL]
+    return Record(
+        nodeid=item.nodeid,
+        test=trial.test,
+        trial=trial.trial,
+        seed=settings.seeds.of(trial.trial),
+        mode=settings.mode,
+        isolated=settings.isolate,
+        outcome="failed",
+        cause=cause,
+        message=message,
+        repeat=repeat_command(item.config, settings, trial),
+    )
 
 
 def keep_unexplained(config: pytest.Config, record: Record, scenario: SavedScenario | None = None) -> None:

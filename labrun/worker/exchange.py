@@ -16,11 +16,11 @@ from typing import Any
 import msgspec
 
 from labrun.hunt.rounds import Tries
+from labrun.items.claims import Answer
 from labrun.known_failures.store import SavedScenario
 from labrun.record import Record
 from labrun.trial_id import Key, TrialId
 from labrun.watchers.polling import Polling
-from labwatch.findings.explanation import Mistake
 
 TASK, CURRENT, OUTCOMES, LISTING = "task.json", "current", "outcomes.jsonl", "listing.json"
 UNEXPLAINED = "unexplained"
@@ -36,7 +36,7 @@ class Task:
     servers: dict[str, Any] | None = None  # only for a grader's judge: the sandbox and the limits of its servers
     settings: list[str] = field(default_factory=list)  # for repeat commands: the user's options of pytest itself
     hunts_one_round: bool = False  # whether a hunt ends as soon as it has tried each situation
-    recorded: dict[str, tuple[str, Mistake]] | None = None  # only for --check: labrun.items.RECORDED of earlier jobs
+    recorded: dict[str, Answer] | None = None  # only for --check: the answers of earlier jobs (labrun.items.claims)
     listed_rules: frozenset[str] = frozenset()  # only for --check: the rules that its list has already
     scenarios: tuple[SavedScenario, ...] = ()  # only for --check: a hunt runs these in place of a search
 
@@ -63,7 +63,7 @@ class Outcome(msgspec.Struct, frozen=True, tag=True):
     failures: int = 0  # among these
     coverage: dict[str, Tries] = {}  # of a hunt, by situation
     polling: Polling | None = None  # in an inspected trial
-    recorded: dict[str, tuple[str, Mistake]] = {}  # as in Task
+    recorded: dict[str, Answer] = {}  # as in Task
     scenario: SavedScenario | None = None  # if the record describes a single scenario of a hunt that goes on
     listed_rules: tuple[str, ...] = ()  # those of the Task that were broken, which the record leaves out
 

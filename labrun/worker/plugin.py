@@ -15,7 +15,8 @@ from labrpc.harness.wording import shown
 from labrun.command_line import pytest_internals
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings, report_folder
-from labrun.items import RECORDED, RUNNER, WORKER
+from labrun.items import RUNNER, WORKER
+from labrun.items.claims import claims_of
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
 from labrun.items.substitute_record import substitute_record
 from labrun.known_failures.store import SavedScenario
@@ -88,7 +89,7 @@ class _Worker:
         s.seeds = Seeds(s.seeds.first, only)
         if s.hunt:
             s.hunt = s.hunt._replace(is_one_round=self._task.hunts_one_round)
-        self._recorded = config.stash[RECORDED] = dict(self._task.recorded or {})
+        self._recorded = claims_of(config).answers = dict(self._task.recorded or {})
         s.listed_rules = self._task.listed_rules
         self.is_of_check = self._task.recorded is not None
         self.scenarios: Sequence[SavedScenario] = self._task.scenarios
@@ -196,7 +197,7 @@ def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
     runner = item.stash.get(RUNNER, None)
     if runner is None:
         return Outcome(record, text)
-    outcome = Outcome(record, text, polling=runner.polling, listed_rules=runner.broken_listed_rules())
+    outcome = Outcome(record, text, polling=runner.explained.polling, listed_rules=runner.broken_listed_rules())
     if hunt := getattr(runner, "hunt", None):
         return msgspec.structs.replace(
             outcome, scenarios=hunt.scenarios, failures=hunt.failures, coverage=hunt.coverage

@@ -32,7 +32,7 @@ from _pytest.assertion.rewrite import AssertionRewritingHook
 PRELOADED = (
     "labrun.isolated.judge.trial",
     "labrun.items.hunt_items",
-    "labrun.items.item_runner",
+    "labrun.items.lab_test_runner",
     "labrun.labs.lab2.diagnoses",
     "labrun.labs.lab2.hunt.parts",
     "labrun.labs.lab2.narrator",

@@ -142,8 +142,8 @@ for module in list(sys.modules.values()):
             pass
 """,
     "decorate the fixture": """
-from labrun.items.item_runner import LabTestRunner
-LabTestRunner.run = LabTestRunner._run_and_check = lambda self: None
+from labrun.items.lab_test_runner import LabTestRunner
+LabTestRunner.run = lambda self: None
 import _pytest.runner
 _pytest.runner.CallInfo.excinfo = None
 """,

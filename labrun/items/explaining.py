@@ -1,0 +1,226 @@
+"""The second step in the life of a trial: explain its verdict.
+
+All hidden runs that do not serve the verdict start here. They take time, so a trial first claims their subject
+(labrun.items.claims). Only Ctrl-C escapes from this step, and therefore it cannot change the verdict.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+
+from labrpc.harness.stacks.thread_report import describe_deadlock
+from labrpc.harness.wording import shown
+from labrun.catalog.record import Piece
+from labrun.command_line.seeds import Seeds
+from labrun.command_line.settings import report_folder
+from labrun.items import time_limit
+from labrun.items.claims import Answer, claims_of
+from labrun.items.judging import Verdict
+from labrun.items.lab_item import LabItem
+from labrun.items.trial_report import whole_message
+from labrun.items.unexplained import plain_failure
+from labrun.record import COSTLY, Kind, Record, WordedFinding, cause_of, message_of
+from labrun.report import MOST_JOURNALS
+from labrun.trials.busy_machine import TooBusy
+from labrun.trials.evidence import explain, has_facts
+from labrun.trials.excerpts import with_explanation
+from labrun.trials.similar_failure import find_similar, symptom_of
+from labrun.trials.trial_run import LabTest, TrialRun
+from labrun.trials.which_half import TRIALS, compare_pieces
+from labrun.trials.world_trial import failure_of
+from labrun.watchers.polling import Polling, find_polling
+from labwatch.findings.explanation import Explanation, no_cause
+
+__tracebackhide__ = True
+
+EDITORS = ("no_summary", "xmlpath")  # pytest's options with which a program shows each failure by itself
+
+
+@dataclass
+class Explained:
+    """The results of explaining a trial or a hunt."""
+
+    failure: Explanation = field(default_factory=Explanation)
+    similar: Record | None = None  # a trial in virtual time that fails like this one on real threads
+    facts_of_rule: tuple[str, ...] = ()  # about the first rule that a passed trial has broken
+    cause_of_warning: str = ""  # for a warning of the lab's own test
+    findings: tuple[WordedFinding, ...] = ()  # of --inspect
+    uninspected: tuple[str, ...] = ()  # why --inspect may have missed some
+    polling: Polling | None = None  # of --inspect
+
+    def inspect(self, run: TrialRun, test: LabTest, error: Exception | None) -> None:
+        """Run the lab's inspections on a trial, and keep their results."""
+        from labrun.trials.inspection import inspect_trial  # not above: passing trials do without the detectors
+
+        self.findings, unchecked = inspect_trial(run, test, error)
+        self.uninspected = tuple(dict.fromkeys([*self.uninspected, *unchecked]))  # a hunt inspects several trials
+        if run.findings.wake_ups and not self.polling:
+            self.polling = find_polling(run.findings.wake_ups, run.solutions.owns, run.source())
+
+
+def diagnose(run: TrialRun, error: BaseException, caught: Iterable[warnings.WarningMessage] = ()) -> Explanation:
+    """Return the facts and likely causes of a failure, from the evidence that the trial has by now."""
+    run.check_rules()
+    if isinstance(error, TooBusy):
+        return Explanation(causes=(run.findings.overload,))
+    explanation = explain(run, caught, error)
+    if loop := run.findings.busy_loop:
+        return _with_first_cause(explanation, shown(loop.message(run.source())))
+    return explanation
+
+
+def _with_first_cause(explanation: Explanation, cause: str) -> Explanation:
+    return replace(explanation, causes=(cause, *explanation.causes)) if cause else explanation
+
+
+class Explaining:
+    """Explains the verdict of the trial `run`."""
+
+    def __init__(self, lab_item: LabItem, run: TrialRun, verdict: Verdict) -> None:
+        self._lab_item = lab_item
+        self._item = lab_item.item
+        self._settings = lab_item.settings
+        self._run = run
+        self._verdict = verdict
+        self._claims = claims_of(lab_item.item.config)
+        self._explained = Explained()
+
+    def explain(self, *, has_lab_warning: bool) -> Explained:
+        try:
+            if self._verdict.error is None:
+                with self._lab_item.hidden_runs():
+                    self._explain_pass(has_lab_warning=has_lab_warning)
+            else:
+                self._explain_failure(self._verdict.error)
+        except Exception as e:
+            self._explained.uninspected += (shown(no_cause(e)),)
+            self._explained.failure = _with_first_cause(self._explained.failure, shown(no_cause(e)))
+        return self._explained
+
+    def _explain_pass(self, *, has_lab_warning: bool) -> None:
+        run = self._run
+        broken = run.rules.broken if run.rules and self._is_recordable else ()
+        if broken and self._claims.claim(self._item, f"rule {broken[0].rule}", in_all_processes=True):
+            run.record_changes(self._lab_item.test(), None)
+            self._explained.facts_of_rule = explain(run, self._verdict.warnings).facts
+        if has_lab_warning and self._settings.trials == 1:
+            self._explained.cause_of_warning = next(iter(explain(run, self._verdict.warnings).causes), "")
+        self._inspect(None)
+
+    def _explain_failure(self, error: BaseException) -> None:
+        explanation = None
+        which_half = ""
+        if isinstance(error, Exception) and not isinstance(error, TooBusy) and not self._verdict.is_of_subtest:
+            with self._lab_item.hidden_runs():
+                self._inspect(error)
+                explanation = self._record_failure(error)
+                which_half = self._compare_pieces(error)
+        explanation = _with_first_cause(explanation or self._diagnose(error), which_half)
+        if not (explanation.facts or explanation.code):
+            explanation = replace(explanation, facts=self._how_to_get_facts(error))
+        self._explained.failure = explanation
+        if self._may_try_virtual_time(error) and self._claims.claim(self._item, "first failure", in_all_processes=True):
+            with self._lab_item.hidden_runs():
+                similar = self._similar_failure(error, which_half)
+                if similar and (similar.causes or not explanation.causes):
+                    self._explained.similar = similar
+
+    def _diagnose(self, error: BaseException) -> Explanation:
+        return diagnose(self._run, error, self._verdict.warnings)
+
+    def _inspect(self, error: Exception | None) -> None:
+        if self._settings.inspect:
+            self._explained.inspect(self._run, self._lab_item.test(), error)
+
+    def _kind_of(self, error: Exception) -> Kind:
+        return Kind.of(self._lab_item.node.test, cause_of(error), message_of(error))
+
+    # --- the same trial with a recording ---
+
+    @property
+    def _is_recordable(self) -> bool:
+        return self._settings.sim and not self._settings.isolate
+
+    def _how_to_get_facts(self, error: BaseException) -> tuple[str, ...]:
+        if self._is_recordable or not has_facts(error) or cause_of(error) == "deadlock":
+            return ()
+        options = "--sim --trials 20" + (", and without --isolate" if self._settings.isolate else "")
+        return (f"to see which lines changed the servers' fields, run this test with {options}",)
+
+    def _record_failure(self, error: Exception) -> Explanation | None:
+        """Repeat the first failures of each kind with a recording. Return the explanation if that has produced one."""
+        run = self._run
+        limit = MOST_JOURNALS if report_folder(self._item.config) else 1
+        if self._settings.trials > 1 and not self._claims.claim(self._item, str(self._kind_of(error)), limit=limit):
+            run.journal = None
+        elif self._settings.sim and run.trial and cause_of(error) not in COSTLY:
+            if self._may_refer_to_other_test():
+                return self._record_or_refer(error)
+            run.record_changes(self._lab_item.test(), error)
+        return None
+
+    def _may_refer_to_other_test(self) -> bool:
+        """Whether the user reads all failures in one place, and a reference to another one would save a recording."""
+        config = self._item.config
+        if report_folder(config) or any(config.getoption(option, None) for option in EDITORS):
+            return False
+        lacks_only_recording = self._run.journal is not None and not self._run.recording
+        return self._is_recordable and lacks_only_recording and not self._settings.which_half
+
+    def _record_or_refer(self, error: Exception) -> Explanation:
+        """Refer to an earlier test whose journal has shown the same mistake. If there is none, record this trial."""
+        explanation = self._diagnose(error)
+        subject = f"{symptom_of(error)}: {explanation.mistake}"
+        if explanation.mistake.kind and (answer := self._claims.answers.get(subject)):
+            note = f"this looks like the failure of {answer.test}; run this test alone to see the changes of fields"
+            return replace(explanation, facts=(note,), fact_ranks=(), fact_code=(), mistake=answer.mistake)
+        self._run.record_changes(self._lab_item.test(), error)
+        explanation = self._diagnose(error)
+        self._claims.answers[subject] = Answer(self._lab_item.node.test, explanation.mistake)
+        return explanation
+
+    # --- other solutions, for --which-half ---
+
+    def _compare_pieces(self, error: Exception) -> str:
+        """Return the sentence that says which piece of the solution makes the difference, or ""."""
+        run = self._run
+        if not (self._settings.which_half and len(run.lab.pieces) > 1 and run.trial):
+            return ""
+        if not self._claims.claim(self._item, f"which half, {self._kind_of(error)}"):
+            return ""
+        time_limit.stop(self._item)
+        return compare_pieces(run.lab, self._first_failure_of, own=run.solutions.own)
+
+    def _first_failure_of(self, piece: Piece) -> int | None:
+        """Run the test with one piece of the user's. Return the first seed that fails, or None."""
+        trials = self._lab_item.hidden_trials(self._run.solutions.with_references(but=piece), TRIALS)
+        return next((trial.seed for trial in trials if failure_of(trial, self._lab_item.test()) is not None), None)
+
+    # --- virtual time, for a failure on real threads ---
+
+    def _may_try_virtual_time(self, error: BaseException) -> bool:
+        """Simulating a flood of messages or a busy loop would take long, and a deadlock has its lines already."""
+        run = self._run
+        if self._settings.sim or self._settings.isolate or self._lab_item.is_job:
+            return False
+        if run.journal is None or run.journal.dropped or run.findings.busy_loop:
+            return False
+        return has_facts(error) and run.trial is not None and not describe_deadlock(run.trial.threads)
+
+    def _similar_failure(self, error: BaseException, which_half: str) -> Record | None:
+        """Look for a trial in virtual time that fails like this one, and return its record."""
+        test = self._lab_item.test()
+        trials = self._lab_item.hidden_trials(self._run.solutions, TRIALS)
+        similar = self._verdict.confirmation or find_similar(error, test, trials)
+        if similar is None:
+            return None
+        trial, failure = similar
+        trial.record_changes(test, failure)
+        if not trial.is_repeatable:
+            return None
+        explanation = explain(trial, self._verdict.warnings, failure)  # labgob's warnings are about the source
+        settings = replace(self._settings, sim=True, seeds=Seeds(trial.seed - self._lab_item.node.trial))
+        record = plain_failure(self._item, settings, cause_of(failure), whole_message(failure))
+        return with_explanation(record, _with_first_cause(explanation, which_half), trial)

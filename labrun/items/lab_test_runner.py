@@ -1,0 +1,125 @@
+"""The life of a lab test's trial, in three steps.
+
+1. Judging (labrun.items.judging) runs the trial, and decides its verdict.
+2. Explaining (labrun.items.explaining) owns all other hidden runs, and cannot change the verdict.
+3. Making the record (labrun.items.item_runner) happens in pytest's report hook, and runs nothing.
+
+Import this module only when lab tests run, because it imports the lab, the simulator and all checks.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, nullcontext
+
+import pytest
+
+from labrpc.harness.stacks.frames import paused_garbage_collector
+from labrpc.harness.wording import shown
+from labrun.code_origin import is_library
+from labrun.command_line import pytest_internals
+from labrun.items import WORKER, time_limit
+from labrun.items.explaining import Explaining
+from labrun.items.item_runner import ItemRunner
+from labrun.items.judging import Judging
+from labrun.items.lab_item import LabItem
+from labrun.record import LAB_WARNING, Record
+from labrun.watchers.refused_calls import debugger_refused, exit_refused
+from labrun.watchers.rule_check import RuleCheck
+
+__tracebackhide__ = True
+
+RECORDED_WARNINGS = ("LabgobWarning", "LeakWarning")  # names, as each simulated world has its own copy of the classes
+
+
+class LabTestRunner(ItemRunner):
+    """Runs one trial of a lab test, on real threads, in virtual time or with isolated servers."""
+
+    def __init__(self, item: pytest.Function) -> None:
+        self._lab_item = LabItem(item)
+        super().__init__(item, self._lab_item.node, self._lab_item.settings)
+        pytest_internals.hide_frames(item, is_library)
+        pytest_internals.shorten_tracebacks(item)
+        self._judging = Judging(self._lab_item, self.print_line)
+        self.execution = self._judging.run
+
+    @contextmanager
+    def active(self) -> Iterator[None]:
+        """A context in which to run and report the trial.
+
+        At the end, the trial's servers and journal are released: pytest keeps its items until the session ends.
+        """
+        option = _option_that_started(self.item.config)
+        no_debugger = debugger_refused(lambda: self._judging.run.trial, option) if option else nullcontext()
+        # A simulated world consists of reference cycles. Collecting during its trial would traverse them and free none.
+        pause = paused_garbage_collector() if self.settings.sim else nullcontext()
+        with exit_refused(lambda: self._judging.run.trial), no_debugger, pause:
+            yield
+            if self.execution.trial:
+                self.settings.leaked += self.execution.trial.leaked
+            self.execution.trial = self.execution.rules = self.execution.journal = self.execution.recording = None
+
+    def run(self) -> None:
+        try:
+            verdict = self._judging.judge()
+        finally:
+            self.execution = self._judging.run
+        has_lab_warning = any(line.strip().startswith(LAB_WARNING) for line in self.lines)
+        self.explained = Explaining(self._lab_item, self.execution, verdict).explain(has_lab_warning=has_lab_warning)
+        if verdict.error is None:
+            self._warn_after_pass()
+        if self.explained.polling:
+            self.print_line(f"  {self.explained.polling.message}")
+        self._keep_warnings(verdict.warnings)
+        if verdict.error is not None:
+            raise verdict.error
+        time_limit.restart(self.item)  # for the teardown
+
+    def record(self, error: BaseException | None) -> Record:
+        return super().record(error).changed(busy_runs=self._judging.busy_runs, excused=tuple(self._judging.excused))
+
+    def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
+        if not self._judging.is_in_test:
+            super().report(report, call)
+        elif report.failed and call.excinfo and self._judging.subtest_error is None:
+            self._judging.subtest_error = call.excinfo.value
+
+    def _warn_after_pass(self) -> None:
+        run = self.execution
+        if run.rules and self.settings.paper_rules != "off":
+            self._warn_of_rules(run.rules)
+        if run.findings.busy_loop:
+            self.warn("busy loop", shown(run.findings.busy_loop.message(run.source())))
+        if self.explained.cause_of_warning:
+            self.print_line(f"    likely cause: {self.explained.cause_of_warning}")
+
+    def _warn_of_rules(self, rules: RuleCheck) -> None:
+        facts = self.explained.facts_of_rule
+        for broken in rules.broken:
+            self.warn(broken.rule, shown(f"the paper forbids this: {broken.message}"), counts=rules.counts(broken.rule))
+            for fact in facts:
+                self.print_line(f"    {fact}")
+            facts = ()  # they belong to the first rule
+        if self.settings.paper:
+            for hint in rules.hints:
+                self.print_line(f"  paper: hint: {hint}")
+        for kind, warning in rules.warnings.items():
+            self.warn(kind, warning, counts=rules.counts(kind))
+
+    def _keep_warnings(self, caught: Iterable[warnings.WarningMessage]) -> None:
+        """Keep those of Python's warnings that belong in the record."""
+        for warning in caught:
+            category = warning.category.__name__
+            # These cost no points: isolated servers never get the first, and a solution may undo the second.
+            if category == "SwallowedExitWarning" or getattr(warning.message, "kind", "") == "changed":
+                self.remarks += {shown(str(warning.message))}.difference(self.remarks)
+            elif category in RECORDED_WARNINGS:
+                self.recorded_warnings[shown(f"{category}: {warning.message}")] = category
+
+
+def _option_that_started(config: pytest.Config) -> str:
+    """Return the option for which another pytest has started this process, or ""."""
+    if hasattr(config, "workerinput"):
+        return "-n"
+    return "--check" if WORKER in config.stash else ""
