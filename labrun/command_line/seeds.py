@@ -1,10 +1,10 @@
-"""The seeds of a run: random, from `--seed S`, or from the previous run with `--seed last` and `--seed failed`."""
+"""The seeds of a run: random, from `--seed S`, or from earlier runs with `--seed last`, `--seed failed` and --lf."""
 
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, field
 
 import pytest
 
@@ -16,6 +16,7 @@ from labrun.trial_id import TrialId
 
 MAX_SEED = 2**31
 SAVED_SEED = "lab/seed"  # a key in pytest's cache
+FAILED_SEEDS = "lab/failed-seeds"  # another one; see Seeds.failed
 
 _RANDOM_SEED = pytest.StashKey[int]()
 _STORE = pytest.StashKey[KnownFailures]()
@@ -27,13 +28,21 @@ class Seeds:
 
     `first` is the seed of trial 0, and each further trial adds 1. With `--seed failed`, and in a worker of --check or
     of the grader, `only` has the trials that run, by the name or the address of their test (labrun.trial_id).
+
+    --lf repeats failures of several runs. So `failed` has the seed with which each trial has last failed.
     """
 
     first: int
     only: dict[str, list[int]] | None = None
+    failed: dict[str, int] = field(default_factory=dict)  # by `_name_of`
 
     def of(self, trial: int) -> int:
         return self.first + trial
+
+    def for_trial(self, trial: TrialId) -> Seeds:
+        """Return seeds whose `of` gives a repeated trial the seed with which it has failed."""
+        seed = self.failed.get(_name_of(trial))
+        return self if seed is None else Seeds(seed - trial.trial)
 
     def candidates(self, function: str) -> list[int]:
         """Return the trials in `only` that may belong to a test function, before pytest has made its cases."""
@@ -51,14 +60,26 @@ class Seeds:
         return any(trial.trial in self.only.get(test, ()) for test in (trial.test, trial.address))
 
 
+def _name_of(trial: TrialId) -> str:
+    return f"{trial.address} {trial.trial}"
+
+
+def last_failed(config: pytest.Config) -> list[str]:
+    """Return the node ids that --lf repeats; none without that option."""
+    return list(config.cache.get("cache/lastfailed", {})) if config.getoption("lf", False) else []
+
+
 def read_seeds(config: pytest.Config) -> Seeds:
-    """The seeds of a run. Without --seed, they are random, but the same at each call."""
+    """The seeds of a run. Without --seed and --lf, they are random, but the same at each call."""
     workerinput = getattr(config, "workerinput", None)
     if workerinput is not None:
         return Seeds(**workerinput["lab_seeds"])
     seed = get_option(config, "--seed")
     if seed is None:
-        return Seeds(config.stash.setdefault(_RANDOM_SEED, random.SystemRandom().randrange(MAX_SEED)))
+        new = config.stash.setdefault(_RANDOM_SEED, random.SystemRandom().randrange(MAX_SEED))
+        if not last_failed(config):
+            return Seeds(new)
+        return Seeds(config.cache.get(SAVED_SEED, new), failed=config.cache.get(FAILED_SEEDS, {}))
     if isinstance(seed, int):
         return Seeds(seed)
     cache = getattr(config, "cache", None)  # None with -p no:cacheprovider
@@ -70,7 +91,7 @@ def read_seeds(config: pytest.Config) -> Seeds:
     failed = known_failures(config).last_run()
     if not failed:
         raise pytest.UsageError("--seed failed: no trial failed in the previous run")
-    return Seeds(int(first), failed)
+    return Seeds(int(first), failed, cache.get(FAILED_SEEDS, {}))
 
 
 def known_failures(config: pytest.Config) -> KnownFailures:
@@ -84,7 +105,7 @@ def known_failures(config: pytest.Config) -> KnownFailures:
 
 
 def save_seeds(
-    config: pytest.Config, seeds: Seeds, selected: Iterable[TrialId] = (), records: Sequence[Record] = ()
+    config: pytest.Config, seeds: Seeds, selected: Sequence[TrialId] = (), records: Sequence[Record] = ()
 ) -> None:
     """Save the seed for `--seed last`, and for `--seed failed` the failed trials by the addresses of their tests.
 
@@ -103,3 +124,6 @@ def save_seeds(
             trials.add(record.trial)
     known_failures(config).set_last_run({test: sorted(trials) for test, trials in failed.items() if trials})
     cache.set(SAVED_SEED, seeds.first)
+    by_key = {record.key: record.seed for record in records if not record.passed}
+    if by_name := {_name_of(trial): by_key[trial.key] for trial in selected if trial.key in by_key}:
+        cache.set(FAILED_SEEDS, cache.get(FAILED_SEEDS, {}) | by_name)

@@ -38,6 +38,7 @@ from labrun.record import Mode
 from labrun.scoring import ExtendedRules
 from labrun.solution import locate
 from labrun.solution.locate import Solution
+from labrun.trial_id import TrialId
 from labrun.version import RELEASE
 
 if TYPE_CHECKING:
@@ -75,6 +76,9 @@ class Settings:
     is_graded: bool = False  # whether --extended-rules is given, as it is for every policy
     of_pytest: tuple[str, ...] = ()  # see pytest_settings.given_settings
     listed_rules: frozenset[str] = frozenset()  # in a job of --check: the rules that its list has already
+
+    def for_trial(self, trial: TrialId) -> Settings:
+        return replace(self, seeds=self.seeds.for_trial(trial)) if self.seeds.failed else self
 
     @property
     def solution(self) -> Solution:

@@ -74,7 +74,7 @@ class HuntRunner(ItemRunner):
 
     def __init__(self, item: pytest.Item) -> None:
         node = item.stash[TRIAL]
-        super().__init__(item, node, get_settings(item.config))
+        super().__init__(item, node, get_settings(item.config).for_trial(node))
         s = self.settings
         solutions = s.solutions.of(lab_of_part(node.part))
         self.target = Target(solutions, node.part, s.schedule, s.race_share, s.extended_rules, s.is_graded)

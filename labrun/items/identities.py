@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -50,6 +51,14 @@ def has_lab_fixture(user: pytest.Collector | pytest.Metafunc | pytest.Function) 
 def id_of_trial(trial: int) -> str:
     """Return the piece that a trial adds to the id of its item's parameters."""
     return f"trial{trial}"
+
+
+def trials_among(nodeids: Sequence[str], function: str) -> set[int]:
+    """Return the numbers of the trials that some node ids name, for the function with the node id `function`."""
+    if function in nodeids:  # its single trial, which would lose this id beside others
+        return set()
+    pattern = re.compile(rf"{re.escape(function)}\[.*\btrial(\d+)")
+    return {int(match[1]) for match in map(pattern.match, nodeids) if match}
 
 
 def identify(collected: Sequence[pytest.Item], selected: Sequence[pytest.Item]) -> None:

@@ -31,7 +31,7 @@ class LabItem:
     def __init__(self, item: pytest.Function) -> None:
         self.item = item
         self.node = trial_of(item)
-        self.settings = get_settings(item.config)
+        self.settings = get_settings(item.config).for_trial(self.node)
         if marker := item.get_closest_marker("hunt"):  # on a test that --hunt has written
             self.settings = hunt_test_settings(self.settings, marker)
         self.solutions = self.settings.solutions.of(lab_of_test(item.path, item.originalname, [self.node.part]))

@@ -53,7 +53,7 @@ class SelectedTrials:
         trials: dict[str, list[int]] = {}
         for nodeid, trial in self.selection.trials:
             if nodeid not in self._settled:
-                trials.setdefault(trial.test, []).append(seeds.of(trial.trial))
+                trials.setdefault(trial.test, []).append(seeds.for_trial(trial).of(trial.trial))
         tests: dict[tuple[int, ...], list[str]] = {}
         for test, missing in trials.items():
             tests.setdefault(tuple(missing), []).append(test)

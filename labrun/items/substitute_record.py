@@ -17,7 +17,7 @@ def substitute_record(
     config: pytest.Config, nodeid: str, trial: TrialId, cause: Cause = "exit", message: str = PROCESS_ENDED
 ) -> Record:
     """Return the record of a failed trial; by default, of one whose process has ended."""
-    s = get_settings(config)
+    s = get_settings(config).for_trial(trial)
     return Record(
         nodeid=nodeid,
         test=trial.test,

@@ -1,0 +1,29 @@
+"""Tests of the seeds with which --lf repeats trials."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+TESTS = """
+def test_one(make_config):
+    make_config(1).fail("a mistake")
+
+def test_two(make_config):
+    make_config(1).fail("a mistake")
+"""
+
+
+def seeds_of(lab, *options):
+    lab.run_quick("--sim", "--report=out", *options, source=TESTS)
+    return sorted(trial["seed"] for trial in json.loads(Path("out/results.json").read_text())["trials"])
+
+
+@pytest.mark.slow_except("-q")
+@pytest.mark.parametrize("option", ["-q", "--trials=2", "-n2"])
+def test_last_failed_repeats_the_seeds_of_several_runs(lab, option):
+    assert seeds_of(lab, "-ktest_one", "--trials=2", "--seed=100") == [100, 101]
+    assert seeds_of(lab, "-ktest_two", "--trials=2", "--seed=7") == [7, 8]
+    assert seeds_of(lab, "--lf", option) == [7, 8, 100, 101]
+    assert seeds_of(lab, "--seed=failed") == [7, 8, 100, 101]
+    assert seeds_of(lab, "--lf", "--seed=50") == [50, 50, 51, 51]
