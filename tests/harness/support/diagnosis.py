@@ -1,10 +1,12 @@
-"""Explain a trial as --sim does, and compare its likely causes with a solution's docstring (tools/check_causes.py)."""
+"""Get the likely causes of a trial, and compare them with a solution's docstring (tools/check_causes.py)."""
 
 from __future__ import annotations
 
 import ast
 import functools
+import json
 import re
+import tempfile
 import warnings
 from pathlib import Path
 from typing import NamedTuple
@@ -19,6 +21,23 @@ from labrun.solution.solutions import Solutions
 from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTrial
+from support.fork_server import run_module
+
+KEEP_RECORD = """
+import json, pathlib
+from labrun.items import RUNNER
+
+def pytest_runtest_teardown(item):
+    explanation = item.stash[RUNNER].explained.failure
+    pathlib.Path("record.json").write_text(json.dumps([messages[0], explanation.causes, explanation.kinds]))
+
+def pytest_runtest_logreport(report):
+    if report.when == "call":
+        messages.append(report.lab.message)
+
+messages = []
+"""
+"""A plugin that only watches: the output does not name the kinds of its causes."""
 
 
 class Diagnosed(NamedTuple):
@@ -71,9 +90,29 @@ def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True, record
     if recorded and error is not None and cause_of(error) not in COSTLY:
         trial.record_changes(LabTest(), error)
     explanation = explain(trial, seen, error)
-    for cause in explanation.causes:
-        assert not re.search(r"(?<!\.)[.?] (?!See )\w", cause), f"a cause has several sentences: {cause}"
+    _assert_single_sentences(explanation.causes)
     return Diagnosed(message, explanation.causes, explanation.kinds)
+
+
+def diagnose_as_student(path: Path, test: str, seed: int) -> Diagnosed:
+    """Run plain `pytest --sim`, and return the causes that it has printed."""
+    lab, file = lab_and_file_of(test)
+    piece = lab.subject if is_service(path) else lab.pieces[0]
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "keep_record.py").write_text(KEEP_RECORD)
+        options = f"{piece.option}={path}", "--sim", f"--seed={seed}", "-o", f"cache_dir={folder}/cache"
+        plugins = "-p", "keep_record", "-p", "no:hypothesispytest"
+        output = run_module("pytest", f"{file}::{test}", *options, *plugins, cwd=Path(folder)).stdout
+        found = Diagnosed(*json.loads(Path(folder, "record.json").read_text()))
+    for cause in found.causes:
+        assert "".join(cause.split())[:40] in "".join(output.split()), output
+    _assert_single_sentences(found.causes)
+    return found
+
+
+def _assert_single_sentences(causes: tuple[str, ...]) -> None:
+    for cause in causes:
+        assert not re.search(r"(?<!\.)[.?] (?!See )\w", cause), f"a cause has several sentences: {cause}"
 
 
 def read(path: Path) -> Raft:

@@ -15,7 +15,7 @@ from labgrade.base.errors import GradingError
 from labgrade.commands import gallery
 from labgrade.commands.gallery import FOLDERS, Bug, _contradiction, bugs
 from labrun.record import Record
-from support.diagnosis import Raft, diagnose, read, verdict
+from support.diagnosis import Raft, diagnose, diagnose_as_student, read, verdict
 from support.paths import SOLUTIONS
 
 SEEDS = 4
@@ -40,7 +40,7 @@ def broken_solutions() -> Iterator[Any]:
 
 
 @pytest.mark.slow_except(
-    "half_the_votes_are_enough", "commits_in_start", "executes_repeated_operations", "balances_at_random"
+    "half_the_votes_are_enough", "replies_in_an_undeclared_field", "executes_repeated_operations", "balances_at_random"
 )
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize(("solution", "bug"), list(broken_solutions()))
@@ -52,13 +52,13 @@ def test_broken_solution_is_caught_and_explained_as_its_docstring_says(
     is_frequent = bug is not None and bug.rate >= 0.5 and bug.part.startswith("2")  # a trial of lab 3 takes long
     to_catch = int(bug.rate * SEEDS) if bug and is_frequent else int(bug is not None)
     to_explain = bool(solution.expected or solution.messages) and solution.path.stem not in RARELY_EXPLAINED
-    is_sharded = bug is not None and bug.part == "4B"  # its causes need no recording, which would take long
     for seed in range(MOST_SEEDS):
         if is_frequent and seed == SEEDS:
             assert to_catch <= 0, f"caught too rarely in {SEEDS} trials"
-        trial = diagnose(
-            solution.path, solution.tests[0], seed, if_passed=False, recorded=to_explain and not is_sharded
-        )
+        if to_explain:
+            trial = diagnose_as_student(solution.path, solution.tests[0], seed)
+        else:  # with the causes that real threads would get
+            trial = diagnose(solution.path, solution.tests[0], seed, if_passed=False, recorded=False)
         assert verdict(solution, trial) != "wrong", (seed, trial)
         to_catch -= bool(bug and bug.is_caught(trial.message))
         to_explain &= verdict(solution, trial) != "correct"

@@ -1,6 +1,7 @@
 """Tests of the seeds with which --lf repeats trials."""
 
 import json
+import shutil
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ def test_two(make_config):
 
 
 def seeds_of(lab, *options):
+    shutil.rmtree("out", ignore_errors=True)
     lab.run_quick("--sim", "--report=out", *options, source=TESTS)
     return sorted(trial["seed"] for trial in json.loads(Path("out/results.json").read_text())["trials"])
 

@@ -111,6 +111,18 @@ def test_trouble_in_a_hidden_run_loses_no_failure(lab, option, trouble):
     assert list(Path(".pytest_cache/d/lab-failures").glob("*.json"))
 
 
+@pytest.mark.parametrize(("ending", "outcome"), [("cfg.checkTerms()", "passed"), ('cfg.fail("a mistake")', "failed")])
+def test_error_while_explaining_changes_no_verdict(lab, ending, outcome):
+    lab.solution("import labrun.trials.inspection\nlabrun.trials.inspection.inspect_trial = None\n", "breaks.py")
+    source = TESTS.replace("cfg.checkOneLeader()", ending)
+    assert (
+        "a diagnosis failed" in lab.run_quick("--inspect", "-p", "breaks", "--report=out", source=source).stdout.str()
+    )
+    assert {(record["outcome"], record["message"] or "a mistake") for record in records_of(lab)} == {
+        (outcome, "a mistake")
+    }
+
+
 @needs_fork
 def test_timer_has_stopped_before_a_hidden_run(lab):
     source = HIDDEN_RUN.replace("IN_HIDDEN_RUN", "os.write(1, b'timer: %d.' % runs[0](0)[0])")
