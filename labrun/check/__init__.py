@@ -3,7 +3,7 @@
 session        the pytest plugin, which runs the check in place of the collected tests
 checks         the kinds of runs: the tests, a hunt or inspections, the race detector, isolated servers, real threads
 runner         runs the planner's jobs on all cores, until it has none left or the time is over
-repetitions    repeats the known failures first, and keeps their store up to date
+repetitions    repeats the known failures, and keeps their store up to date
 planner        chooses the next job: each check once on each test, and then further trials
 jobs           a job is a session of pytest in a worker (labrun.worker)
 workers        the processes, each of which runs one job after another

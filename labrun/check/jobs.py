@@ -71,6 +71,7 @@ class EarlyEnd(NamedTuple):
 
     description: str
     crash: Outcome | None  # the failure of the running trial, unless there was none or the process was killed
+    is_refused: bool = False  # whether pytest has ended by itself before the first trial
 
 
 class RunningJob:
@@ -143,7 +144,7 @@ class RunningJob:
         current = self._folder / CURRENT
         record = from_line(current.read_bytes()) if current.exists() else None
         if record is None or self._trials[record.key] not in self.waiting:
-            return EarlyEnd(description, None)
+            return EarlyEnd(description, None, is_refused=record is None)
         key, message = self._trials[record.key], f"{record.message} (exit status {status})"
         record = record.changed(test=key.test, trial=key.trial, message=message)
         return EarlyEnd(description, Outcome(record, f"{message}\n{self._worker.last_lines()}"))

@@ -95,6 +95,12 @@ class Planner:
         costs = [self.cost(*trial) for trial in self._due_trials()]
         return MARGIN * max([sum(costs) / self.cores, *costs])
 
+    def has_begun_first_round(self, *, is_real: bool) -> bool:
+        """Whether all its trials in virtual time have begun, and with `is_real` also those on real threads."""
+        running = self._running()
+        checks = [check for check in self.checks if is_real or not check.is_real]
+        return all(running[check, test] for part in self.parts for check in checks for test in self._due(part, check))
+
     def _due_trials(self) -> list[Trial]:
         """Return the trials in virtual time that the first round still lacks, whether they have begun or not."""
         virtual = [check for check in self.checks if check.weight]

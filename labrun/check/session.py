@@ -38,7 +38,7 @@ from labrun.command_line.settings import get_settings, terminal_width
 from labrun.cores import usable_cores
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.known_failures.old_releases import OldFailures
-from labrun.known_failures.store import digest, name_solution
+from labrun.known_failures.store import StoredSolution, digest
 from labrun.lab_files import HOME, MANIFEST
 from labrun.layout.code_rows import colour_code
 from labrun.solution.lab_of_tests import lab_of_test
@@ -132,7 +132,7 @@ class CheckSession:
             self._progress,
             interruptions,
             store,
-            self._solution_names(items, parts),
+            self._stored_solutions(items, parts),
             uses_all_time=s.check != math.inf,
             settings=s.of_pytest,
             starts_afresh=starts_afresh,
@@ -150,17 +150,20 @@ class CheckSession:
                 saved_results.save(cache, key, results)
         self._replace_line("")
 
-    def _solution_names(self, items: Sequence[pytest.Item], parts: Sequence[Part]) -> dict[str, str]:
-        """Return the store's name for the solution of each test and hunt."""
+    def _stored_solutions(self, items: Sequence[pytest.Item], parts: Sequence[Part]) -> dict[str, StoredSolution]:
+        """Return the solution of each test and hunt."""
+        labs = {_name_of(item): _lab_of(item) for item in items}
+        labs |= {hunt_of(part.name): self._lab_of_part(part.name) for part in parts if part.has_hunt}
         solutions = get_settings(self._config).solutions
-        files = {_name_of(item): solutions.of(_lab_of(item)).main_files for item in items}
-        files |= {hunt_of(part.name): self._main_files_in_part(part.name) for part in parts if part.has_hunt}
-        return {test: name_solution(files[test], self._config.rootpath) for test in files}
+        by_lab = {lab: StoredSolution.of(solutions.of(lab), self._config.rootpath) for lab in set(labs.values())}
+        return {test: by_lab[lab] for test, lab in labs.items()}
+
+    def _lab_of_part(self, part: str) -> Lab:
+        is_of_catalog = part in PARTS and not own_lab(self._config)
+        return lab_of_part(part) if is_of_catalog else get_settings(self._config).lab
 
     def _main_files_in_part(self, part: str) -> list[Path]:
-        s = get_settings(self._config)
-        is_of_catalog = part in PARTS and not own_lab(self._config)
-        return s.solutions.of(lab_of_part(part) if is_of_catalog else s.lab).main_files
+        return get_settings(self._config).solutions.of(self._lab_of_part(part)).main_files
 
     def _cache_key(self) -> str:
         s = get_settings(self._config)

@@ -27,7 +27,7 @@ from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
 from labrun.items.unexplained import plain_failure
 from labrun.known_failures.old_releases import OldFailures
-from labrun.known_failures.store import KnownFailure, SavedScenario, digest, has_tried_enough, name_solution
+from labrun.known_failures.store import KnownFailure, SavedScenario, StoredSolution, digest, has_tried_enough
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of
 from labsim import Unsupported
@@ -72,7 +72,7 @@ class UserHunt(HuntRunner):
     def __init__(self, item: HuntItem) -> None:
         super().__init__(item)
         self._store = known_failures(item.config)
-        self._solution = name_solution(self.target.solutions.main_files, item.config.rootpath)
+        self._solution = StoredSolution.of(self.target.solutions, item.config.rootpath)
 
     def search(self) -> Found | None:
         if not self._try_known_failures():
@@ -110,7 +110,7 @@ class UserHunt(HuntRunner):
             old.move_hunt(part, s.way, s.schedule, s.race_share)
             old.move_listed_scenario(part, self.hunt.seed, number or 0)
         listed, named, shrunk = [], [], []
-        for failure in self._store.of(self._solution):
+        for failure in self._store.of(self._solution.name):
             saved = failure.scenario
             if saved is None or (failure.test, failure.way) != (self.node.test, s.way):
                 continue
@@ -156,8 +156,8 @@ class UserHunt(HuntRunner):
             self._remember(to_saved(outcome, self.hunt.seed, 0))
 
     def _remember(self, saved: SavedScenario) -> None:
-        failure = KnownFailure(self._solution, self.node.test, self.settings.way, saved, self.settings.of_pytest)
-        self._store.add(failure, saved.seed)
+        failure = KnownFailure(self._solution.name, self.node.test, self.settings.way, saved, self.settings.of_pytest)
+        self._store.add(failure, saved.seed, version=self._solution.version)
 
 
 class CheckHunt(HuntRunner):

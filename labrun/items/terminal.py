@@ -26,7 +26,7 @@ from labrun.command_line.settings import Settings, existing_settings, get_settin
 from labrun.items.failure_text import FailureTexts
 from labrun.items.identities import Selection, open_channel
 from labrun.items.run_summary import INSPECTION_TITLE, counts_for_last_line, inspection_lines, unchecked_lines
-from labrun.items.seen_failures import remember_trial
+from labrun.items.seen_failures import SeenFailures
 from labrun.items.selected_trials import SelectedTrials, list_seeds
 from labrun.items.shared_folder import load_interrupted
 from labrun.items.substitute_record import add_substitute_record
@@ -58,6 +58,7 @@ class Terminal:
         self._undecided: dict[str, pytest.TestReport] = {}  # passes by node id, which --report does not have yet
         self._shown_kinds: set[Kind] = set()  # of failures, with --no-summary
         self._has_begun = False
+        self._seen_failures: SeenFailures | None = None  # from the first test on
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
 
     @property
@@ -135,6 +136,7 @@ class Terminal:
         if s is None or self._has_begun:
             return
         self._has_begun = True
+        self._seen_failures = SeenFailures(known_failures(self.config), s, self.config.rootpath)
         save_seeds(self.config, s.seeds)
         if trial := self._selected.by_nodeid.get(nodeid):
             self._write_note(note_for_other_part(self.config, trial))
@@ -185,8 +187,8 @@ class Terminal:
         elif self.report:
             record = self.report.add(self._about_own_run(report, record), record)
         self._selected.add(record)
-        if trial := self._selected.by_nodeid.get(report.nodeid):
-            remember_trial(known_failures(self.config), get_settings(self.config), self.config.rootpath, trial, record)
+        if self._seen_failures and (trial := self._selected.by_nodeid.get(report.nodeid)):
+            self._seen_failures.remember(trial, record)
 
     def _about_own_run(self, report: pytest.TestReport, record: Record) -> pytest.TestReport:
         """Return the report for a trial's log, which lies beside the journal and the picture of the same trial."""

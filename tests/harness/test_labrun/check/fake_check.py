@@ -17,7 +17,7 @@ from labrun.check.jobs import EarlyEnd, Job
 from labrun.check.results import Results
 from labrun.check.runner import Runner
 from labrun.check.screen import Screen
-from labrun.known_failures.store import KnownFailures, SavedScenario
+from labrun.known_failures.store import KnownFailures, SavedScenario, StoredSolution
 from labrun.record import Record
 from labrun.scoring import Policy, Scoring
 from labrun.trial_id import Key
@@ -29,6 +29,7 @@ PARTS = [
     for name, w in {"2A": 1, "2B": 2, "2C": 3}.items()
 ]
 VIRTUAL = (TESTS, HUNT, RACE, ISOLATED)
+MINE = StoredSolution("mine", version="")
 HUNT_ROUND = 6  # s in which a hunt tries each situation
 POINTS = {test: 10.0 for part in PARTS for test in part.tests}
 POLICY = Policy("sim", "warn", Scoring(20), POINTS, parts={test: part.name for part in PARTS for test in part.tests})
@@ -56,7 +57,7 @@ class Machine:
     scenarios: Callable[[Job], list[dict[str, Any]]] = lambda job: []  # the fields of those that a hunt reports
     parts: Sequence[Part] = tuple(PARTS)
     store: KnownFailures = field(default_factory=lambda: KnownFailures(None))
-    solution: str = "mine"  # its name in the store
+    solution: StoredSolution = MINE
     ctrl_c_at: float = float("inf")
     meanwhile: Callable[[Machine], None] = lambda machine: None  # is called at each step of the clock
     interruptions: Interruptions = field(default_factory=Interruptions)

@@ -1,9 +1,10 @@
 """A generated student, who plants and fixes mistakes, runs tests and hunts, saves scenarios, checks, and interrupts.
 
 Each mistake shows only in one test, in one way, and with seeds that a check never chooses by itself. So only the store of
-known failures can lead a check to it.
+known failures can lead a check to it. A mistake may have several seeds, the tests may be slow, and the machine busy.
 """
 
+import itertools
 import math
 import tempfile
 from dataclasses import dataclass, fields, replace
@@ -20,10 +21,10 @@ from labrun.check.checks import HUNT, Part, name_in_check
 from labrun.check.results import Results
 from labrun.command_line.options import RACE_SHARE, Amount
 from labrun.command_line.settings import Settings
-from labrun.items.seen_failures import remember_trial
-from labrun.known_failures.store import KnownFailure, KnownFailures, SavedScenario, name_solution
+from labrun.items.seen_failures import SeenFailures
+from labrun.known_failures.store import KnownFailure, KnownFailures, SavedScenario, StoredSolution, name_solution
 from labrun.trial_id import TrialId
-from test_labrun.check.fake_check import Cache, Machine, record_of, text_of
+from test_labrun.check.fake_check import PARTS, Cache, Machine, record_of, text_of
 
 ROOT = Path(__file__).parents[4]
 TESTS = {"TestX2A": "2A", "TestY2A": "2A", "TestX2B": "2B"}
@@ -49,22 +50,33 @@ class Mistake:
     way: str
     seed: int
     seconds: float  # of the trial that shows it
-    has_moved: bool = False  # whether an edit has moved it to the next seed
+    seeds: int  # with which it fails, from `seed` on
+    version: int  # of the solution, when the student saw it
+
+    @property
+    def message(self):
+        """Messages that differ only in numbers would count as one failure."""
+        return f"mistake {self.seed}".translate(str.maketrans("0123456789", "abcdefghij"))
 
     def shows_in(self, job, key):
         way = [word for word in job.options if word.startswith(("--sim", "--race", "--isolate", "--schedule"))]
         seeds = [scenario.seed for scenario in job.scenarios] if job.check == HUNT else [key.trial]
-        return (key.test, way) == (self.test, self.way.split()) and self.seed + self.has_moved in seeds
+        return (key.test, way) == (self.test, self.way.split()) and any(0 <= s - self.seed < self.seeds for s in seeds)
 
 
 class StudentsMachine(Machine):
     mistakes = ()
+    real_seconds = 1.0  # of a trial on real threads
+    is_busy = False
 
     def fields_of(self, job, key):
         for mistake in self.mistakes:
             if mistake.shows_in(job, key):
-                return {"cause": "lab", "message": f"mistake {mistake.seed}", "elapsed": mistake.seconds}
-        return {} if job.check == HUNT else {"elapsed": 1.0}
+                return {"cause": "lab", "message": mistake.message, "elapsed": mistake.seconds}
+        if job.is_real:
+            is_unjudged = self.is_busy and job.repeats and len(self.jobs) % 2
+            return {"elapsed": self.real_seconds} | ({"cause": "load"} if is_unjudged else {})
+        return {} if job.check == HUNT else {"elapsed": 1.0 + self.is_busy, "seconds": self.real_seconds}
 
 
 def trial_of(test):
@@ -73,8 +85,15 @@ def trial_of(test):
     return TrialId(test=test, file=file, function=test, part=part, is_scenario=test in HUNTS)
 
 
-def settings_of(file, **options):
-    solutions = SimpleNamespace(of=lambda lab: SimpleNamespace(main_files=[ROOT / file]))
+class FakeSolutions(list):
+    def __init__(self, file, version):
+        module = SimpleNamespace(read_bytes=lambda: b"%d" % version)
+        super().__init__([SimpleNamespace(modules=lambda: [module])])
+        self.main_files = [ROOT / file]
+
+
+def settings_of(version, **options):
+    solutions = SimpleNamespace(of=lambda lab: FakeSolutions(MINE, version))
     nothing = Settings(**{field.name: None for field in fields(Settings)})
     return replace(nothing, solutions=solutions, of_pytest=(), **{"schedule": "random"} | options)
 
@@ -88,9 +107,11 @@ class Student(RuleBasedStateMachine):
         self.mistakes = []  # that the student has seen, and not fixed
         self.scenarios = set()  # the hunts whose scenario is saved as a test
         self.version = 0
+        self.real_seconds = 1.0
+        self.is_busy = False
         self.seeds = iter(range(10**6, 10**7, 1000))
         self.check_to_the_end()  # from now on, only the store can keep a short check from saying "Done"
-        self.plant_and_see(first_place, 100.0, is_edit=False)
+        self.plant_and_see(first_place, 100.0, seeds=5, is_edit=False)
 
     def teardown(self):
         """Each story has the same end, so that even a short one tries to lose the remaining mistakes."""
@@ -99,22 +120,27 @@ class Student(RuleBasedStateMachine):
             self.check_another_solution()
             self.check_briefly(("2A", "2B"), 10, afresh=False, ctrl_c_at=math.inf)
             self.save_scenario("TestHunt2A")
-            self.edit_and_change_the_schedule()
+            self.edit()
             self.check_to_the_end()
             self.fix_all_and_check()
 
     def run_and_fail(self, mistake):
         self.store.set_last_run({})
         if mistake.test in HUNTS:
-            way = settings_of(MINE, sim=True, hunt=Amount(30), **WAYS_OF_HUNTS[mistake.way]).way
+            way = settings_of(self.version, sim=True, hunt=Amount(30), **WAYS_OF_HUNTS[mistake.way]).way
             scenario = SavedScenario(3, (), mistake.seed)
-            self.store.add(KnownFailure(name_solution([ROOT / MINE], ROOT), mistake.test, way, scenario), mistake.seed)
+            name, version = self.stored(MINE)
+            self.store.add(KnownFailure(name, mistake.test, way, scenario), mistake.seed, version=version)
         else:
-            run = settings_of(MINE, **WAYS_OF_TESTS[mistake.way])
-            record = record_of(mistake.test, mistake.seed, cause="lab")
-            remember_trial(self.store, run, ROOT, trial_of(mistake.test), record)
+            run = settings_of(self.version, **WAYS_OF_TESTS[mistake.way])
+            for seed in range(mistake.seed, mistake.seed + mistake.seeds):
+                record = record_of(mistake.test, seed, cause="lab", message=mistake.message)
+                SeenFailures(self.store, run, ROOT).remember(trial_of(mistake.test), record)
 
-    def run_check(self, parts=("2A", "2B"), seconds=600, *, file=MINE, afresh=False, ctrl_c_at=math.inf):
+    def stored(self, file):
+        return StoredSolution.of(FakeSolutions(file, self.version), ROOT)
+
+    def run_check(self, parts=("2A", "2B"), seconds=6000, *, file=MINE, afresh=False, ctrl_c_at=math.inf):
         trials = {name_in_check(trial): trial for trial in map(trial_of, [*TESTS, *sorted(self.scenarios)])}
         scenarios = frozenset(name for name in trials if trials[name].is_scenario)
         results = Results(str(self.version), 1, addresses={name: trials[name].address for name in trials})
@@ -124,20 +150,27 @@ class Student(RuleBasedStateMachine):
                 Part(p, tuple(name for name in trials if trials[name].part == p), scenarios, weight=1) for p in parts
             ],
             store=self.store,
-            solution=name_solution([ROOT / file], ROOT),
+            solution=self.stored(file),
             ctrl_c_at=ctrl_c_at,
         )
         machine.mistakes = self.mistakes if file == MINE else []
+        machine.real_seconds = self.real_seconds
+        machine.is_busy = self.is_busy
         machine.check(seconds, uses_all_time=False, starts_afresh=afresh)
         saved_results.save(self.cache, file, machine.results)
         return machine
 
     @precondition(lambda self: len(self.mistakes) < 3)
-    @rule(place=st.sampled_from(PLACES), seconds=st.sampled_from([1.0, 100.0]), is_edit=st.booleans())
-    def plant_and_see(self, place, seconds, is_edit):
+    @rule(
+        place=st.sampled_from(PLACES),
+        seconds=st.sampled_from([1.0, 100.0]),
+        seeds=st.sampled_from([1, 5]),
+        is_edit=st.booleans(),
+    )
+    def plant_and_see(self, place, seconds, seeds, is_edit):
         """Without an edit, the mistake was there before, or its cause lies outside the solution's files."""
         self.version += is_edit
-        self.mistakes.append(Mistake(*place, next(self.seeds), seconds))
+        self.mistakes.append(Mistake(*place, next(self.seeds), seconds, seeds, self.version))
         self.run_and_fail(self.mistakes[-1])
 
     @precondition(lambda self: self.mistakes)
@@ -147,14 +180,17 @@ class Student(RuleBasedStateMachine):
         del self.mistakes[which % len(self.mistakes)]
 
     @rule()
-    def edit_and_change_the_schedule(self):
+    def edit(self):
         self.version += 1
-        for mistake in self.mistakes:
-            mistake.has_moved = True
+
+    @rule(real_seconds=st.sampled_from([1.0, 43.0]), is_busy=st.booleans())
+    def change_the_machine(self, real_seconds, is_busy):
+        self.real_seconds = real_seconds
+        self.is_busy = is_busy
 
     @rule(test=st.sampled_from(list(TESTS)))
     def run_and_pass(self, test):
-        remember_trial(self.store, settings_of(MINE, sim=True), ROOT, trial_of(test), record_of(test))
+        SeenFailures(self.store, settings_of(self.version, sim=True), ROOT).remember(trial_of(test), record_of(test))
         self.store.set_last_run({})
 
     @rule(hunt=st.sampled_from(list(HUNTS)))
@@ -175,7 +211,10 @@ class Student(RuleBasedStateMachine):
     def check_briefly(self, parts, seconds, afresh, ctrl_c_at):
         machine = self.run_check(parts, seconds, afresh=afresh, ctrl_c_at=ctrl_c_at)
         self.assert_true(machine.screen)
-        if any(trial_of(mistake.test).part in parts for mistake in self.mistakes):
+        selected = [mistake for mistake in self.mistakes if trial_of(mistake.test).part in parts]
+        if selected and machine.screen.is_done:
+            assert "failed before your last edit" in text_of(machine.screen)
+        if any(mistake.version == self.version for mistake in selected):
             assert "Done" not in text_of(machine.screen)
             assert afresh or machine.screen.status != 0
         assert not (afresh and any(job.repeats for job in machine.jobs))
@@ -189,17 +228,61 @@ class Student(RuleBasedStateMachine):
 
     def fix_all_and_check(self):
         self.mistakes.clear()
+        self.edit()
+        assert self.run_check(seconds=120).screen.is_done
         self.check_to_the_end()
         assert self.store.of(name_solution([ROOT / MINE], ROOT)) == []
         assert any(job.check == HUNT and not job.is_first_hunt for job in self.run_check(["2A"], afresh=True).jobs)
 
     def assert_true(self, screen):
         """A check shows only mistakes that still exist."""
-        existing = {f"mistake {mistake.seed}" for mistake in self.mistakes}
+        existing = {mistake.message for mistake in self.mistakes}
         assert {finding.record.message for finding in screen.mistakes} <= existing
         assert existing or "failed)" not in text_of(screen)
         assert not (screen.is_done and screen.status)
         assert screen.is_done == ("Done" in text_of(screen))
+
+
+def after_a_fix(folder, seconds):
+    """Return a machine whose store has many seeds of each test in two ways. `seconds` is for a trial in virtual time."""
+    store = KnownFailures(folder)
+    for test in PARTS[0].tests:
+        for way in (), ("--sim",):
+            for seed in range(1000, 1010):
+                store.add(KnownFailure("mine", test, way), seed, "rare" if seed == 1003 else "usual", "before")
+    elapsed = {"real": {"elapsed": 43.0}, "tests": {"elapsed": seconds, "seconds": 43.0}}
+    return Machine(lambda check, test, seed: elapsed.get(check, {}), parts=PARTS[:1], store=store)
+
+
+def test_fixed_failures_wait_for_the_first_round_and_get_a_share_of_the_time(tmp_path):
+    machine = after_a_fix(tmp_path, seconds=8.0)
+    screen = machine.check()
+    assert (screen.is_done, screen.status) == (True, 0)
+    assert "failed before your last edit, and left for a later check: Test" in text_of(screen)
+    virtual = [job for job in machine.jobs if not job.is_real]
+    before = itertools.takewhile(lambda job: not job.repeats, virtual)
+    assert len({(job.check, test) for job in before for test, _ in job.trials}) == 3 * 3 + 1
+    assert [seed for job in virtual if job.repeats for _, seed in job.trials].count(1009) in (2, 3)
+    assert {seed for job in virtual if job.repeats for _, seed in job.trials} == {1009, 1003}
+    assert sum(job.seconds for job in virtual if job.repeats) <= 30 + 8
+    assert sum(job.is_real for job in machine.jobs if job.repeats) == 1
+
+
+def test_quick_test_gets_further_seeds_because_an_edit_changes_the_schedule(tmp_path):
+    machine = after_a_fix(tmp_path, seconds=0.05)
+    machine.check()
+    assert {("tests", "TestX2A", seed) for seed in range(1000, 1020)} <= set(machine.trials())
+
+
+@pytest.mark.slow
+def test_failure_is_repeated_without_the_plugin_that_is_gone(lab):
+    source = "import warnings\ndef test_warns(make_config):\n    warnings.warn('a mistake')\n"
+    plugin = lab.solution("", "gone.py")
+    lab.run_quick("--sim", "-p", "gone", "-W", "error::UserWarning", source=source).assert_outcomes(failed=1)
+    plugin.unlink()
+    result = lab.run_quick("--check=60", source=source)
+    assert "options that no longer load: -p gone\n" in result.stdout.str()
+    assert result.ret == 1
 
 
 @pytest.mark.slow_except("TestY2A --sim-3")

@@ -530,7 +530,7 @@ def test_scenario_is_repeated_after_a_change_and_replaces_no_hunt(store: KnownFa
     assert replace(first, results=reloaded(first.results, "another")).check(40).is_wrong
     repaired = Machine(results=reloaded(first.results, "another"), parts=PARTS[:1], store=store)
     assert "Done" in text_of(repaired.check(40))
-    assert repaired.jobs[0].scenarios == (SavedScenario(3, (), 2, number=1),)
+    assert repaired.jobs[0].scenarios[0] == SavedScenario(3, (), 2, number=1)
     assert any(job.is_first_hunt for job in repaired.jobs)
     assert store.of("mine") == []
 
