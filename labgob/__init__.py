@@ -248,8 +248,8 @@ def decode(data: bytes, T: Any) -> Any:
 def fill(data: bytes, instance: Any) -> Any:
     """Decode one value into a dataclass instance, and return the instance. Raises LabgobError.
 
-    As in Go, a field that was not sent keeps its value. If the instance holds anything but its defaults, data of an
-    earlier use may remain, so that causes a warning.
+    As in Go, a field that was not sent keeps its value. If a field that may be left out does not hold its default,
+    data of an earlier use may remain, so that causes a warning.
     """
     if on_decode is not None:
         on_decode(instance, len(data))

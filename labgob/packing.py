@@ -82,7 +82,7 @@ class StructPacker:
             f.name: f.default if f.default_factory is dataclasses.MISSING else f.default_factory()
             for f in dataclasses.fields(self.cls)
         }
-        zero_types = {name: type(default) for name, default in defaults.items() if _is_zero(default)}
+        zero_types = {name: type(default) for name, default in defaults.items() if is_zero(default)}
         self._fields = [(name, zero_types.get(name), *_field_packer(self.T, name)) for name in self.public]
         return self._fields
 
@@ -151,7 +151,7 @@ def _warn_if_private(cls: type, names: list[str]) -> None:
             warn(LabgobWarning(message, "private", cls.__name__, name))
 
 
-def _is_zero(value: Any) -> bool:
+def is_zero(value: Any) -> bool:
     return not value and type(value) in ZERO_TYPES
 
 

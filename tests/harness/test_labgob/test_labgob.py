@@ -184,6 +184,20 @@ def test_used_reply_is_detected_in_nested_dataclasses(used: Reply, complaints: i
     assert labgob.errorCount == complaints
 
 
+def test_field_that_is_always_sent_may_hold_any_value() -> None:
+    @dataclass
+    class Answer:
+        Term: int
+        Conflict: int = -1
+        Success: bool = False
+
+    data = labgob.encode(Answer(0))
+    assert labgob.fill(data, Answer(-1, 0)) == Answer(0)
+    assert labgob.errorCount == 0
+    with pytest.warns(labgob.LabgobWarning, match="Answer.Success"):
+        labgob.fill(data, Answer(-1, 0, Success=True))
+
+
 def test_repeated_warnings_are_counted_but_printed_once() -> None:
     @dataclass
     class Fresh:  # a new class, because labgob warns about each class only once
