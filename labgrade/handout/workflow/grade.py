@@ -18,6 +18,9 @@ from labrun.report import RECORDS
 from labrun.scoring import Counted, Scoring
 from labrun.trials_table import repeat_lines
 
+# Isolated servers inherit pytest's environment. It gets only the variables that Python needs, and so no secrets.
+VARIABLES = ("PATH", "HOME", "LANG", "TMPDIR", "PYTHONPATH", "LD_LIBRARY_PATH")
+
 
 def main() -> int:
     policy = json.loads(Path(__file__).with_name("policy.json").read_text())
@@ -54,7 +57,8 @@ def run(policy: dict[str, Any]) -> list[Record]:
         command += [f"--timeout={0 if policy['mode'] != 'real' else policy['limit']}"]
         if policy.get("left_out"):
             command += ["-k", f"not ({' or '.join(policy['left_out'])})"]
-        subprocess.run([*command, *policy.get("files", [])], stdout=sys.stderr)
+        environment = {name: os.environ[name] for name in VARIABLES if name in os.environ}
+        subprocess.run([*command, *policy.get("files", [])], stdout=sys.stderr, env=environment)
         file = Path(report, RECORDS)
         return [from_line(line) for line in file.read_bytes().splitlines()] if file.exists() else []
 

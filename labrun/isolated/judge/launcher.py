@@ -3,8 +3,8 @@
 A fork server forks them (labrun.isolated.server.fork_server), because a new Python would take ten times as long. All
 trials of a session share it. A Launcher can be told to start the fork server in another way, such as in a sandbox.
 
-A server process has the connection to the judge, no other open file, and a small environment. It leads a session, so
-that it can be killed together with the processes that it has started.
+A server process has the connection to the judge, and no other open file. It leads a session, so that it can be killed
+together with the processes that it has started.
 """
 
 from __future__ import annotations
@@ -49,11 +49,13 @@ Start = Callable[[str, int], Started]
 
 
 def start_unconfined(module: str, stdin: int) -> Started:
-    """Start a fork server without a sandbox."""
+    """Start a fork server without a sandbox, and with the environment of this process.
+
+    The grader starts its judges with a small fixed environment, so its own variables never reach a submission.
+    """
     process = subprocess.Popen(
         [*_PYTHON, _PROGRAM.format(module), *map(str, [HOME, *library_folders()])],
         stdin=stdin,
-        env={"PATH": os.defpath, "LANG": "C.UTF-8"},
         start_new_session=True,
     )
 

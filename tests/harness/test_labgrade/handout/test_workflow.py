@@ -59,3 +59,12 @@ def test_rounding_does_not_decide_the_status(tmp_path: Path, monkeypatch, passed
     monkeypatch.setattr(grade, "run", lambda policy: records)
     monkeypatch.setattr(grade, "sum", math.fsum, raising=False)  # it rounds like the sum of Python 3.12
     assert grade.main() == status
+
+
+def test_servers_get_no_variable_of_the_workflow(template: Path, monkeypatch) -> None:
+    environments = []
+    monkeypatch.setenv("TOKEN", "1")
+    monkeypatch.setattr(grade.subprocess, "run", lambda command, stdout, env: environments.append(env))
+    grade.run(json.loads((template / POLICY).read_text()))
+    assert "PATH" in environments[0]
+    assert "TOKEN" not in environments[0]

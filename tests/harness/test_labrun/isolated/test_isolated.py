@@ -547,10 +547,8 @@ def test_nested_local_and_generated_message_classes_work(servers: Servers) -> No
         servers.run(2, body, top, lambda cfg: cfg.rafts[0].Start("Unknown"))
 
 
-def test_server_process_inherits_no_secrets_or_open_files(servers: Servers, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("SECRET", "1")
+def test_server_process_inherits_no_open_files(servers: Servers) -> None:
     body = """
-        def GetState(self): return sorted(os.environ)
         def Start(self, command):
             there = "/proc/self/fd" if os.path.exists("/proc/self/fd") else "/dev/fd"
             files = {fd: f"{there}/{fd}" for fd in os.listdir(there)}  # one of which was for listing them
@@ -558,7 +556,6 @@ def test_server_process_inherits_no_secrets_or_open_files(servers: Servers, monk
     """
     with servers.cluster(2, body) as cfg:
         rf: Any = cfg.rafts[1]
-        assert set(rf.GetState()) <= {"PATH", "LANG", "LC_CTYPE"}
         files = [file for _, file in sorted(rf.Start(1)[0].items()) if "libffi" not in file]  # ctypes may keep it open
         assert files == [*["/dev/null"] * 3, "socket"]
 
