@@ -312,7 +312,7 @@ class Made(msgspec.Struct, frozen=True):
 
     service: Name  # its class's name
     methods: Annotated[list[Name], msgspec.Meta(max_length=MAX_METHODS)]  # those of Load.methods that it has
-    shown: Text  # its repr
+    shown: Text  # its repr, without any __repr__ of the solution
 
 
 Answer = Done | Mistake | Raised | Threads
