@@ -27,12 +27,12 @@ from labrpc.harness.observer import complete
 from labrpc.harness.stacks.leaks import Crashed, end_threads, end_waits, wait_for_threads, warn_of_leaks
 from labrpc.harness.stacks.thread_report import describe_deadlock, describe_hang
 from labrpc.harness.stacks.threads import Stacks, describe_exception, innermost_line, server_at
+from labrpc.harness.trial import TIME_LIMIT as TIME_LIMIT
 from labrpc.harness.trial import BaseTrial, Figures, Step, StepKind
 from labrpc.harness.without_kill import Crasher, threads_of
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
-TIME_LIMIT = 120.0  # s for one test
 LONG_PAUSE = 0.5  # s from which the observer learns of a pause of the test
 KILL_PATIENCE = 10.0  # s after which a Kill that has not returned fails the test
 LEAK_PATIENCE = 1.0  # s without the end of any thread, after which the remaining threads count as leaks
@@ -54,6 +54,10 @@ class _Group(Protocol):
 GroupType = TypeVar("GroupType", bound=_Group)
 
 
+def describe_timeout(limit: float) -> str:
+    return f"test took longer than {limit:g} seconds"
+
+
 class Cluster:
     """A test's groups of servers, its beginning and its end. Each method can raise LabFailure.
 
@@ -70,6 +74,7 @@ class Cluster:
         self._observer = trial.complete_observer = complete(trial.observer)  # a caller may have replaced it
         self._checks = Checks(trial.observer)
 
+        trial.time_limit = self._time_limit()
         self._t0 = time.monotonic()
         self._at_begin: tuple[float, int, int, int] | None = None  # time, RPCs, bytes and commands at `begin`
         self._passed = False  # whether the test reached `end` in time
@@ -135,7 +140,7 @@ class Cluster:
     def checkTimeout(self) -> None:
         """Fail the test if it has taken more than 120 s."""
         if self.seconds() > self._time_limit():
-            self.fail("test took longer than 120 seconds", kind="no progress")
+            self.fail(describe_timeout(self._time_limit()), kind="no progress")
 
     def _check_timeout_in_wait(self) -> None:
         """End a test on real threads that still waits at its time limit.

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import re
+import sys
+import threading
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
@@ -11,11 +13,14 @@ from dataclasses import KW_ONLY, dataclass, replace
 from operator import attrgetter
 from typing import Any, ClassVar
 
+from labrpc.harness.cluster import TIME_LIMIT, describe_timeout
 from labrpc.harness.config import Config
+from labrpc.harness.failures import LabFailure
 from labrun.record import cause_of, message_of
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.watchers.debugger_calls import debugger_replaced
 from labrun.watchers.discarded_logs import logs_discarded
+from labrun.watchers.output_capture import OutputCapture
 from labrun.watchers.protected_files import files_protected, limit_hidden_files
 from labsim import World
 from labsim.modules.exit_functions import exit_functions_discarded
@@ -37,9 +42,11 @@ class WorldTrial(TrialRun):
     race_share: float | None = None  # the value of --race-share, or None without the race detector
     keep_journal: bool = False
     is_repetition: bool = False  # whose output is hidden
+    time_limit: float = TIME_LIMIT  # of the harness outside the world, where a conftest.py or a fixture changes it
 
     def run(self, test: LabTest | None = None) -> None:
         limit_hidden_files()
+        self.time_limit = getattr(sys.modules.get(self.lab.harness), "TIME_LIMIT", TIME_LIMIT)
         super().run(test)
 
     def _start_journal(self, world: World) -> Journal | None:
@@ -56,6 +63,8 @@ class WorldTrial(TrialRun):
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:
         """Load the test function into the world."""
+        if self.time_limit != TIME_LIMIT:
+            vars(world.import_module(self.lab.harness))["TIME_LIMIT"] = self.time_limit
         owner: Any = world.load(self.file.stem, self.file)
         if test.instance is not None:
             class_name, attributes = test.instance
@@ -63,6 +72,11 @@ class WorldTrial(TrialRun):
             vars(owner).update(attributes)
         function = getattr(owner, self.test)
         return lambda make_config: function(make_config=make_config, **test.fixtures)
+
+    def _out_of_time(self, threads: str) -> LabFailure:
+        """Return the failure of a world that has reached its time limit."""
+        limit = self.trial.time_limit if self.trial else TIME_LIMIT
+        return LabFailure(describe_timeout(limit), threads, kind="no progress")
 
     def record_journal(self, test: LabTest, failure: Exception) -> None:
         if self.virtual:
@@ -113,6 +127,7 @@ def no_output() -> Iterator[None]:
         open(os.devnull, "w", errors="replace") as nothing,
         redirect_stdout(nothing),
         redirect_stderr(nothing),
+        OutputCapture(None, threading.get_ident),  # some hidden runs load a solution outside a trial
         logs_discarded(),
         files_protected(),
         exit_functions_discarded(),

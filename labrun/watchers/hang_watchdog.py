@@ -25,6 +25,7 @@ from functools import lru_cache
 from pathlib import Path
 from types import FrameType
 
+from labrpc.harness.cluster import describe_timeout
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import OpenCall, open_call_at
 from labrpc.harness.stacks.frames import copy_frames
@@ -102,7 +103,7 @@ class Watchdog:
                     self._fail(hanging[0], others)
                     runner.interrupt()
                 elif self._is_out_of_time() and not _is_debugging():
-                    self._fail_with(LabFailure("test took longer than 120 seconds", kind="no progress"))
+                    self._fail_with(LabFailure(describe_timeout(self._trials[0].time_limit), kind="no progress"))
                     runner.interrupt()
 
         thread = threading.Thread(target=watch, name="lab watchdog", daemon=True)

@@ -554,6 +554,12 @@ class Scheduler:
         failure.self_deadlocks = tuple(find_self_deadlocks(self.threads.values(), self.current))
         self.fail(failure)
 
+    def set_limit(self, seconds: float) -> None:
+        """Change the virtual time after which the world fails with Endless."""
+        self._limit = int(min(seconds * SECOND, 2**63))  # `seconds` may be infinite
+        if self._next_check is None or self._next_check > self._limit:
+            self._next_check = self._limit
+
     def _check_limits(self, now: int) -> None:
         """Fail the world if its time is over at `now`, or if a call takes too long."""
         self._check_calls(now)

@@ -15,7 +15,6 @@ import msgspec
 
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.config import Config
-from labrpc.harness.failures import LabFailure
 from labrun import HOME, LAB
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.judge import Judge, JudgeTools
@@ -79,7 +78,7 @@ class IsolatedTrial(WorldTrial):
                 if self.judge is not None:
                     self.judge.check_passed_trial()
         except Endless as e:
-            raise LabFailure("test took longer than 120 seconds", str(e), kind="no progress") from None
+            raise self._out_of_time(str(e)) from None
 
     @contextmanager
     def world(self, compiler: Compiler | None = None) -> Iterator[World]:
@@ -113,6 +112,7 @@ class IsolatedTrial(WorldTrial):
         self.judge = self._judge_class(world, self._clock, self._begin.load, self.lab.harness, *trial)
         self.trial = self.judge.trial
         config: Config = self.judge.trial.make_config(*args, **kwargs)
+        world.scheduler.set_limit(self.trial.time_limit)
         return config
 
     @property
