@@ -278,9 +278,11 @@ def test_quick_test_gets_further_seeds_because_an_edit_changes_the_schedule(tmp_
 def test_failure_is_repeated_without_the_plugin_that_is_gone(lab):
     source = "import warnings\ndef test_warns(make_config):\n    warnings.warn('a mistake')\n"
     plugin = lab.solution("", "gone.py")
-    lab.run_quick("--sim", "-p", "gone", "-W", "error::UserWarning", source=source).assert_outcomes(failed=1)
+    lab.run_quick("test_quick.py", "--sim", "-p", "gone", "-W", "error::UserWarning", source=source).assert_outcomes(
+        failed=1
+    )
     plugin.unlink()
-    result = lab.run_quick("--check=60", source=source)
+    result = lab.run_quick("test_quick.py", "--check=60", source=source)
     assert "options that no longer load: -p gone\n" in result.stdout.str()
     assert result.ret == 1
 

@@ -17,7 +17,7 @@ def test_two(make_config):
 
 def seeds_of(lab, *options):
     shutil.rmtree("out", ignore_errors=True)
-    lab.run_quick("--sim", "--report=out", *options, source=TESTS)
+    lab.run_quick("test_quick.py", "--sim", "--report=out", *options, source=TESTS)
     return sorted(trial["seed"] for trial in json.loads(Path("out/results.json").read_text())["trials"])
 
 
