@@ -1,0 +1,184 @@
+"""The traps of docs/kvraft.md, as edits of services/replica.py and services/kv.py.
+
+The comment above a mistake gives a sequence that shows its harm.
+"""
+
+from .services import QUEUES, Edit, plant, unchanged
+from .trap import Harmless
+
+CORRECT = {"3A": unchanged("3A"), "3B": unchanged("3B")}
+
+ONE_DESIGN = {"queues": QUEUES}
+
+# Lab 4 uses most of these edits, too.
+ONLY_THE_INDEX = {"if waiter.executed != op:": "if waiter.executed is None:"}
+NO_TABLE = {"if self.is_new(op):": "if True:"}
+ONLY_THE_LAST_NUMBER = {"op.Number > ": "op.Number != "}
+TABLE_ONLY_IN_HANDLER = NO_TABLE | {
+    "reply.Err, reply.Value = self.submit(args)": """with self.mu:
+            is_repeated = args.Kind not in ("Get", "Query") and not self.is_new(args)
+        reply.Err, reply.Value = (OK, None) if is_repeated else self.submit(args)"""
+}
+# The leader waits for an entry of its term, so only a leader that is cut off has old data.
+READS_WITHOUT_THE_LOG = {
+    "self.last_applied = 0": "self.last_applied = 0\n        self.committed_term = 0",
+    "index, term, is_leader =": """if op.Kind in ("Get", "Query") and self.rf.GetState() == (self.committed_term, True):
+                return self.read(op)
+            index, term, is_leader =""",
+    "if READS_IN_HANDLER": "self.committed_term = term\n            if READS_IN_HANDLER",
+}
+NO_TIMEOUTS = {"if waited >= TIMEOUT:": "if False:", "timeout=CLERK_TIMEOUT": ""}
+LIST_OF_OPERATIONS = {
+    "Done: dict[int, int] = field(default_factory=dict)": "Done: list[tuple[int, int]] = field(default_factory=list)",
+    "op.Number > self.state.Done.get(op.Clerk, 0)": "(op.Clerk, op.Number) not in self.state.Done",
+    "self.state.Done[op.Clerk] = op.Number": "self.state.Done = [*self.state.Done, (op.Clerk, op.Number)]",
+}
+KEEPS_ITS_OWN_TABLE = {"self.decode(snapshot)": "dataclasses.replace(self.decode(snapshot), Done=self.state.Done)"}
+
+
+def snapshot_without(field: str) -> Edit:
+    return {"Encode(self.state)": f"Encode(dataclasses.replace(self.state, {field}=type(self.state)().{field}))"}
+
+
+PLANTED = [
+    plant("3A", "A lost reply", "no-duplicate-table", NO_TABLE, ONE_DESIGN, found_by="TestUnreliableOneKey3A"),
+    # A leader cannot commit until the clerk has repeated its Append there. Then it commits both entries.
+    plant("3A", "A lost reply", "table-only-in-handler", TABLE_ONLY_IN_HANDLER, found_by=""),
+    # A copy of an Append arrives after the clerk's next write.
+    plant("3A", "A lost reply", "table-knows-only-last-number", ONLY_THE_LAST_NUMBER, found_by=""),
+    # A copy of write 1 arrives after Append 2, whose reply is lost. The clerk repeats Append 2.
+    plant(
+        "3A",
+        "A lost reply",
+        "late-request-overwrites-table",
+        {"    self.state.Done[op.Clerk] = op.Number": "self.state.Done[op.Clerk] = op.Number"},
+        found_by="",
+    ),
+    # The reply to an Append is lost, and other clerks write 20 times before the repetition arrives.
+    plant(
+        "3A",
+        "A lost reply",
+        "table-too-short",
+        LIST_OF_OPERATIONS | {"*self.state.Done,": "*self.state.Done[-19:],"},
+        found_by="",
+    ),
+    # A leader that is cut off accepts a write, and gets its successor's entry at that index before the timeout.
+    plant("3A", "A different operation at the index", "waits-only-for-index", ONLY_THE_INDEX, found_by=""),
+    # A leader accepts an operation and loses office. No other clerk fills the index.
+    plant(
+        "3A",
+        "A different operation at the index",
+        "waits-for-ever",
+        NO_TIMEOUTS | {"(WATCHES_TERM and ": "(False and "},
+        found_by="",
+    ),
+    # A leader commits an operation and is cut off. Its successor commits a write, and a Get reaches the old leader.
+    plant("3A", "Old data", "get-without-the-log", READS_WITHOUT_THE_LOG, ONE_DESIGN, found_by="TestOnePartition3A"),
+    # Both: the clerk's leader is cut off from its peers for good, and the clerk reaches all servers.
+    plant(
+        "3A",
+        "Staying with a leader that is cut off",
+        "waits-until-term-changes",
+        NO_TIMEOUTS | {"(WATCHES_TERM and ": "("},
+        found_by="",
+    ),
+    plant(
+        "3A",
+        "Staying with a leader that is cut off",
+        "clerk-stays-after-timeout",
+        {"self.leader = (": "if replies[-1].Err != ErrTimeout:\n                self.leader = ("},
+        found_by="",
+    ),
+    # A write completes, and another server leads and answers a Get.
+    plant(
+        "3A",
+        "Followers",
+        "executes-only-for-a-handler",
+        {"self.execute(op)": "self.execute(op) if index in self.waiting else None"},
+        ONE_DESIGN,
+        found_by="TestPersistOneClient3A",
+    ),
+    # The reply to an Append is lost, and the clerk repeats it at a new leader, which has executed it as a follower.
+    plant(
+        "3A",
+        "Followers",
+        "followers-keep-no-table",
+        {"self.state.Done[op.Clerk] =": "if self.leads():\n                self.state.Done[op.Clerk] ="},
+        found_by="",
+    ),
+    plant(
+        "3A",
+        "Waiting with the lock",
+        "handler-waits-with-lock",
+        {"err = self.wait(waiter)": "    err = self.wait(waiter)"},
+        ONE_DESIGN,
+        found_by="TestSpeed3A",
+    ),
+    plant(
+        "3A",
+        "Waiting for a heartbeat",
+        "entries-wait-for-heartbeat",
+        {},
+        ONE_DESIGN,
+        raft_edit={"if not self.sender[peer]:  # otherwise that thread sends the entry": "if False:  #"},
+        found_by="TestSpeed3A",
+    ),
+    # The reply to an Append is lost, and a snapshot covers it. All servers restart before the repetition arrives.
+    plant("3B", "An incomplete snapshot", "snapshot-without-table", snapshot_without("Done"), found_by=""),
+    # A follower gets an Append only within a snapshot. It leads when the clerk repeats the Append.
+    plant("3B", "An incomplete snapshot", "installs-snapshot-without-table", KEEPS_ITS_OWN_TABLE, found_by=""),
+    plant(
+        "3B",
+        "A growing snapshot",
+        "table-lists-every-operation",
+        LIST_OF_OPERATIONS,
+        ONE_DESIGN,
+        found_by="TestSnapshotSize3B",
+    ),
+    # An Append causes the last snapshot before a restart. An index that is too low would be harmless: the duplicate
+    # table skips the entries that come again.
+    plant(
+        "3B",
+        "The wrong index",
+        "snapshot-before-executing",
+        {
+            "result = self.execute(op)\n        self.trim_log(index)": "self.trim_log(index)\n        result = self.execute(op)"
+        },
+        found_by="",
+    ),
+    # Several Appends commit at once, and the first causes the last snapshot before a restart.
+    plant(
+        "3B",
+        "The wrong index",
+        "snapshot-with-index-of-raft",
+        {"self.rf.Snapshot(index,": "self.rf.Snapshot(self.rf.lastApplied,"},
+        found_by="",
+    ),
+    # A leader that is cut off accepts a write, and gets a snapshot beyond that index before the timeout. A handler
+    # that merely misses the snapshot would be harmless: its own timeout or the clerk's ends the wait.
+    plant(
+        "3B",
+        "Skipped indices",
+        "snapshot-confirms-skipped-index",
+        {"waiter.finish(None, (ErrWrongLeader, None))": "waiter.finish(waiter.op, (OK, None))"},
+        found_by="",
+    ),
+    # Raft holds its lock in `put`, while the service holds its own lock in Start or Snapshot.
+    plant(
+        "3B",
+        "Two locks",
+        "service-and-raft-hold-locks",
+        {},
+        ONE_DESIGN,
+        raft_edit={"self.applyCh.put(message)": "with self.mu:\n                    self.applyCh.put(message)"},
+        found_by="TestSnapshotRecoverManyClients3B",
+    ),
+]
+
+HARMLESS = [
+    Harmless(
+        "3A",
+        "A quick commit",
+        "the handler or the clerk needs a timeout anyway, so a missed wake-up costs only one repetition",
+    ),
+]

@@ -1,0 +1,334 @@
+"""The traps of docs/shardkv.md, as edits of services/replica.py, services/controller.py and services/sharded.py.
+
+The comment above a mistake gives a sequence that shows its harm. A and B are groups.
+"""
+
+from . import lab3
+from .lab3 import ONE_DESIGN, snapshot_without
+from .services import CLERK_TIMEOUT, QUEUES, SHORT_TIMEOUT, Design, plant, unchanged
+from .trap import Harmless
+
+TRAITS = {
+    "queues": QUEUES,
+    "short-timeout": {**SHORT_TIMEOUT, "CHECKS_EARLY": True, "POLL": 0.05},
+    "clerk-timeout": {**CLERK_TIMEOUT, "CHECKS_EARLY": True, "POLL": 0.08},
+    "fetched": {"PUSHES": False},
+    "pushed": {"PUSHES": True},
+    "one-table": {"ONE_TABLE": True},
+}
+
+
+def designs(*names: str) -> dict[str, Design]:
+    """Return designs of part 4B. Each name lists its TRAITS."""
+    return {name: dict(item for trait in name.split("+") for item in TRAITS[trait].items()) for name in names}
+
+
+MIXED = designs("queues+fetched", "short-timeout+pushed+one-table", "clerk-timeout+fetched+one-table")
+PUSHED = designs("queues+pushed+one-table", "short-timeout+pushed+one-table", "clerk-timeout+pushed")
+FETCHED = designs("queues+fetched", "short-timeout+fetched", "clerk-timeout+fetched+one-table")
+ONE_TABLE = designs("queues+pushed+one-table", "short-timeout+pushed+one-table", "clerk-timeout+fetched+one-table")
+
+CORRECT = {"4A": unchanged("4A"), "4B": unchanged("4B", MIXED | PUSHED | FETCHED | ONE_TABLE)}
+
+NEVER_WAITS_FOR_SHARDS = {"return not self.state.Incoming": "return True"}
+
+PLANTED = [
+    plant(
+        "4A",
+        "Shared lists",
+        "configurations-share-groups",
+        {"last.copy()": "Config(last.Num, list(last.Shards), last.Groups)"},
+        ONE_DESIGN,
+        found_by="TestBasic",
+    ),
+    plant(
+        "4A",
+        "Shared lists",
+        "configurations-share-shards",
+        {"last.copy()": "Config(last.Num, last.Shards, dict(last.Groups))"},
+        ONE_DESIGN,
+        found_by="TestBasic",
+    ),
+    # Several groups join at once. Two leaders in turn answer a Query for that configuration.
+    plant(
+        "4A",
+        "Servers that disagree",
+        "balance-breaks-ties-at-random",
+        {"count(gid), gid)": "count(gid), random.random())"},
+        ONE_DESIGN,
+        found_by="TestMulti",
+    ),
+    plant(
+        "4A",
+        "Too many moves",
+        "deals-all-shards-again",
+        {"if gid in places:": "if False:"},
+        ONE_DESIGN,
+        found_by="TestMinimalAgain",
+    ),
+    # A group with a lower gid joins three others, and gets three shards where two are enough.
+    plant(
+        "4A",
+        "Too many moves",
+        "lowest-gids-get-extra-shards",
+        {", key=lambda gid: (-config.Shards.count(gid), gid)": ""},
+        found_by="",
+    ),
+    # The reply to a Join is lost, and the repetition makes a surplus configuration.
+    plant("4A", "A repeated request", "controller-without-table", lab3.NO_TABLE, found_by=""),
+    # A leader cannot commit until the clerk has repeated its Join there. Then it commits both entries.
+    plant("4A", "A repeated request", "controller-table-only-in-handler", lab3.TABLE_ONLY_IN_HANDLER, found_by=""),
+    # A copy of a Join arrives after the same clerk's Leave.
+    plant("4A", "A repeated request", "late-join-undoes-leave", lab3.ONLY_THE_LAST_NUMBER, found_by=""),
+    # The reply to a Query is lost, and the repetition gets configuration 0. Harmless if the handler reads.
+    plant(
+        "4A",
+        "A repeated request",
+        "repeated-query-without-answer",
+        {
+            'if op.Kind == "Query":': """if op.Kind == "Query" and self.is_new(op):
+            self.state.Done[op.Clerk] = op.Number"""
+        },
+        {"queues": QUEUES, "short-timeout": SHORT_TIMEOUT, "clerk-timeout": CLERK_TIMEOUT},
+        found_by="",
+    ),
+    # A leader that is cut off accepts a Join, and gets its successor's entry at that index before the timeout.
+    plant("4A", "", "controller-waits-only-for-index", lab3.ONLY_THE_INDEX, found_by=""),
+    # A leader commits an operation and is cut off. Its successor commits a Join, and a Query reaches the old leader.
+    plant("4A", "", "query-without-the-log", lab3.READS_WITHOUT_THE_LOG, found_by=""),
+    # A write arrives while the configuration that takes its shard away is in the log, but not committed.
+    plant(
+        "4B",
+        "A check only in the handler",
+        "owner-checked-only-in-handler",
+        {"CHECKS_EARLY and ": "", "if not self.serves(shard):": "if False:"},
+        MIXED,
+        found_by="",
+    ),
+    # A Get and then a configuration commit at once. The applier empties the shard before the handler wakes up.
+    plant(
+        "4B",
+        "A check only in the handler",
+        "get-reads-after-shard-has-left",
+        {"READS_IN_HANDLER = False": "READS_IN_HANDLER = True"},
+        MIXED,
+        found_by="",
+    ),
+    # A is down during two changes that move its shards, and B takes both. They disagree on the transfers.
+    plant(
+        "4B",
+        "Skipped configurations",
+        "takes-newest-configuration",
+        {"Query(num)": "Query(-1)", "config.Num != state.Current.Num + 1": "config.Num <= state.Current.Num"},
+        MIXED,
+        found_by="",
+    ),
+    # B gains a shard and loses it again before it has arrived. The next owner waits for ever.
+    plant(
+        "4B", "Skipped configurations", "next-configuration-before-shards", NEVER_WAITS_FOR_SHARDS, MIXED, found_by=""
+    ),
+    # The same sequence, but the next owner gets an empty shard.
+    plant(
+        "4B",
+        "A shard that is handed over too early",
+        "hands-over-shard-before-arrival",
+        NEVER_WAITS_FOR_SHARDS | {"was_mine = state.Held[shard]": "was_mine = state.Current.Shards[shard] == self.gid"},
+        MIXED,
+        found_by="",
+    ),
+    # B fetches a shard before A knows the configuration. Then A executes a write.
+    plant(
+        "4B",
+        "A shard that is handed over too early",
+        "fetch-returns-served-shard",
+        {
+            "args.Shard) in self.state.Outgoing:": "args.Shard) in self.state.Outgoing or self.serves(args.Shard):",
+            "self.state.Frozen[num, shard]": "self.state.Frozen.get((num, shard), self.state.Values[shard])",
+        },
+        FETCHED,
+        found_by="",
+    ),
+    # A executes a write while it waits for the reply to its transfer.
+    plant(
+        "4B",
+        "A shard that is handed over too early",
+        "serves-until-push-is-confirmed",
+        {
+            "                state.Values[shard] = {}\n": "",
+            "def serves(self, shard):": """def serves(self, shard):
+        if (self.state.Current.Num, shard) in self.state.Outgoing:
+            return True""",
+        },
+        PUSHED,
+        found_by="",
+    ),
+    plant(
+        "4B",
+        "An owner that has left",
+        "old-owner-from-new-configuration",
+        {"= state.LastOwner[shard]": "= config.Groups.get(state.Current.Shards[shard], [])"},
+        designs("queues+fetched"),
+        found_by="TestJoinLeave",
+    ),
+    # A's reply to an Append is lost, the shard moves, and the clerk repeats the Append at B.
+    plant(
+        "4B",
+        "The duplicate table",
+        "shard-travels-without-table",
+        {"dict(self.table(shard))": "{}"},
+        MIXED,
+        found_by="",
+    ),
+    # B's reply to an Append is lost, and another shard arrives before the repetition. This edit and the next one are
+    # harmless with a table for each shard.
+    plant(
+        "4B",
+        "The duplicate table",
+        "arriving-table-replaces-own",
+        {"table = self.table(op.Shard)": "table = self.state.Done[0] = {}"},
+        ONE_TABLE,
+        found_by="",
+    ),
+    # The same sequence, after an earlier write of that clerk at the shard's old owner.
+    plant(
+        "4B",
+        "The duplicate table",
+        "arriving-table-lowers-numbers",
+        {"max(number, table.get(clerk, 0))": "number"},
+        ONE_TABLE,
+        found_by="",
+    ),
+    # A write follows the configuration in A's log. A refuses it, and then hands over a table that lists it.
+    plant(
+        "4B",
+        "A refused operation",
+        "table-lists-refused-operation",
+        {
+            "return ErrWrongGroup, None": """table[op.Clerk] = max(op.Number, table.get(op.Clerk, 0))
+            return ErrWrongGroup, None"""
+        },
+        MIXED,
+        found_by="",
+    ),
+    # A's reply to an Append is lost, and the shard moves. A refuses the repetition, and B executes it.
+    plant(
+        "4B",
+        "A refused operation",
+        "clerk-renumbers-refused-operation",
+        {
+            "self.config = self.controller": """if any(reply.Err == ErrWrongGroup for reply in replies):
+                self.number += 1
+            self.config = self.controller"""
+        },
+        MIXED,
+        found_by="",
+    ),
+    # B's reply to a transfer is lost, and B executes a write before the repetition. The other designs are left out:
+    # their leader fetches a shard with one thread, so the network alone cannot make it arrive twice.
+    plant(
+        "4B",
+        "A late transfer",
+        "installs-shard-twice",
+        {"if transfer in self.state.Incoming:": "if op.Num == self.state.Current.Num:"},
+        PUSHED,
+        found_by="",
+    ),
+    # A shard moves from A to B, back to A for a write, and to B again. A copy of the first transfer arrives first.
+    plant(
+        "4B",
+        "A late transfer",
+        "installs-shard-of-old-configuration",
+        {"transfer = op.Num, op.Shard": "transfer = self.state.Current.Num, op.Shard"},
+        PUSHED,
+        found_by="",
+    ),
+    # The same moves. B fetches before A knows the last configuration, and gets A's copy from the first move.
+    plant(
+        "4B",
+        "A late transfer",
+        "fetches-shard-of-old-configuration",
+        {
+            "(args.Num, args.Shard) in self.state.Outgoing": "args.Shard in self.state.Frozen",
+            "Frozen: dict[tuple[int, int],": "Frozen: dict[int,",
+            "Frozen[config.Num, shard]": "Frozen[shard]",
+            "Frozen[num, shard]": "Frozen[shard]",
+        },
+        FETCHED,
+        found_by="",
+    ),
+    plant(
+        "4B",
+        "An incomplete snapshot",
+        "snapshot-without-configuration",
+        snapshot_without("Current"),
+        designs("queues+fetched"),
+        found_by="TestSnapshot",
+    ),
+    # B makes a snapshot while it waits for a shard, and restarts.
+    plant(
+        "4B",
+        "An incomplete snapshot",
+        "snapshot-without-incoming-shards",
+        snapshot_without("Incoming"),
+        MIXED,
+        found_by="",
+    ),
+    # A makes a snapshot before it has handed over a lost shard, and restarts.
+    plant(
+        "4B",
+        "An incomplete snapshot",
+        "snapshot-without-outgoing-shards",
+        snapshot_without("Outgoing"),
+        MIXED,
+        found_by="",
+    ),
+    # The reply to an Append is lost, and a snapshot covers it. The group restarts before the repetition arrives.
+    plant("4B", "An incomplete snapshot", "group-snapshot-without-table", snapshot_without("Done"), MIXED, found_by=""),
+    # B confirms a shard, and restarts from a snapshot in which it still waits for it. The shard moves on, and no clerk
+    # comes to B. Harmless with fetched shards: B fetches again, which adds an entry.
+    plant(
+        "4B",
+        "A leader without an entry of its term",
+        "no-empty-command",
+        {'self.rf.Start(Op("Nothing"))': ""},
+        PUSHED,
+        found_by="",
+    ),
+    # One shard moves from A to B, and then one from B to A. Both leaders call before either request arrives. With
+    # pushed shards, B must have got A's shard first, so A's Call is a repetition after a lost reply.
+    plant(
+        "4B",
+        "Groups that wait for each other",
+        "calls-other-group-with-lock",
+        {"reply = call(self.make_end": "    reply = call(self.make_end"},
+        MIXED,
+        found_by="",
+    ),
+    # All servers of a group have taken a configuration. Their leader changes before its transfer succeeds.
+    plant(
+        "4B",
+        "Groups that wait for each other",
+        "new-leader-resumes-no-transfer",
+        {
+            "with self.mu:\n                    self.start_transfers()": "",
+            "state.Current = config.copy()": "state.Current = config.copy()\n        self.start_transfers()",
+        },
+        MIXED,
+        found_by="",
+    ),
+    # A follower misses a shard and an Append to it. It gets the changed entry, appends again, and leads later.
+    plant("4B", "Shared dicts", "state-shares-dict-with-log", {"dict(op.Values)": "op.Values"}, MIXED, found_by=""),
+    # A leader that is cut off accepts a write, and gets its successor's entry at that index before the timeout.
+    plant("4B", "", "group-waits-only-for-index", lab3.ONLY_THE_INDEX, MIXED, found_by=""),
+]
+
+HARMLESS = [
+    Harmless(
+        "4A", "Servers that disagree", "only the order of a set of strings: servers in one process hash strings alike"
+    ),
+    Harmless(
+        "4B",
+        "Shared dicts",
+        "only the copy into a message: a lost shard never changes, and a newer duplicate table is valid, too",
+    ),
+]
