@@ -79,7 +79,9 @@ def read_seeds(config: pytest.Config) -> Seeds:
         new = config.stash.setdefault(_RANDOM_SEED, random.SystemRandom().randrange(MAX_SEED))
         if not last_failed(config):
             return Seeds(new)
-        return Seeds(config.cache.get(SAVED_SEED, new), failed=config.cache.get(FAILED_SEEDS, {}))
+        if failed_seeds := config.cache.get(FAILED_SEEDS, {}):
+            return Seeds(new, failed=failed_seeds)
+        return Seeds(config.cache.get(SAVED_SEED, new))  # releases up to 1.4 kept only the last run's seed
     if isinstance(seed, int):
         return Seeds(seed)
     cache = getattr(config, "cache", None)  # None with -p no:cacheprovider
@@ -125,5 +127,6 @@ def save_seeds(
     known_failures(config).set_last_run({test: sorted(trials) for test, trials in failed.items() if trials})
     cache.set(SAVED_SEED, seeds.first)
     by_key = {record.key: record.seed for record in records if not record.passed}
-    if by_name := {_name_of(trial): by_key[trial.key] for trial in selected if trial.key in by_key}:
+    by_name = {_name_of(trial): by_key[trial.key] for trial in selected if trial.key in by_key}
+    if by_name:
         cache.set(FAILED_SEEDS, cache.get(FAILED_SEEDS, {}) | by_name)

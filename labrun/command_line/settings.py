@@ -130,6 +130,8 @@ class Settings:
         trials = f", {self.trials} trials" if self.trials > 1 else ""
         if self.seeds.only is not None:
             trials = f", {sum(map(len, self.seeds.only.values()))} trials that failed in the previous run"
+        elif self.seeds.failed:
+            trials += ", failed trials with their own seeds"
         file = solution.file
         has_usual_name = file.name in (piece.usual_files[0], "__init__.py")
         is_obvious = has_usual_name or file.stem in re.split(r"[./\\]", solution.what)

@@ -32,7 +32,7 @@ class Claims:
     def claim(self, item: pytest.Item, subject: str, *, limit: int = 1, in_all_processes: bool = False) -> bool:
         """Return whether `item` should explain a subject: it has no answer, and fewer than `limit` earlier claims.
 
-        The workers of xdist finish in any order, and the terminal follows the order of collection. So
+        The workers of xdist finish in any order, and the terminal follows the order of collection. So with
         `in_all_processes`, only the claims of items that come before `item` count as earlier.
         """
         if subject in self.answers:

@@ -1,7 +1,7 @@
 """The second step in the life of a trial: explain its verdict.
 
-All hidden runs that do not serve the verdict start here. They take time, so a trial first claims their subject
-(labrun.items.claims). Only Ctrl-C escapes from this step, and therefore it cannot change the verdict.
+A lab test's hidden runs start here, unless they serve the verdict. They take time, so a trial first claims their
+subject (labrun.items.claims). Only Ctrl-C escapes from this step, and therefore it cannot change the verdict.
 """
 
 from __future__ import annotations

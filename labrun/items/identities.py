@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -13,7 +14,7 @@ import pytest
 from labrun import TESTS
 from labrun.catalog import PARTS
 from labrun.command_line import pytest_internals
-from labrun.command_line.settings import FIXTURE
+from labrun.command_line.settings import FIXTURE, Settings
 from labrun.solution.lab_of_tests import part_of_test
 from labrun.trial_id import TrialId, choose_names
 
@@ -41,6 +42,11 @@ class Selection:
             else:
                 selection.others.append(item.name)
         return selection
+
+    def count_last_failed(self, settings: Settings) -> None:
+        """Let the output suit the number of trials that --lf has selected, which may exceed that of --trials."""
+        if settings.seeds.failed and not settings.hunt:
+            settings.trials = max([settings.trials, *Counter(trial.test for _, trial in self.trials).values()])
 
 
 def has_lab_fixture(user: pytest.Collector | pytest.Metafunc | pytest.Function) -> bool:

@@ -64,6 +64,6 @@ def list_seeds(seeds: Iterable[int]) -> str:
     """Such as "seed 5", "seeds 5, 7" or "seeds 5 to 90"."""
     from labrpc.harness.wording import shown_seeds  # not above: every project loads this module
 
-    in_order = sorted(seeds)
-    is_range = len(in_order) > 1 and in_order == list(range(in_order[0], in_order[-1] + 1))
+    in_order = sorted(set(seeds))
+    is_range = len(in_order) > 1 and in_order[-1] - in_order[0] == len(in_order) - 1
     return f"seeds {in_order[0]} to {in_order[-1]}" if is_range else shown_seeds(in_order)

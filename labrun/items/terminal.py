@@ -125,7 +125,7 @@ class Terminal:
     def pytest_xdist_node_collection_finished(self) -> None:
         """Read the settings if there are lab tests, which only the workers of xdist find out."""
         if self._selections and not self._has_begun:
-            get_settings(self.config)
+            self._selections[0].count_last_failed(get_settings(self.config))
             self._selected = SelectedTrials(self._selections[0])
             pytest_internals.survive_crashed_workers(self.config)
 
@@ -136,7 +136,7 @@ class Terminal:
         if s is None or self._has_begun:
             return
         self._has_begun = True
-        self._seen_failures = SeenFailures(known_failures(self.config), s, self.config.rootpath)
+        self._seen_failures = SeenFailures(known_failures(self.config), s, self.config.rootpath, self._selected.trials)
         save_seeds(self.config, s.seeds)
         if trial := self._selected.by_nodeid.get(nodeid):
             self._write_note(note_for_other_part(self.config, trial))

@@ -135,7 +135,7 @@ class Student(RuleBasedStateMachine):
             run = settings_of(self.version, **WAYS_OF_TESTS[mistake.way])
             for seed in range(mistake.seed, mistake.seed + mistake.seeds):
                 record = record_of(mistake.test, seed, cause="lab", message=mistake.message)
-                SeenFailures(self.store, run, ROOT).remember(trial_of(mistake.test), record)
+                SeenFailures(self.store, run, ROOT, [trial_of(mistake.test)]).remember(trial_of(mistake.test), record)
 
     def stored(self, file):
         return StoredSolution.of(FakeSolutions(file, self.version), ROOT)
@@ -190,7 +190,9 @@ class Student(RuleBasedStateMachine):
 
     @rule(test=st.sampled_from(list(TESTS)))
     def run_and_pass(self, test):
-        SeenFailures(self.store, settings_of(self.version, sim=True), ROOT).remember(trial_of(test), record_of(test))
+        SeenFailures(self.store, settings_of(self.version, sim=True), ROOT, [trial_of(test)]).remember(
+            trial_of(test), record_of(test)
+        )
         self.store.set_last_run({})
 
     @rule(hunt=st.sampled_from(list(HUNTS)))

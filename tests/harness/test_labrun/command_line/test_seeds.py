@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+FAR = 10**15  # random seeds lie far apart, too
 TESTS = """
 def test_one(make_config):
     make_config(1).fail("a mistake")
@@ -24,8 +25,8 @@ def seeds_of(lab, *options):
 @pytest.mark.slow_except("-q")
 @pytest.mark.parametrize("option", ["-q", "--trials=2", "-n2"])
 def test_last_failed_repeats_the_seeds_of_several_runs(lab, option):
-    assert seeds_of(lab, "-ktest_one", "--trials=2", "--seed=100") == [100, 101]
+    assert seeds_of(lab, "-ktest_one", "--trials=2", f"--seed={FAR}") == [FAR, FAR + 1]
     assert seeds_of(lab, "-ktest_two", "--trials=2", "--seed=7") == [7, 8]
-    assert seeds_of(lab, "--lf", option) == [7, 8, 100, 101]
-    assert seeds_of(lab, "--seed=failed") == [7, 8, 100, 101]
+    assert seeds_of(lab, "--lf", option) == [7, 8, FAR, FAR + 1]
+    assert seeds_of(lab, "--seed=failed") == [7, 8, FAR, FAR + 1]
     assert seeds_of(lab, "--lf", "--seed=50") == [50, 50, 51, 51]
