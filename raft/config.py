@@ -54,6 +54,7 @@ from raft._harness.duties import Duties
 from raft._harness.observed_raft import check_methods
 from raft._harness.raft_group import CALLERS, RaftGroup
 from raft._harness.services import Services, equal
+from raft._harness.steering import RaftSteering
 from raft._harness.without_kill import RaftWithoutKill
 from raft.api import ApplyCh, ApplyMsg, MakeRaft, Raft
 
@@ -140,6 +141,11 @@ class Config(shared.Config, RaftGroup):
     def duties(self) -> Duties:
         """The checks with which some scenarios of a hunt end."""
         return self._duties
+
+    @functools.cached_property
+    def scenario(self) -> RaftSteering:
+        """The waits with which a fixed scenario of a hunt reaches its situation."""
+        return RaftSteering(self, self.delays, self._services)
 
     def _time_limit(self) -> float:
         return TIME_LIMIT  # of this module, where a course may change it

@@ -19,6 +19,7 @@ config.
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Iterable, Sequence
 from typing import Any
 
@@ -28,6 +29,7 @@ from kvraft._harness.clerk_config import ClerkConfig, OpenOperation
 from kvraft._harness.client import ClerkEnd, Client
 from kvraft._harness.history import describe
 from kvraft._harness.operation import Operation
+from kvraft._harness.steering import ServiceSteering
 from labrpc.harness.instance import Instance
 from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.trial import Figures
@@ -104,6 +106,11 @@ class Config(ClerkConfig):
 
     def __repr__(self) -> str:
         return f"<Config of a controller and the groups {GIDS}, at {self.seconds():.2f} s>"
+
+    @functools.cached_property
+    def scenario(self) -> ServiceSteering:
+        """The waits with which a fixed scenario of a hunt reaches its situation."""
+        return ServiceSteering(self, self.delays)
 
     def _result_line(self, figures: Figures) -> str:
         return shardctrler.config.PASSED

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Collection
 from typing import Any
 
@@ -9,6 +10,7 @@ import raft.config
 from kvraft._harness.clerk_config import ClerkConfig, ClerkTrial, ClerkUser
 from kvraft._harness.client import ClerkEnd
 from kvraft._harness.service_group import ServiceGroup
+from kvraft._harness.steering import ServiceSteering
 from labrpc.harness.group import Group
 from labrpc.harness.instance import Instance
 
@@ -28,6 +30,11 @@ class ServiceConfig(ServiceGroup, ClerkConfig, raft.config.Config):
     def _prepare(self) -> None:
         super()._prepare()
         self._prepare_clerks()
+
+    @functools.cached_property
+    def scenario(self) -> ServiceSteering:  # type: ignore[override]
+        """The waits with which a fixed scenario of a hunt reaches its situation."""
+        return ServiceSteering(self, self.delays)
 
     def _shuffled_ends(self, clerk: Instance, to: Collection[int]) -> dict[int, ClerkEnd]:
         """Return a new clerk's end to each server, in a random order. Only those to the servers in `to` work."""

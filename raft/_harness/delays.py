@@ -2,12 +2,15 @@
 
     cfg.delays.hold_requests([0], [1, 2], "InstallSnapshot")   # from server 0 to servers 1 and 2
     cfg.delays.hold_replies([1], [0])                          # from server 1 to server 0, of any method
+    cfg.delays.drop_requests([0], [1], containing="x1")        # lose those with this text, such as a command
     cfg.delays.hold_service(2, 9)                              # server 2's service stops at index 9
     cfg.delays.stop_holding()                                  # later messages overtake the held ones
     cfg.delays.release()                                       # the held messages arrive, in any order
     cfg.delays.release([0], "AppendEntries")                   # only these arrive, in their order
 
 A method may have a condition on a field of its request: "AppendEntries with Snapshot", "AppendEntries without Entries".
+
+If several calls of `hold_...` and `drop_...` apply to a message, the last one decides.
 
 Senders and receivers are numbers in the trial, so they may be clients, or servers of different groups.
 
@@ -22,6 +25,7 @@ import threading
 import time
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 import labgob
 import labrpc
@@ -31,18 +35,40 @@ __tracebackhide__ = True
 
 POLL = 0.01  # s between two looks at the held messages
 SLOW_SERVICE = 0.05  # s for each message
+LOSS_TIME = 0.025  # s until a Call with a lost message returns
 ORDER_GAP = 0.001  # s between messages that arrive in their order
 MAX_SERVICE_HOLD = 0.8  # s; after a second, labwatch warns of a snapshot that is not applied
 
 
+class Message(NamedTuple):
+    """A request, or the reply to it."""
+
+    is_reply: bool
+    sender: int
+    receiver: int
+    request: labrpc.Request
+
+    def has(self, text: str) -> bool:
+        """Whether the request contains a text."""
+        return text.encode() in self.request.args
+
+
 @dataclass(frozen=True)
 class _Hold:
-    """The messages to hold."""
+    """The messages to hold or to drop."""
 
     is_reply: bool
     senders: Collection[int]
     receivers: Collection[int]
     method: str  # "" for all
+    containing: str  # a text in the request
+    drops: bool = False
+
+    def applies_to(self, message: Message) -> bool:
+        is_on_route = message.sender in self.senders and message.receiver in self.receivers
+        if message.is_reply != self.is_reply or not is_on_route:
+            return False
+        return _is_of(message.request, self.method) and message.has(self.containing)
 
 
 @dataclass(eq=False)
@@ -51,6 +77,7 @@ class _Held:
 
     sender: int
     request: labrpc.Request | None = None  # None for a service
+    receiver: int | None = None
     gate: labrpc.Gate = field(default_factory=labrpc.Gate)
     arrives: bool = False
 
@@ -66,19 +93,45 @@ class Delays:
         self._net = net
         self._routes = routes
         self._note = note
+        self._on_reply: Callable[[Message], None] = lambda reply: None
         self._slow: frozenset[int] = frozenset()
         self._mu = threading.Lock()  # guards the next three
         self._service_holds: dict[int, int] = {}  # by server: the index
         self._holds: list[_Hold] = []
         self._held: list[_Held] = []
 
-    def hold_requests(self, senders: Collection[int], receivers: Collection[int], method: str = "") -> None:
+    def hold_requests(
+        self, senders: Collection[int], receivers: Collection[int], method: str = "", *, containing: str = ""
+    ) -> None:
         """Hold the requests that these senders send to these receivers from now on: all, or those of one method."""
-        self._add(_Hold(False, senders, receivers, method))
+        self._add(_Hold(False, senders, receivers, method, containing))
 
-    def hold_replies(self, senders: Collection[int], receivers: Collection[int], method: str = "") -> None:
+    def hold_replies(
+        self, senders: Collection[int], receivers: Collection[int], method: str = "", *, containing: str = ""
+    ) -> None:
         """Hold the replies that these senders send to these receivers from now on: all, or those of one method."""
-        self._add(_Hold(True, senders, receivers, method))
+        self._add(_Hold(True, senders, receivers, method, containing))
+
+    def drop_requests(
+        self, senders: Collection[int], receivers: Collection[int], method: str = "", *, containing: str = ""
+    ) -> None:
+        """Lose such requests from now on, until `stop_holding`."""
+        self._add(_Hold(False, senders, receivers, method, containing, drops=True))
+
+    def drop_replies(
+        self, senders: Collection[int], receivers: Collection[int], method: str = "", *, containing: str = ""
+    ) -> None:
+        """Lose such replies from now on, until `stop_holding`."""
+        self._add(_Hold(True, senders, receivers, method, containing, drops=True))
+
+    def follow_replies(self, on_reply: Callable[[Message], None]) -> None:
+        """Pass each further reply to a function, before it is held or dropped."""
+        self._on_reply = on_reply
+        self._net.detain = self._detain
+
+    def count_held(self, senders: Collection[int], receivers: Collection[int]) -> int:
+        """Return the number of held messages from these senders to these receivers."""
+        return sum(held.sender in senders and held.receiver in receivers for held in self._held)
 
     def hold_service(self, server: int, index: int) -> None:
         """Stop a server's service when it has received the entry at `index`, before it calls Snapshot (part 2D).
@@ -108,13 +161,13 @@ class Delays:
         with self._mu:
             self._holds.clear()
 
-    def release(self, senders: Collection[int] | None = None, method: str = "") -> None:
+    def release(self, senders: Collection[int] | None = None, method: str = "", *, in_order: bool = False) -> None:
         """Let the held messages arrive in any order: all, or those of some senders.
 
-        With a method, only its messages arrive, 1 ms apart and in the order in which they were held.
+        With a method, only its messages arrive. Then, or with `in_order`, they arrive 1 ms apart and in their order.
         """
         self._note(f"release {_describe(senders, method)}")
-        self._end_holds(senders, method, arrive=True)
+        self._end_holds(senders, method, arrive=True, in_order=in_order or bool(method))
 
     def lose(self, senders: Collection[int] | None = None, method: str = "") -> None:
         """Lose the held messages: all, or those of some senders and of one method."""
@@ -153,16 +206,18 @@ class Delays:
             self._end_holds(None, "", arrive=False)
 
     def _add(self, hold: _Hold) -> None:
-        what = " ".join(filter(None, [hold.method, "replies" if hold.is_reply else "requests"]))
-        self._note(f"hold {what} from {_name(hold.senders)} to {_name(hold.receivers)}", "hold")
+        words = ["drop" if hold.drops else "hold", hold.method, "replies" if hold.is_reply else "requests"]
+        if hold.containing:
+            words.append(f"about {hold.containing!r}")
+        self._note(f"{' '.join(filter(None, words))} from {_name(hold.senders)} to {_name(hold.receivers)}", "hold")
         with self._mu:
             self._holds.append(hold)
         self._net.detain = self._detain
 
-    def _end_holds(self, senders: Collection[int] | None, method: str, *, arrive: bool) -> None:
+    def _end_holds(self, senders: Collection[int] | None, method: str, *, arrive: bool, in_order: bool = False) -> None:
         """Release or lose the held messages of `senders`, or of all servers if it is None.
 
-        With a `method`, only its messages are meant, and they arrive in order. Without one, held services go on, too.
+        With a `method`, only its messages are meant. Without one, held services go on, too.
         """
         with self._mu:
             ended = []
@@ -178,25 +233,29 @@ class Delays:
         for held in ended:
             held.arrives = arrive
             held.gate.open()
-            if arrive and method:
+            if in_order:
                 time.sleep(ORDER_GAP)
 
     def _detain(self, request: labrpc.Request, is_reply: bool) -> bool:
         """Wait while a message is held, and return whether it goes on."""
         route = self._routes.get(request.endname)
-        if route is None or not self._holds:  # the end of an instance that has a successor has no route
+        if route is None:  # the end of an instance that has a successor has no route
             return True
         sender, receiver = reversed(route) if is_reply else route
+        message = Message(is_reply, sender, receiver, request)
+        if is_reply:
+            self._on_reply(message)
+        if not self._holds:
+            return True
         with self._mu:
-            if not any(
-                hold.is_reply == is_reply
-                and sender in hold.senders
-                and receiver in hold.receivers
-                and _is_of(request, hold.method)
-                for hold in self._holds
-            ):
+            hold = next((hold for hold in reversed(self._holds) if hold.applies_to(message)), None)
+            if hold is None:
                 return True
-            self._held.append(held := _Held(sender, request))
+            if not hold.drops:
+                self._held.append(held := _Held(sender, request, receiver))
+        if hold.drops:
+            time.sleep(LOSS_TIME)
+            return False
         return held.gate.wait(labrpc.LONG_DELAY_MS) and held.arrives
 
 

@@ -20,6 +20,7 @@ from typing import Any, NamedTuple, NoReturn
 import labrpc
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.wording import named_servers
+from raft._harness.delays import LOSS_TIME
 from raft._harness.observed_raft import last_accepted
 from raft._harness.raft_group import RaftGroup
 from raft._harness.services import Services
@@ -32,7 +33,6 @@ MAX_WAIT_FOR_CHANCE = 30.0  # s
 LAST_MOMENT = TIME_LIMIT - 25  # s since the test began. The test needs the rest for an agreement
 MAX_WASTED_ELECTIONS = 5  # a correct voter may ignore the first few, because it has lately heard its leader
 POLL = 0.05  # s
-LOSS_TIME = 0.025  # s until a Call with a lost request returns
 
 
 class Due(NamedTuple):
@@ -147,20 +147,8 @@ class Duties:
     # --- leading ---
 
     def _lead(self, server: int, command: Any) -> bool:
-        with self._favouring(server) as network:
+        with favouring(self._group, server) as network:
             return self._watch(f"server {server} can lead", self._leading(network, command))
-
-    @contextlib.contextmanager
-    def _favouring(self, server: int) -> Iterator[_Favouring]:
-        cluster = self._cluster
-        cluster._note(f"lose the requests to {server} until it sends one, and then all requests of the others", "hold")
-        network, before = _Favouring(server, self._group._endnames), cluster.net.detain
-        cluster.net.detain = network.lets_pass
-        try:
-            yield network
-        finally:
-            cluster.net.detain = before
-        cluster._note("lose no further requests")
 
     def _leading(self, network: _Favouring, command: Any) -> Looks:
         server = network.server
@@ -215,6 +203,22 @@ class Duties:
             yield Due(f"server {server} leads, but refuses commands", f"it says that it leads term {term}")
         while due := self._unapplied(server, term, answer[0]):
             yield due
+
+
+@contextlib.contextmanager
+def favouring(group: RaftGroup, server: int) -> Iterator[_Favouring]:
+    """A context in which only this server of a group can win an election. Meanwhile, no new message is held."""
+    cluster = group._cluster
+    number = group._numbers[server]
+    cluster._note(f"lose the requests to {number} until it sends one, and then all requests of the others", "hold")
+    network = _Favouring(server, group._endnames)
+    before = cluster.net.detain
+    cluster.net.detain = network.lets_pass
+    try:
+        yield network
+    finally:
+        cluster.net.detain = before
+    cluster._note("lose no further requests")
 
 
 class _Favouring:

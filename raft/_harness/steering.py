@@ -1,0 +1,227 @@
+"""The waits with which a fixed scenario steers servers into its situation, as `cfg.scenario`.
+
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.delays.hold_requests([leader], [follower])
+        scenario.wait_until_held([leader], [follower])
+        ...
+
+No wait judges the solution, because a correct design may rule out the state for which it waits. A wait in vain ends the
+`with` block without a failure, and sets `missed`.
+
+Servers are numbers in the trial. The waits read no field of a message, so they work with any names.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Sequence
+from typing import Any, Self, cast
+
+from labrpc.harness.cluster import Cluster
+from labrpc.harness.wording import named_servers
+from raft._harness.delays import Delays, Message
+from raft._harness.duties import favouring
+from raft._harness.raft_group import RaftGroup
+from raft._harness.services import Services
+
+__tracebackhide__ = True
+
+POLL = 0.01  # s between two looks at a state
+MAX_WAIT = 5.0  # s. The lab allows as long for an election, and a held message is lost after 7 s
+HANDLING_TIME = 0.005  # s in which a server reacts to a message
+MAX_QUICK_REPLIES = 2000  # in a scenario
+REPLY_GAP = 0.005  # s between two further replies from one server to another
+
+
+class _NotReached(Exception):
+    """A wait has ended without its state."""
+
+
+class Steering:
+    """Steers the Rafts of a cluster."""
+
+    def __init__(self, cluster: Cluster, delays: Delays) -> None:
+        self.missed = ""  # the state for which the scenario has waited in vain
+        self._cluster = cluster
+        self._groups = cast("list[RaftGroup]", cluster._groups)
+        self._delays = delays
+        self._replies: list[Message] = []  # that servers have sent, whether or not they arrive
+        self._next_reply: dict[tuple[int, int], float] = {}  # by sender and receiver: its earliest time
+
+    def __enter__(self) -> Self:
+        self._cluster.net.LongDelays(False)  # only the scenario delays a Call for seconds
+        self._delays.follow_replies(self._note_reply)
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        if not isinstance(error, _NotReached):
+            return False
+        self.missed = str(error)
+        self._cluster.print(f"  the scenario did not reach its situation: it waited in vain until {self.missed}")
+        return True
+
+    def _note_reply(self, reply: Message) -> None:
+        """Keep a reply. Slow down a leader that retries for ever, because a flood takes long to simulate."""
+        self._replies.append(reply)
+        if len(self._replies) > MAX_QUICK_REPLIES:
+            now = time.monotonic()
+            due = max(now, self._next_reply.get((reply.sender, reply.receiver), now))
+            self._next_reply[reply.sender, reply.receiver] = due + REPLY_GAP
+            time.sleep(due - now)
+
+    # --- any state ---
+
+    def happens(self, condition: Callable[[], object], seconds: float = MAX_WAIT) -> bool:
+        """Wait up to `seconds` until a condition holds, and return whether it does."""
+        for _ in range(round(seconds / POLL)):
+            if condition():
+                return True
+            self._cluster.sleep(POLL)
+        return bool(condition())
+
+    def wait_until(self, state: str, condition: Callable[[], object], seconds: float = MAX_WAIT) -> None:
+        """Wait until a condition holds, or else end the scenario. `state` continues the words "wait until"."""
+        with self._cluster._checks.step(f"wait until {state}"):
+            is_reached = self.happens(condition, seconds)
+        if not is_reached:
+            raise _NotReached(state)
+
+    # --- terms and leaders ---
+
+    def term(self, server: int) -> int:
+        return self._state(server)[0]
+
+    def leads(self, server: int) -> bool:
+        return self._state(server)[1]
+
+    def wait_for_leader(self, servers: Collection[int] | None = None) -> list[int]:
+        """Wait until one of the servers leads, and all are in its term. Return them, the leader first."""
+        among = self._groups[0]._numbers if servers is None else servers
+        leaders: list[int] = []
+
+        def has_leader() -> bool:
+            states = {server: self._state(server) for server in among}
+            leaders[:] = [server for server, (_, is_leader) in states.items() if is_leader]
+            return bool(leaders) and len({term for term, _ in states.values()}) == 1
+
+        self.wait_until(f"there is a leader among {named_servers(among)}", has_leader, 2 * MAX_WAIT)
+        return [leaders[0], *(server for server in among if server != leaders[0])]
+
+    def wait_for_term(self, servers: Collection[int], term: int) -> None:
+        """Wait until the servers have reached a term."""
+        elections = max(1, term - min(map(self.term, servers)))
+        state = f"the term is {term} on {named_servers(servers)}"
+        self.wait_until(state, lambda: min(map(self.term, servers)) >= term, (elections + 1) * MAX_WAIT / 2)
+
+    def elect(self, server: int) -> None:
+        """Lose the requests that keep a server from leading, until it leads."""
+        with favouring(*self._place_of(server)):
+            self.wait_until(f"server {server} leads", lambda: self.leads(server), 3 * MAX_WAIT)
+
+    # --- messages ---
+
+    def wait_until_held(self, senders: Collection[int], receivers: Collection[int], count: int = 1) -> None:
+        """Wait until `count` messages from these senders to these receivers are held."""
+        self.wait_until("a message is held", lambda: self._delays.count_held(senders, receivers) >= count)
+
+    def wait_for_replies(self, senders: Collection[int], receiver: int, count: int = 1) -> None:
+        """Wait until each sender has answered `count` further requests of the receiver, even with lost replies."""
+        before = len(self._replies)
+
+        def have_answered() -> bool:
+            answers = [reply.sender for reply in self._replies[before:] if reply.receiver == receiver]
+            return all(answers.count(sender) >= count for sender in senders)
+
+        self.wait_until(f"there are further replies of {named_servers(senders)}", have_answered)
+        self._cluster.sleep(HANDLING_TIME)
+
+    def wait_until_received(self, servers: Collection[int], text: str) -> None:
+        """Wait until each server has answered another server's request that contains a text, such as a command."""
+
+        def have_received() -> bool:
+            return {reply.sender for reply in self._replies if reply.receiver >= 0 and reply.has(text)} >= {*servers}
+
+        self.wait_until(f"{text!r} reaches {named_servers(servers)}", have_received)
+
+    def deliver(self, senders: Collection[int] | None = None) -> None:
+        """Let the held messages of these senders arrive in their order, and give the receivers time to react."""
+        self._delays.release(senders, in_order=True)
+        self._cluster.sleep(HANDLING_TIME)
+
+    def heal(self) -> None:
+        """End all faults: lose the held messages, start the crashed servers, and connect all."""
+        self._delays.stop_holding()
+        self._delays.lose()
+        for group in self._groups:
+            for i in range(group.n):
+                if group._instances[i] is None:
+                    group.start1(i)
+                group.connect(i)
+
+    # --- crashes ---
+
+    def restart(self, *servers: int) -> None:
+        """Crash servers. Then start them with their saved state, and connect them."""
+        places = list(map(self._place_of, servers))
+        for group, i in places:
+            group.crash1(i)
+        for group, i in places:
+            group.start1(i)
+            group.connect(i)
+
+    def crash_after_save(self, server: int) -> None:
+        """Wait for a server's next Save that changes something, and crash the server before that call returns."""
+        group, i = self._place_of(server)
+        persister, instance = group._saved[i], group._instances[i]
+        assert persister and instance and persister._observer  # noqa: PT018 - the server runs
+        observer = persister._observer
+        before = persister.ReadRaftState(), persister.ReadSnapshot()
+        has_saved = False
+
+        def wait_for_crash(state: bytes, snapshot: bytes) -> None:
+            nonlocal has_saved
+            observer(state, snapshot)
+            has_saved |= (state, snapshot) != before
+            while has_saved and not (instance.is_killed or self._cluster.checkFinished()):
+                time.sleep(POLL)
+
+        persister._observer = wait_for_crash
+        self.wait_until(f"server {server} saves a change", lambda: has_saved)
+        group.crash1(i)
+
+    def _place_of(self, server: int) -> tuple[RaftGroup, int]:
+        group = next(group for group in self._groups if server in group._numbers)
+        return group, group._numbers.index(server)
+
+    def _state(self, server: int) -> tuple[int, bool]:
+        group, i = self._place_of(server)
+        return group.GetState(i)
+
+
+class RaftSteering(Steering):
+    """Steers the Rafts of lab 2, whose services belong to the harness."""
+
+    def __init__(self, cluster: Cluster, delays: Delays, services: Services) -> None:
+        super().__init__(cluster, delays)
+        self._services = services
+
+    def start(self, server: int, *commands: Any) -> int:
+        """Give commands to a server that should be a leader, and return the index of the last one."""
+        group, i = self._place_of(server)
+        rf = group.rafts[i]
+        assert rf is not None, f"server {server} is down"
+        for command in commands:
+            index, _, is_leader = rf.Start(command)
+            if not is_leader:
+                raise _NotReached(f"server {server} accepts a command")
+        return index
+
+    def wait_until_applied(self, servers: Collection[int], index: int) -> None:
+        state = f"entry {index} is applied on {named_servers(servers)}"
+        self.wait_until(state, lambda: self._services.applied(index).keys() >= {*servers})
+        self._cluster.sleep(HANDLING_TIME)  # for the service's call of Snapshot
+
+    def commit(self, servers: Sequence[int], *commands: Any) -> None:
+        """Give commands to the first of these servers, and wait until all of them have applied the last one."""
+        self.wait_until_applied(servers, self.start(servers[0], *commands))
