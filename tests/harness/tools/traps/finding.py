@@ -1,0 +1,69 @@
+"""Run one test or one fixed scenario on a solution, as the first round of --check does."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import NamedTuple
+
+from labrpc.harness.stacks.frames import paused_garbage_collector
+from labrun import HOME, TESTS
+from labrun.catalog import PARTS, lab_of_part
+from labrun.command_line.options import Amount
+from labrun.hunt.execute import Target
+from labrun.hunt.search import Hunt
+from labrun.record import message_of
+from labrun.solution import locate
+from labrun.solution.solutions import Solutions
+from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.world_trial import failure_of, no_output
+
+
+class Result(NamedTuple):
+    finding: str  # a failure, a wrong step or a warning; "" if there is none
+    is_reached: bool = True  # whether a scenario has reached its situation
+
+
+def target_for(part: str, solution: Path) -> Target:
+    """The lab's other pieces are references, unless the solution's folder has a raft.py."""
+    lab = lab_of_part(part)
+    paths = {piece: piece.default for piece in lab.pieces} | {lab.subject: solution}
+    if (solution / "raft.py").exists():
+        paths[lab.pieces[0]] = solution / "raft.py"
+    pieces = (locate.find(str(path), HOME, piece) for piece, path in paths.items())
+    return Target(Solutions.of(*pieces), part)
+
+
+def tests_of(part: str) -> list[str]:
+    return re.findall(r"^def (Test\w+)", (TESTS / PARTS[part].file).read_text(), re.MULTILINE)
+
+
+def scenarios_of(target: Target) -> list[str]:
+    return [function.__name__ for function in target.plan.fixed]
+
+
+def run(target: Target, name: str, seed: int) -> Result:
+    return _run_test(target, name, seed) if name.startswith("Test") else _run_scenario(target, name, seed)
+
+
+@paused_garbage_collector()
+def _run_test(target: Target, test: str, seed: int) -> Result:
+    trial = VirtualTrial(target.solutions, TESTS / PARTS[target.part].file, test, seed, lambda line: None, paper=True)
+    failure = failure_of(trial, LabTest())
+    if failure is not None:
+        return Result(message_of(failure))
+    return Result(next((f"warning: {kind}" for kind in trial.rules.warnings), ""))
+
+
+def _run_scenario(target: Target, name: str, seed: int) -> Result:
+    symptoms = []
+    hunt = Hunt(target, seed, Amount(scenarios=1), inspect=lambda outcome, number: symptoms.extend(outcome.symptoms))
+    with no_output():
+        hunt.try_fixed([function for function in target.plan.fixed if function.__name__ == name])
+    if hunt.found:
+        return Result(hunt.found.outcome.message)
+    (tries,) = hunt.fixed.values()
+    warnings = [f"warning: {kind}" for kind in hunt.warnings]
+    steps = [symptom for symptom in symptoms if symptom.startswith(("proved", "warning"))]
+    return Result(next(iter([*steps, *warnings]), ""), tries.is_reached)

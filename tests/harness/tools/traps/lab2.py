@@ -1,0 +1,478 @@
+"""The traps of docs/assignment.md, as edits of the generator's plain Raft (tools.correct_rafts)."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from ..correct_rafts.generator import named
+from ..correct_rafts.variation import Variation, write_raft
+from .trap import Harmless, Planted
+
+ONLY_WITH_HEARTBEATS = Variation(
+    "only-with-heartbeats",
+    methods="def announce(self):\n    pass",
+    edits={"HEARTBEAT = 0.1": "HEARTBEAT = 0.12", "MIN_TIMEOUT = 0.3": "MIN_TIMEOUT = 0.5"},
+)
+EMPTY_HEARTBEATS = Variation(
+    "empty-heartbeats",
+    last={
+        "broadcast": """
+            for peer in self.others:
+                if self.base <= (index := self.nextIndex[peer] - 1) < self.last_index():
+                    args = AppendEntriesArgs(self.currentTerm, self.me, index, self.term_at(index), [], self.commitIndex)
+                    self.spawn(self.send_entries, peer, args)
+        """
+    },
+)
+DESIGNS = {
+    "at-once": [],
+    "with-heartbeats": [ONLY_WITH_HEARTBEATS, *named(["check-quorum"])],
+    "slow-batches": named(["long-timeouts", "ticks", "batches", "buffered-requests"]),
+}
+CORRECT = {"2D": {design: partial(write_raft, variations=variations) for design, variations in DESIGNS.items()}}
+
+
+def plant(part, trap, name, found_by, edits, *, needs=(), **parts):
+    """`needs` has correct variations without which the edit is harmless, and `parts` are those of a Variation."""
+    mistake = Variation(name, edits=edits, **parts)
+    designs = {design: partial(write_raft, variations=[*DESIGNS[design], *needs, mistake]) for design in DESIGNS}
+    return Planted(part, trap, name, found_by, designs)
+
+
+ASKS = "self.spawn(self.ask_for_vote, peer, self.vote_request(self.currentTerm))"
+CONFLICTS = "if index > self.last_index() or self.term_at(index) != entry.Term:"
+MISMATCH = "if args.PrevLogIndex < self.base or self.term_at(args.PrevLogIndex) != args.PrevLogTerm:"
+REFUSED = "elif self.nextIndex[peer] == args.PrevLogIndex + 1:"
+BACKS_UP = "self.nextIndex[peer] = max(reply.ConflictIndex, self.matchIndex[peer] + 1)"
+UP_TO_DATE = "(args.LastLogTerm, args.LastLogIndex) >= (self.term_at(self.last_index()), self.last_index())"
+APPLIES_BATCHES = """
+    def applier(self):
+        while not self.killed():
+            with self.mu:
+                self.can_apply.wait_for(lambda: self.lastApplied < self.commitIndex or self.killed())
+                messages = self.take_messages()
+            self.put_all(messages)
+
+    def take_messages(self):
+        messages = []
+        while self.lastApplied < self.commitIndex:
+            messages.append(self.next_message())
+        return messages
+
+    def put_all(self, messages):
+        for message in messages:
+            self.applyCh.put(message)
+"""
+
+PLANTED = [
+    plant(
+        "2A",
+        "Waiting for one peer",
+        "waits-for-all-votes",
+        "silent_peer",
+        {"self.ask_for_vote, peer": "self.ask_and_count, peer", "if self.is_majority(len(self.votes)):": "if False:"},
+        first={"start_election": "self.unanswered = len(self.others)"},
+        methods="""
+            def ask_and_count(self, peer, args):
+                self.ask_for_vote(peer, args)
+                with self.mu:
+                    if self.role == CANDIDATE and self.currentTerm == args.Term:
+                        self.unanswered -= 1
+                        if not self.unanswered and self.is_majority(len(self.votes)):
+                            self.become_leader()
+        """,
+    ),
+    plant(
+        "2A",
+        "Late replies",
+        "counts-old-votes",
+        "late_votes",
+        {" and self.currentTerm == args.Term and reply.VoteGranted": " and reply.VoteGranted"},
+    ),
+    plant(
+        "2B",
+        "Late replies",
+        "believes-replies-of-earlier-terms",
+        "reply_of_an_earlier_term",
+        {"return self.role == LEADER and self.currentTerm == args.Term": "return self.role == LEADER"},
+    ),
+    plant(
+        "2A",
+        "Terms in replies",
+        "candidate-ignores-term",
+        "newer_term_in_replies",
+        {"            self.observe(reply.Term)\n": ""},
+    ),
+    plant(
+        "2A",
+        "Terms in replies",
+        "leader-ignores-term",
+        "newer_term_in_replies",
+        {"self.observe(reply.Term)\n        return": "return reply.Term <= args.Term and"},
+    ),
+    plant(
+        "2A",
+        "Timeouts that are not random",
+        "draws-once",
+        "no_majority TestManyElections2A",
+        {},
+        patterns={r"random\.(uniform|randint)": r"random.Random(self.luck).\1"},
+        first={"__init__": "self.luck = random.random()"},
+    ),
+    plant(
+        "2A",
+        "Resetting the timer too often",
+        "old-leader-resets-timer",
+        "persistent_old_leader",
+        {},
+        first={"accepts_leader": "self.reset_timer()"},
+    ),
+    plant(
+        "2B",
+        "Resetting the timer too often",
+        "refused-vote-resets-timer",
+        "shorter_log",
+        {
+            "        if args.Term < self.currentTerm or not": "        if args.Term == self.currentTerm:\n            self.reset_timer()\n        if args.Term < self.currentTerm or not"
+        },
+    ),
+    plant(
+        "2A",
+        "The vote",
+        "zero-is-no-vote",
+        "late_rival",
+        {
+            "NOBODY = -1": "NOBODY = None",
+            "self.votedFor in (NOBODY, args.CandidateId)": "not self.votedFor or self.votedFor == args.CandidateId",
+        },
+    ),
+    plant("2A", "The vote", "heartbeat-clears-vote", "late_rival", {}, last={"follow": "self.votedFor = NOBODY"}),
+    plant(
+        "2A",
+        "Threads and flags that work only once",
+        "leads-only-once",
+        "leads_again",
+        {},
+        first={
+            "__init__": "self.offices = 0",
+            "become_leader": "self.offices += 1",
+            "broadcast": "if self.offices > 1:\n    return",
+        },
+    ),
+    plant(
+        "2A",
+        "Taking the lock twice",
+        "locks-twice",
+        "TestInitialElection2A",
+        {},
+        first={"become_leader": "self.GetState()"},
+    ),
+    plant(
+        "2B",
+        "Indices",
+        "returns-the-position",
+        "TestBasicAgree2B",
+        {"return self.last_index(), self.currentTerm": "return self.last_index() - 1, self.currentTerm"},
+    ),
+    plant(
+        "2B",
+        "Heartbeats as a special case",
+        "heartbeat-skips-check",
+        "refused_heartbeat",
+        {MISMATCH: f"if args.Entries and ({MISMATCH[3:-1]}):"},
+    ),
+    plant(
+        "2B",
+        "Heartbeats as a special case",
+        "ignores-refused-heartbeat",
+        "refused_heartbeat",
+        {REFUSED: REFUSED.replace("elif", "elif args.Entries and")},
+    ),
+    plant(
+        "2B",
+        "Deleting too much",
+        "always-truncates",
+        "late_heartbeat",
+        {
+            "        for position, entry": "        self.put_entries(args.PrevLogIndex + 1, [])\n        for position, entry"
+        },
+    ),
+    plant("2B", "Deleting too much", "truncates-with-entries", "late_entry", {CONFLICTS: "if True:"}),
+    plant(
+        "2B",
+        "Committing too much",
+        "commits-its-whole-log",
+        "wrong_entries_after_the_match",
+        {"min(args.LeaderCommit, args.PrevLogIndex + len(args.Entries))": "min(args.LeaderCommit, self.last_index())"},
+        needs=[EMPTY_HEARTBEATS],
+    ),
+    plant(
+        "2B",
+        "A log that grows during a Call",
+        "matches-its-whole-log",
+        "growing_log",
+        {"(peer, args.PrevLogIndex + len(args.Entries))": "(peer, self.last_index())"},
+    ),
+    plant(
+        "2B",
+        "Lost messages",
+        "backs-up-after-a-loss",
+        "lost_replies",
+        {
+            '"Raft.AppendEntries", args, reply):\n': '"Raft.AppendEntries", args, reply):\n            with self.mu:\n                self.nextIndex[peer] -= 1\n',
+            "if previous < self.base:": "if self.base and previous < self.base:",
+        },
+    ),
+    plant(
+        "2B",
+        '"Up-to-date"',
+        "longer-log-wins",
+        "longer_but_older_log",
+        {UP_TO_DATE: "args.LastLogTerm > self.term_at(self.last_index()) or args.LastLogIndex >= self.last_index()"},
+    ),
+    plant(
+        "2B",
+        '"Up-to-date"',
+        "compares-only-terms",
+        "shorter_log",
+        {UP_TO_DATE: "args.LastLogTerm >= self.term_at(self.last_index())"},
+    ),
+    plant(
+        "2B",
+        "Applying",
+        "thread-for-each-batch",
+        "busy_services",
+        {"self.put_all(messages)": "self.spawn(self.put_all, messages)"},
+        methods=APPLIES_BATCHES,
+    ),
+    plant(
+        "2B",
+        "Waiting for the next command",
+        "applier-misses-notify",
+        "busy_services",
+        {"wait_for(lambda: self.lastApplied < self.commitIndex or self.killed())": "wait()"},
+        methods=APPLIES_BATCHES,
+    ),
+    plant(
+        "2B",
+        "",
+        "commits-only-its-last-entry",
+        "steady_commands",
+        {"if replicated > self.commitIndex and": "if replicated == self.last_index() and"},
+    ),
+    plant(
+        "2B",
+        "Too many RPCs",
+        "announces-each-commit",
+        "TestCount2B",
+        {
+            "self.commit_up_to(replicated)": "self.commit_up_to(replicated)\n            self.broadcast()",
+            "self.announce()": "self.broadcast()",
+        },
+    ),
+    plant(
+        "2C",
+        "Backtracking one entry at a time",
+        "backs-up-by-one",
+        "long_way_back",
+        {"reply.ConflictIndex = self.commitIndex + 1": "reply.ConflictIndex = args.PrevLogIndex"},
+    ),
+    plant(
+        "2C",
+        "Backtracking one entry at a time",
+        "no-hint-from-a-short-log",
+        "long_way_back",
+        {"reply.ConflictIndex = self.last_index() + 1": "reply.ConflictIndex = args.PrevLogIndex"},
+    ),
+    plant(
+        "2C",
+        "Saving `votedFor = None`",
+        "decodes-none-as-int",
+        "restart_after_a_reply",
+        {"NOBODY = -1": "NOBODY = None", "int | None": "int"},
+    ),
+    plant(
+        "2C",
+        "A change that is not saved",
+        "start-saves-nothing",
+        "restart_after_a_conflict",
+        {'self.persist()\n            self.note("start")': "pass"},
+    ),
+    plant(
+        "2C",
+        "A change that is not saved",
+        "vote-not-saved",
+        "rival_after_restart",
+        {"args.CandidateId\n            self.persist()": "args.CandidateId"},
+    ),
+    plant(
+        "2C",
+        "A change that is not saved",
+        "own-vote-not-saved",
+        "rival_after_restart",
+        {"{self.me}\n        self.persist()": "{self.me}"},
+    ),
+    plant(
+        "2C",
+        "A change that is not saved",
+        "term-not-saved",
+        "restart_after_a_reply",
+        {'self.persist()\n            self.note("new term")': "pass"},
+    ),
+    plant(
+        "2C",
+        "Saving half of a change",
+        "saves-no-vote-first",
+        "crash_in_a_new_term",
+        {
+            "            self.currentTerm = term\n": "            self.votedFor = NOBODY\n            self.persist()\n            self.currentTerm = term\n"
+        },
+    ),
+    plant(
+        "2C",
+        "Committing entries of older terms",
+        "counts-older-entries",
+        "figure_8",
+        {" and self.term_at(replicated) == self.currentTerm": ""},
+    ),
+    plant(
+        "2C",
+        "Old replies",
+        "each-refusal-backs-up",
+        "late_refusals",
+        {
+            REFUSED: "else:",
+            BACKS_UP: "self.nextIndex[peer] -= args.PrevLogIndex + 1 - reply.ConflictIndex",
+            "                self.replicate(peer)\n": "",
+            "if previous < self.base:": "if self.base and previous < self.base:",
+        },
+    ),
+    plant(
+        "2C",
+        "Old replies",
+        "adds-up-successes",
+        "late_success",
+        {"(peer, args.PrevLogIndex + len(args.Entries))": "(peer, self.nextIndex[peer] - 1 + len(args.Entries))"},
+    ),
+    plant(
+        "2D",
+        "Indices again",
+        "truncates-by-index",
+        "conflict_after_snapshot",
+        {"del self.log[index - self.base :]": "del self.log[index:]"},
+    ),
+    plant(
+        "2D",
+        "The last discarded entry",
+        "restores-no-term",
+        "election_after_snapshot",
+        {"self.reset_log(base, term, entries)": "self.reset_log(base, 0, entries)"},
+    ),
+    plant(
+        "2D",
+        "The last discarded entry",
+        "empty-log-votes-for-all",
+        "election_after_snapshot",
+        {UP_TO_DATE: f"len(self.log) == 1 or {UP_TO_DATE}"},
+    ),
+    plant(
+        "2D",
+        "Holding the lock during `put`",
+        "puts-with-the-lock",
+        "TestSnapshotBasic2D",
+        {"self.applyCh.put(message)": "    self.applyCh.put(message)"},
+    ),
+    plant(
+        "2D",
+        "Snapshots that overtake entries",
+        "handler-puts-snapshot",
+        "snapshot_overtakes_service",
+        {},
+        methods=APPLIES_BATCHES,
+        last={"install": "self.spawn(self.applyCh.put, self.next_message())"},
+    ),
+    plant(
+        "2D",
+        "Snapshots that overtake entries",
+        "snapshot-rolls-back",
+        "late_snapshot",
+        {"if index <= self.commitIndex:": "if index < self.base:"},
+        last={"install": "self.lastApplied = 0\nself.can_apply.notify()"},
+    ),
+    plant(
+        "2D", "Old requests", "reads-discarded-entry", "late_discarded_entry", {"args.PrevLogIndex < self.base or ": ""}
+    ),
+    plant(
+        "2D",
+        "Old requests",
+        "installs-older-snapshot",
+        "late_snapshot",
+        {
+            "if index <= self.commitIndex:": "if index == self.base:",
+            "has_entry = index": "has_entry = self.base <= index",
+        },
+    ),
+    plant(
+        "2D",
+        "Old requests",
+        "takes-late-snapshot-of-service",
+        "snapshot_overtakes_service",
+        {"if index > self.base:": "if True:"},
+    ),
+    plant(
+        "2D",
+        "Old requests",
+        "refuses-for-ever",
+        "follower_with_newer_snapshot",
+        {
+            "        if args.PrevLogIndex > self.last_index():": "        if args.PrevLogIndex < self.base:\n            return\n        if args.PrevLogIndex > self.last_index():",
+            "                self.replicate(peer)\n": "",
+        },
+    ),
+    plant(
+        "2D",
+        "Discarding too much",
+        "snapshot-drops-tail",
+        "TestSnapshotBasic2D",
+        {"self.term_at(index), self.entries_from(index + 1))": "self.term_at(index), [])"},
+    ),
+    plant(
+        "2D",
+        "Discarding too much",
+        "install-drops-tail",
+        "snapshot_of_a_prefix",
+        {"self.entries_from(index + 1) if has_entry else []": "[]"},
+    ),
+    plant(
+        "2D",
+        "Discarding too much",
+        "install-keeps-conflict",
+        "snapshot_of_a_conflict",
+        {" and self.term_at(index) == term": ""},
+    ),
+    plant(
+        "2D",
+        "Losing the snapshot",
+        "restart-forgets-snapshot",
+        "TestSnapshotInit2D",
+        {"persister.ReadSnapshot()": 'b""'},
+    ),
+    plant(
+        "2D",
+        "Losing the snapshot",
+        "install-saves-nothing",
+        "passed_on_snapshot",
+        {"self.persist()\n        self.commit_up_to(index)": "self.commit_up_to(index)"},
+    ),
+    plant(
+        "2D",
+        "",
+        "two-saves",
+        "crash_in_a_snapshot",
+        {
+            "if index > self.base:": "if index > self.base:\n                self.persister.Save(self.persister.ReadRaftState(), snapshot)"
+        },
+    ),
+]
+
+HARMLESS = [Harmless("2C", "Saving without a change", "it only costs processor time")]
