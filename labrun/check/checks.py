@@ -32,7 +32,7 @@ class Check:
 
 TESTS = Check("tests", ("--sim",), weight=3)
 STEPS = Check("steps", ("--sim", "--inspect"), weight=1, slowdown=5)
-HUNT = Check("hunt", (), weight=5)
+HUNT = Check("hunt", (), weight=15)  # three quarters: a test that keeps passing shows little
 RACE = Check("race", ("--race",), weight=1, slowdown=4, waits_for_tests=True)
 ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=5, waits_for_tests=True)
 REAL = Check("real", ())  # its trials mostly wait, so they run beside the others
@@ -85,6 +85,7 @@ class Part:
     extended_rules: frozenset[str] = frozenset()
     newest_rules: frozenset[str] = frozenset()
     weight: int = 2  # its share of the time after the first round
+    fixed: tuple[str, ...] = ()  # the situations of its hunt's fixed scenarios
 
     @property
     def title(self) -> str:

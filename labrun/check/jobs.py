@@ -32,6 +32,7 @@ class Job:
     seconds: float  # that it should take
     repeats: KnownFailure | None = None
     scenarios: tuple[SavedScenario, ...] = ()  # that a hunt repeats
+    fixed: tuple[str, ...] = ()  # the situations of the fixed scenarios that a hunt runs in place of a search
     is_retry: bool = False  # of trials whose process has ended too early
     is_first_hunt: bool = False  # it ends before `seconds` when it has tried each situation
     recorded: Mapping[str, Answer] = field(default_factory=dict)  # the symptoms that need no recording
@@ -104,6 +105,7 @@ class RunningJob:
             recorded=dict(job.recorded),
             listed_rules=job.listed_rules,
             scenarios=job.scenarios,
+            fixed=job.fixed,
         ).write(self._folder)
         self._outcomes = (self._folder / OUTCOMES).open("w+b")
         self._unread = b""

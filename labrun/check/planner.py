@@ -1,7 +1,7 @@
 """Choose the next job from the results so far. The planner has no clock and starts no process.
 
-The first round runs each check once on each test. Only a core for which the first round has no job repeats trials. In
-both cases, the job goes to the check that has had the least of its share of the time.
+The first round runs the fixed scenarios, and then each check once on each test. Only a core for which the first round
+has no job repeats trials. In both cases, the job goes to the check that has had the least of its share of the time.
 
 A part gets further trials for as long as it shows new mistakes. If the user has given a time and nothing has failed, it
 gets them until that time is over.
@@ -19,7 +19,7 @@ from typing import NamedTuple
 from labrun.check.checks import HUNT, ISOLATED, REAL, STEPS, TESTS, Check, Part
 from labrun.check.jobs import Job
 from labrun.check.results import Results
-from labrun.trial_id import Key
+from labrun.trial_id import Key, hunt_of
 
 MAX_TRIALS = 500  # in a job
 MIN_JOB, MAX_JOB = 1.5, 10.0  # s. Short jobs waste time on collecting tests, and long ones keep other checks waiting
@@ -60,17 +60,38 @@ class Planner:
     def next_job(self, time_left: float) -> Job | None:
         """Plan a job in virtual time. It has no trial that is known to take longer than `time_left`."""
         checks = sorted((check for check in self.checks if check.weight), key=self._share_used)
-        return self._first_job(checks, time_left) or self._further_job(checks, time_left)
+        return self._fixed_job(time_left) or self._first_job(checks, time_left) or self._further_job(checks, time_left)
 
     def is_needed(self, job: Job) -> bool:
         """Whether a running job still matters."""
         if any(test in self._due(job.part, job.check) for test, _ in self.busy[job]):
             return True
-        if job.repeats:
+        if job.repeats or job.fixed:
             return job.part in self.results.reached(self.parts) and not self.results.is_unwritten(job.part)
         if job.is_real:  # its time does not count, so it must not prolong the check
             return job.part in self._worth_more_time() and not self.results.has_failed(*self.parts)
         return not any(map(self.results.is_unwritten, self.parts))
+
+    # --- the fixed scenarios ---
+
+    def missing_fixed(self, part: Part) -> list[str]:
+        """Return the situations of the fixed scenarios that must still run."""
+        is_written = part in self.results.reached(self.parts) and not self.results.is_unwritten(part)
+        if not (is_written and self._possible(part, HUNT)):
+            return []
+        return [situation for situation in part.fixed if situation not in self.results.fixed_in(part)]
+
+    def _waits_for_fixed(self, part: Part) -> bool:
+        return bool(self.missing_fixed(part)) and not any(job.fixed and job.part == part for job in self.busy)
+
+    def _fixed_job(self, time_left: float) -> Job | None:
+        """Plan a part's fixed scenarios as soon as its first test has shown that the part is written."""
+        for part in self.parts:
+            if time_left >= MIN_HUNT and self._waits_for_fixed(part) and part.tests[0] not in self.untried(part, TESTS):
+                trial = Key(hunt_of(part.name), self.results.first_seed)
+                recorded = self.results.recorded.get(part.name, {})
+                return Job(part, HUNT, (trial,), time_left, fixed=tuple(self.missing_fixed(part)), recorded=recorded)
+        return None
 
     # --- the first round ---
 
@@ -125,7 +146,7 @@ class Planner:
 
     def _can_begin(self, part: Part, check: Check, test: str, time_left: float) -> bool:
         if not check.waits_for_tests:
-            return check != HUNT or time_left >= MIN_HUNT
+            return check != HUNT or (time_left >= MIN_HUNT and not self._waits_for_fixed(part))
         return self.results.trials(TESTS, test) > 0 and self.cost(part, check, test) <= time_left
 
     def _is_urgent(self, longest: float, total: float, time_left: float) -> bool:
@@ -176,9 +197,14 @@ class Planner:
     def _more_trials(self, part: Part, check: Check, time_left: float) -> Job | None:
         """Give all tests the same time, so a short test gets many trials before a long one gets its second."""
         seconds = self._job_seconds(time_left)
+        if check == HUNT:  # also beside the first hunt, which may be long
+            hunts = self._possible(part, HUNT)
+            return (
+                self._job(part, HUNT, hunts, seconds)
+                if hunts and self._can_begin(part, HUNT, hunts[0], seconds)
+                else None
+            )
         tried = [t for t in self._possible(part, check) if self.results.trials(check, t) and t not in part.scenarios]
-        if check == HUNT:
-            return self._job(part, HUNT, tried, seconds) if tried and seconds >= MIN_HUNT else None
         failures = [finding.record for finding in self.results.findings_in(part) if finding.level == "failure"]
         failed = {record.test for record in failures if record.cause != "paper"}  # a listed rule hides nothing
         tried = [test for test in tried if test not in failed]
@@ -289,13 +315,17 @@ class Planner:
         plain, slowed = max(pairs, default=(0.0, 0.0))
         return slowed / plain if plain >= MIN_TELLING else check.slowdown
 
+    def _busy_with_trials(self) -> list[tuple[Job, list[Key]]]:
+        """Return the running jobs, without those for fixed scenarios, which are no search."""
+        return [(job, trials) for job, trials in self.busy.items() if not job.fixed]
+
     def _running(self) -> Counter[tuple[Check, str]]:
-        return Counter((job.check, test) for job, trials in self.busy.items() for test, _ in trials)
+        return Counter((job.check, test) for job, trials in self._busy_with_trials() for test, _ in trials)
 
     def _time_used(self, part: Part, check: Check, limit: float = math.inf) -> float:
         """Return the seconds that a check has used for a part, and up to `limit` for each of its running jobs."""
         used = sum(self.results.effort(check, test).seconds for test in part.tests_of(check))
-        busy = [(job, trials) for job, trials in self.busy.items() if (job.part, job.check) == (part, check)]
+        busy = [(job, trials) for job, trials in self._busy_with_trials() if (job.part, job.check) == (part, check)]
         return used + sum(min(job.seconds, limit) * len(trials) / len(job.trials) for job, trials in busy)
 
     def _time_of(self, part: Part) -> float:

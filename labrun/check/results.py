@@ -60,6 +60,7 @@ class Results:
     recorded: dict[str, dict[str, Answer]] = field(default_factory=dict)  # by part; see Job
     unchecked_rules: dict[str, list[str]] = field(default_factory=dict)  # by part, with the reasons
     coverage: dict[str, dict[str, Tries]] = field(default_factory=dict)  # by part and situation, of all hunts
+    fixed: dict[str, dict[str, Tries]] = field(default_factory=dict)  # the same for the fixed scenarios that have run
     polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most
     passes: dict[str, Passes] = field(default_factory=dict)  # by the digest of a known failure
     data: dict[str, str] = field(default_factory=dict)  # a digest of each other file that the code names, by its path
@@ -103,6 +104,22 @@ class Results:
             if not record.passed:
                 tally.verdicts[record.test] = effort.withdrawn | tally.verdicts[record.test]
                 effort.withdrawn = {}
+
+    def fixed_in(self, part: Part) -> dict[str, Tries]:
+        return self.fixed.setdefault(part.name, {})
+
+    def count_fixed(self, part: Part, outcome: Outcome) -> None:
+        """Note the fixed scenarios that a job has run."""
+        for situation, tries in outcome.coverage.items():
+            if tries.count and situation in part.fixed:
+                self.fixed_in(part)[situation] = tries
+        self._add_limits(part, msgspec.structs.replace(outcome, coverage={}))
+
+    def withdraw_fixed(self, part: Part) -> None:
+        """Let the fixed scenarios that have failed in an earlier check run again."""
+        self.fixed[part.name] = {
+            situation: tries for situation, tries in self.fixed_in(part).items() if not tries.has_failed
+        }
 
     def _is_reported(self, part: Part, check: Check, outcome: Outcome) -> bool:
         """Whether this is the end of a hunt that has reported its scenarios one by one."""

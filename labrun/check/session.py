@@ -36,6 +36,7 @@ from labrun.command_line.pytest_settings import project_words, setting_words, se
 from labrun.command_line.seeds import known_failures
 from labrun.command_line.settings import get_settings, terminal_width
 from labrun.cores import usable_cores
+from labrun.hunt.plan import hunts_of, situation_of
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.known_failures.old_releases import OldFailures
 from labrun.known_failures.store import StoredSolution, digest
@@ -288,6 +289,7 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
         extended_rules=rules.extended if rules else frozenset(),
         newest_rules=rules.newest if rules else frozenset(),
         weight=described.weight if described else Part.weight,
+        fixed=tuple(map(situation_of, hunts_of(lab)[name].fixed)) if has_hunt else (),
     )
 
 

@@ -10,11 +10,12 @@ such as KeyboardInterrupt.
 from __future__ import annotations
 
 import functools
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
+from labrun.hunt.fixed import FixedTrial
 from labrun.hunt.plan import Habits, Outcome, Pattern, Plan, ScenarioTrial, hunts_of
 from labrun.hunt.steps import Scenario
 from labrun.record import cause_of, message_of, without_numbers
@@ -79,8 +80,10 @@ class Target:
         wait_for_calls: bool = False,
         keep_journal: bool = False,
     ) -> ScenarioTrial:
-        return self.plan.trial(
-            habits,
+        make: Callable[..., ScenarioTrial] = functools.partial(self.plan.trial, habits)
+        if function := self.plan.fixed_of(scenario):
+            make = functools.partial(FixedTrial, function=function)
+        return make(
             solutions=self.solutions,
             file=Path(__file__),
             test=self.test,

@@ -18,6 +18,7 @@ class Tries:
 
     count: int = 0
     is_reached: bool = False  # whether one of them has reached the pattern's situation
+    has_failed: bool = False  # only for a fixed scenario
 
 
 class Rounds:

@@ -22,7 +22,7 @@ EVERY_ROLE = 127
 class Step(NamedTuple):
     """One step of a scenario, and the pause after it, which is the sum of `pause`, `beats` and `timeouts`."""
 
-    kind: str  # what the step does; the lab defines the kinds, apart from "wait"
+    kind: str  # what the step does; the lab defines the kinds, apart from "wait" and "fixed"
     target: int = 0  # chooses the server, or the sides of a partition
     commands: int = 1
     pause: int = 0  # ms
@@ -56,6 +56,16 @@ class Scenario:
     servers: int
     steps: tuple[Step, ...]
     checks_duties: bool = False  # whether the servers must show afterwards that each of them still works
+
+    @classmethod
+    def of_fixed(cls, part: str, name: str) -> Scenario:
+        """Return the scenario whose only step runs a fixed one (labrun.hunt.fixed), which makes its own servers."""
+        return cls(part, 0, (Step("fixed", method=name),))
+
+    @property
+    def fixed_name(self) -> str:
+        """The name of a fixed scenario, or "" for a generated one."""
+        return self.steps[0].method if self.steps and self.steps[0].kind == "fixed" else ""
 
 
 def all_but(roles: int) -> int:

@@ -22,6 +22,7 @@ class Worker(Protocol):
 
     is_of_check: bool
     scenarios: Sequence[SavedScenario]  # that a hunt runs in place of a search
+    fixed: Sequence[str]  # the same for fixed scenarios, by their situations
 
     def report_scenario(self, record: Record, text: str, scenario: SavedScenario) -> None:
         """Report a scenario with a new symptom, while its hunt goes on. `text` is the whole message."""

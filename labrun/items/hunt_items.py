@@ -1,7 +1,8 @@
 """The hunt as a test of pytest: one for each part of the lab, and for each worker of xdist.
 
-Worker k uses the seed of trial k. A user's hunt begins with known failures, and ends with the first failure. A hunt of
---check reports each new symptom and goes on. It leaves shrinking to the command that the check prints.
+Worker k uses the seed of trial k. A user's hunt begins with known failures and the fixed scenarios, and ends with the
+first failure. A hunt of --check reports each new symptom and goes on.
+It leaves shrinking to the command that the check prints.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ import pytest
 from labrun.command_line.collection import wanted_labs
 from labrun.command_line.options import Amount
 from labrun.command_line.seeds import MAX_SEED, known_failures
-from labrun.hunt.plan import Outcome
+from labrun.hunt.plan import Outcome, situation_of
 from labrun.hunt.saved import to_saved
 from labrun.hunt.search import Found
 from labrun.items import RUNNER, WORKER
@@ -76,6 +77,7 @@ class UserHunt(HuntRunner):
 
     def search(self) -> Found | None:
         if not self._try_known_failures():
+            self.hunt.try_fixed(() if self.target.is_graded else self.target.plan.fixed)
             self.hunt.run()
         found, warned = self.hunt.found, self.hunt.warned
         if found and not found.outcome.listed_rules:
@@ -161,7 +163,7 @@ class UserHunt(HuntRunner):
 
 
 class CheckHunt(HuntRunner):
-    """A job of --check. It repeats the scenarios of its task, or else searches until its time is over.
+    """A job of --check. It runs the stored or fixed scenarios of its task, or else searches until its time is over.
 
     It reports failures one by one. Its own outcome serves the estimate of points, and so leaves out the scenarios that
     a grader's hunt does not have.
@@ -186,14 +188,16 @@ class CheckHunt(HuntRunner):
             self.target.listed_rules.intersection_update(self._listed)
             if not self._listed.issuperset(outcome.listed_rules):  # only an earlier check has listed the rule
                 self.try_saved(saved)
-        if not self._worker.scenarios:
+        if fixed := [function for function in self.target.plan.fixed if situation_of(function) in self._worker.fixed]:
+            self.hunt.try_fixed(fixed, stops_at_failure=False)
+        elif not self._worker.scenarios:
             self.hunt.run_to_the_limit()
         self.hunt.found = self._graded_failure
         return self.hunt.found
 
     def inspect_scenario(self, outcome: Outcome, number: int) -> None:
         super().inspect_scenario(outcome, number)
-        if self.target.plan.is_graded(outcome.scenario):
+        if self.target.plan.is_graded(outcome.scenario) and not outcome.scenario.fixed_name:
             self._broken_listed.update(outcome.listed_rules)
             if outcome.kind and not self._graded_failure:
                 self._graded_failure = Found(outcome, number, outcome, self.hunt.cpu)
@@ -209,9 +213,9 @@ class CheckHunt(HuntRunner):
         return tuple(sorted(self._broken_listed))
 
     def save(self, outcome: Outcome, number: int) -> SavedScenario:
-        """A repeated scenario keeps its command if nothing differs. Otherwise it gets one that no other entry has."""
+        """A fixed scenario gets a command that no other entry has, and so does a repeated one that has changed."""
         saved = replace(super().save(outcome, number), is_listed=True)
-        if number or saved == self.origin:
+        if (number and not outcome.scenario.fixed_name) or saved == self.origin:
             return saved
         content = digest(to_saved(outcome, 0, 0))
         return replace(saved, hunt_seed=int(content, 16) % MAX_SEED, number=1)
@@ -230,4 +234,4 @@ class CheckHunt(HuntRunner):
             warnings=tuple(outcome.warnings.values()),
             warning_kinds=tuple(outcome.warnings),
         )
-        self._worker.report_scenario(record, "\n  ".join([record.message, *self.details()]), saved)
+        self._worker.report_scenario(record, "\n  ".join([record.message, *self.details(outcome)]), saved)

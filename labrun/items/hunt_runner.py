@@ -26,7 +26,7 @@ from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Target
-from labrun.hunt.plan import Outcome
+from labrun.hunt.plan import Outcome, situation_of
 from labrun.hunt.saved import from_saved, to_saved
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario
@@ -53,7 +53,9 @@ class HuntFailure(Exception):
 
     def __init__(self, found: Found, details: Sequence[str] = ()) -> None:
         where = "in the scenario that failed in the last hunt"
-        if found.number:
+        if found.outcome.scenario.fixed_name:
+            where = f"in a fixed scenario, after {found.cpu:.1f} s of processor time"
+        elif found.number:
             where = f"in scenario {found.number}, after {found.cpu:.1f} s of processor time"
         if found.runs or found.is_out_of_time:
             where += f"; shrunk from {found.first.steps} steps to {found.outcome.steps} in {counted(found.runs, 'run')}"
@@ -100,15 +102,17 @@ class HuntRunner(ItemRunner):
             if self.explained.polling:
                 self.print_line(f"  {self.explained.polling.message}")
             hunt = self.hunt
+            if hunt.fixed_scenarios:
+                self.print_line(f"  {hunt.fixed_scenarios} of {len(hunt.fixed)} fixed scenarios have run")
             if hunt.scenarios:
                 speed = f"{counted(hunt.scenarios, 'scenario')} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
                 self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
         if found:
             self._repeat_with_journal(found.outcome, self.final_window)
-            failure = HuntFailure(found, self.details())
+            failure = HuntFailure(found, self.details(found.outcome))
             self.explained.failure = diagnose(self.execution, failure if self.error is None else self.error)
             raise failure
-        if hunt.scenarios:
+        if hunt.scenarios or hunt.fixed:
             self._show_coverage()
         if hunt.warned:
             self._show_warnings(hunt.warned.outcome)
@@ -223,8 +227,11 @@ class HuntRunner(ItemRunner):
     def report_symptoms(self, outcome: Outcome, number: int) -> None:
         """Pass on a scenario that has just been recorded. `explained.findings` and `error` are its own."""
 
-    def details(self) -> list[str]:
-        return self._stack_of_error() or self._rest_of_message()
+    def details(self, outcome: Outcome) -> list[str]:
+        """Return the lines below the message of a scenario that has just run again."""
+        lines = self._stack_of_error() or self._rest_of_message()
+        function = self.target.plan.fixed_of(outcome.scenario)
+        return [f"situation: {situation_of(function)}", *lines] if function else lines
 
     def command(self, saved: SavedScenario) -> str:
         """Return the command that begins with a stored scenario. Without the store, it hunts up to the scenario."""
@@ -242,7 +249,7 @@ class HuntRunner(ItemRunner):
             left = f"one fails: shrunk from {hunt.found.first.steps} to {hunt.found.outcome.steps} steps"
         else:
             left = f"{hunt.left:.0f}{' s' if hunt.amount.scenarios is None else ''} left"
-        self._write(f"\r\x1b[K  {hunt.scenarios} scenarios, {hunt.rate:.0f} a second, {left}")
+        self._write(f"\r\x1b[K  {hunt.fixed_scenarios + hunt.scenarios} scenarios, {hunt.rate:.0f} a second, {left}")
 
     def _clear_progress(self) -> None:
         if self._progress_time:
@@ -258,8 +265,8 @@ class HuntRunner(ItemRunner):
         if found:
             command = self.command(self.save(found.outcome, found.number))
             return record.changed(story=self._as_test(found.outcome), repeat=command)
-        if self.hunt.scenarios:
-            settings = replace(self.settings, hunt=Amount(scenarios=self.hunt.scenarios))  # a time would not repeat it
+        if self.hunt.scenarios or self.hunt.fixed:
+            settings = replace(self.settings, hunt=Amount(scenarios=self.hunt.scenarios or 1))  # a time would vary
             return record.changed(
                 repeat=repeat_command(self.item.config, settings, self.node),
                 unchecked=(*map(shown, self.target.habits.unchecked), *self.explained.uninspected),

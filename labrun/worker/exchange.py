@@ -39,6 +39,7 @@ class Task:
     recorded: dict[str, Answer] | None = None  # only for --check: the answers of earlier jobs (labrun.items.claims)
     listed_rules: frozenset[str] = frozenset()  # only for --check: the rules that its list has already
     scenarios: tuple[SavedScenario, ...] = ()  # only for --check: a hunt runs these in place of a search
+    fixed: tuple[str, ...] = ()  # the same for fixed scenarios, by their situations
 
     def write(self, folder: Path) -> None:
         (folder / TASK).write_bytes(msgspec.json.encode(self))

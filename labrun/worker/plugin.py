@@ -93,6 +93,7 @@ class _Worker:
         s.listed_rules = self._task.listed_rules
         self.is_of_check = self._task.recorded is not None
         self.scenarios: Sequence[SavedScenario] = self._task.scenarios
+        self.fixed: Sequence[str] = self._task.fixed
         config.stash[WORKER] = self
         solution = [s.solution.piece.option, self._task.called] if self._task.called else s.solutions.words()
         s.repeatable = [*solution, *self._task.settings]

@@ -1,6 +1,7 @@
 """The scenarios of hunts for a Raft (labrun.hunt).
 
     parts               the plan for each part: its kinds of steps, limits and patterns
+    fixed               scenarios that are written as lab tests, for the traps of the assignment
     plan                random scenarios, and variants of an interesting one
     patterns            sequences of steps for situations that random steps rarely bring about
     boundaries          patterns for each position next to a snapshot's index

@@ -1,7 +1,9 @@
 """The plan of the hunt for each part of lab 2.
 
-Parts 2A and 2B have no crashes, because their Rafts save no state. Scenarios have few commands, so that a leader passes
-which decreases nextIndex by one entry at each heartbeat. After a long log, such a leader gets more time.
+Parts 2A and 2B have no crashes, because their Rafts save no state. Generated scenarios have few commands, so that a
+leader passes which decreases nextIndex by one entry at each heartbeat. After a long log, such a leader gets more time.
+
+A part also has the fixed scenarios of the earlier parts, because new code can break the old.
 """
 
 from __future__ import annotations
@@ -9,6 +11,7 @@ from __future__ import annotations
 from labrun.hunt.plan import Pattern
 from labrun.labs.lab2.hunt import habits
 from labrun.labs.lab2.hunt.boundaries import BOUNDARIES
+from labrun.labs.lab2.hunt.fixed import elections, persistence, replication, snapshots
 from labrun.labs.lab2.hunt.patterns import FORGOTTEN_VOTE, PATTERNS
 from labrun.labs.lab2.hunt.plan import COMMANDS, CRASHES, FAULTS, RaftPlan
 from labrun.labs.lab2.hunt.ungraded_patterns import DIFFERENT_SNAPSHOTS, LONG_LOGS
@@ -24,13 +27,14 @@ _HARM_OF = {"older term": FORGOTTEN_VOTE}
 PLANS = {
     plan.part: plan
     for plan in (
-        RaftPlan(part="2A", kinds=FAULTS, patterns=_patterns_of("2A")),
+        RaftPlan(part="2A", kinds=FAULTS, fixed=elections.SCENARIOS, patterns=_patterns_of("2A")),
         RaftPlan(
             part="2B",
             kinds=FAULTS + COMMANDS,
             max_burst=4,
             max_commands=25,
             probe_steps=habits.WITH_A_COMMAND,
+            fixed=replication.SCENARIOS + elections.SCENARIOS,
             patterns=_patterns_of("2B"),
             ungraded=LONG_LOGS,
         ),
@@ -40,6 +44,7 @@ PLANS = {
             max_burst=4,
             max_commands=25,
             probe_steps=habits.WITH_A_COMMAND,
+            fixed=persistence.SCENARIOS + replication.SCENARIOS + elections.SCENARIOS,
             patterns=_patterns_of("2C"),
             ungraded=LONG_LOGS,
             harm_of=_HARM_OF,
@@ -51,6 +56,7 @@ PLANS = {
             max_burst=12,  # the services make a snapshot after every ten commands
             max_commands=45,
             probe_steps=habits.WITH_A_SNAPSHOT,
+            fixed=snapshots.SCENARIOS + persistence.SCENARIOS + replication.SCENARIOS + elections.SCENARIOS,
             patterns=_patterns_of("2D"),
             boundaries=BOUNDARIES,
             ungraded=DIFFERENT_SNAPSHOTS + LONG_LOGS,

@@ -1,0 +1,41 @@
+"""Fixed scenarios: short lab tests for the traps of an assignment, with which a student's hunt begins.
+
+A fixed scenario is a function of `make_config`. The first line of its docstring names its situation. It uses
+`cfg.scenario` to wait for states, which also tells whether it has reached that situation. A failure prints the
+function's body as a test, so the body may use no name of its module. The store of known failures keeps the name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from labrun.hunt.plan import FixedScenario, Outcome, ScenarioTrial
+from labrun.trials.trial_run import LabTest
+from labsim import World
+
+__tracebackhide__ = True
+
+
+@dataclass(eq=False, kw_only=True)
+class FixedTrial(ScenarioTrial):
+    """A trial of a fixed scenario."""
+
+    function: FixedScenario
+    _config: Any = field(default=None, init=False)
+
+    def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Any]], object]:
+        return self._run_function
+
+    def _run_function(self, make_config: Callable[..., Any]) -> None:
+        def make_and_keep_config(*args: Any, **kwargs: Any) -> Any:
+            self._config = make_config(*args, **kwargs)
+            return self._config
+
+        self.function(make_and_keep_config)
+
+    def outcome(self) -> Outcome:
+        outcome = Outcome(self.scenario, self.seed, waited_for_calls=False)
+        outcome.has_missed_a_state = self._config is None or bool(self._config.scenario.missed)
+        return outcome

@@ -1,0 +1,157 @@
+"""Fixed scenarios for the traps of part 2C."""
+
+from collections.abc import Callable
+
+from raft.config import Config
+
+
+def rival_after_restart(make_config: Callable[..., Config]) -> None:
+    """A leader and its voter restart, and then a rival's request of the same term arrives."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        voter, winner, rival = scenario.wait_for_leader()
+        cfg.delays.drop_requests([voter, winner], [rival])
+        cfg.delays.drop_requests([voter], [winner])
+        cfg.delays.hold_requests([rival], [voter, winner])
+        scenario.wait_until("the winner leads", lambda: scenario.leads(winner))
+        scenario.wait_for_term([rival], scenario.term(winner))
+        scenario.wait_until_held([rival], [voter, winner], 2)
+        scenario.restart(voter, winner)
+        scenario.deliver([rival])
+        scenario.heal()
+        cfg.one(1, 3, True)
+
+
+def crash_in_a_new_term(make_config: Callable[..., Config]) -> None:
+    """A voter crashes at its first Save for a new term, and then a rival's request of the old term arrives."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        voter, winner, rival = scenario.wait_for_leader()
+        cfg.delays.drop_requests([voter, winner], [rival])
+        cfg.delays.drop_requests([voter, rival], [winner])
+        cfg.delays.hold_requests([rival], [voter])
+        scenario.wait_until("the winner leads", lambda: scenario.leads(winner))
+        scenario.wait_for_term([rival], scenario.term(winner))
+        scenario.wait_until_held([rival], [voter])
+
+        cfg.delays.stop_holding()
+        cfg.delays.drop_requests([winner, rival], [winner, rival])
+        scenario.crash_after_save(voter)
+        scenario.restart(voter)
+        scenario.deliver([rival])
+        scenario.heal()
+        cfg.one(1, 3, True)
+
+
+def restart_after_a_reply(make_config: Callable[..., Config]) -> None:
+    """Two servers restart when they have learned a term without voting: one from a reply, and one from a heartbeat."""
+    with make_config(5) as cfg, cfg.scenario as scenario:
+        old_leader, follower, *others = scenario.wait_for_leader()
+        cfg.partition([old_leader, follower], others)
+        new_leader, *_ = scenario.wait_for_leader(others)
+        cfg.delays.drop_requests([follower, *others], [old_leader])
+        cfg.partition([old_leader, follower, *others], [])
+        scenario.wait_for_term([old_leader, follower], scenario.term(new_leader))
+        scenario.restart(old_leader, follower)
+        cfg.GetState(old_leader)
+        cfg.GetState(follower)
+
+
+def restart_after_a_conflict(make_config: Callable[..., Config]) -> None:
+    """The servers that have committed an entry restart at once, and one has replaced a conflicting entry with it."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old_leader, *others = scenario.wait_for_leader()
+        cfg.disconnect(old_leader)
+        scenario.start(old_leader, 1)
+        new_leader, other = scenario.wait_for_leader(others)
+        cfg.crash1(other)
+        cfg.connect(old_leader)
+        scenario.commit([new_leader], 2)
+        cfg.crash1(new_leader)
+        scenario.restart(old_leader, other)
+        cfg.one(3, 2, True)
+        scenario.heal()
+        cfg.one(4, 3, True)
+
+
+def figure_8(make_config: Callable[..., Config]) -> None:
+    """A majority has an entry of an older term, and a later leader replaces it, as in Figure 8."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        first_leader, *others = scenario.wait_for_leader()
+        cfg.disconnect(first_leader)
+        scenario.start(first_leader, "apple")
+        second_leader, follower = scenario.wait_for_leader(others)
+        cfg.disconnect(second_leader)
+        scenario.start(second_leader, "banana")
+
+        scenario.restart(first_leader)
+        scenario.wait_for_leader([first_leader, follower])
+        scenario.wait_until_received([follower], "apple")
+        scenario.wait_for_replies([follower], first_leader, 2)
+        cfg.crash1(first_leader)
+        scenario.restart(second_leader)
+        cfg.one("cherry", 2, True)
+
+
+def late_refusals(make_config: Callable[..., Config]) -> None:
+    """A follower's refusals arrive after it has caught up in the same term."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old_leader, leader, follower = scenario.wait_for_leader()
+        cfg.crash1(follower)
+        scenario.commit([old_leader, leader], 1)
+        scenario.elect(leader)
+        cfg.delays.hold_replies([follower], [leader])
+        scenario.restart(follower)
+        scenario.wait_until_held([follower], [leader], 8)
+        cfg.delays.stop_holding()
+        scenario.commit([leader, follower], 2)
+        scenario.deliver([follower])
+        cfg.one(3, 3, True)
+
+
+def late_success(make_config: Callable[..., Config]) -> None:
+    """A follower's success arrives after newer ones of the same term."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.crash1(other)
+        cfg.delays.hold_replies([follower], [leader], containing="apple")
+        scenario.start(leader, "apple")
+        scenario.wait_until_held([follower], [leader])
+        cfg.delays.stop_holding()
+        scenario.commit([leader, follower], 2, 3)
+        scenario.deliver([follower])
+        cfg.one(4, 2, True)
+
+
+def long_way_back(make_config: Callable[..., Config]) -> None:
+    """A follower has 60 wrong entries and lacks 60 more, and each reply takes up to 0.2 s."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        follower, *others = scenario.wait_for_leader()
+        cfg.disconnect(follower)
+        scenario.start(follower, *range(100, 160))
+        cfg.crash1(follower)
+        old_leader, leader = scenario.wait_for_leader(others)
+        for first in range(200, 320, 10):
+            scenario.commit([old_leader], *range(first, first + 10))
+        scenario.elect(leader)
+
+        cfg.delays.hold_replies([follower], [leader])
+        scenario.restart(follower)
+        scenario.start(leader, 1)
+        for _ in range(50):
+            cfg.sleep(0.2)
+            if cfg.nCommitted(1)[0] == 3:
+                return
+            scenario.wait_until("the leader stays in office", lambda: scenario.leads(leader), 0)
+            cfg.delays.release()
+        cfg.fail("the leader has not repaired a follower's log within 10 s", f"server {follower} has applied nothing")
+
+
+SCENARIOS = [
+    rival_after_restart,
+    crash_in_a_new_term,
+    restart_after_a_reply,
+    restart_after_a_conflict,
+    figure_8,
+    late_refusals,
+    late_success,
+    long_way_back,
+]

@@ -1,0 +1,217 @@
+"""Fixed scenarios for the traps of part 2B."""
+
+from collections.abc import Callable
+
+from raft.config import Config
+
+
+def late_heartbeat(make_config: Callable[..., Config]) -> None:
+    """A heartbeat arrives after a newer entry is committed."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        scenario.commit([leader, follower, other], 1)
+        cfg.disconnect(other)
+        cfg.delays.hold_requests([leader], [follower])
+        scenario.wait_until_held([leader], [follower])
+        cfg.delays.stop_holding()
+        scenario.commit([leader], 2)
+
+        cfg.delays.drop_requests([leader], [follower])
+        scenario.deliver([leader])
+        cfg.disconnect(leader)
+        cfg.connect(other)
+        cfg.one(3, 2, True)
+
+
+def late_entry(make_config: Callable[..., Config]) -> None:
+    """A request with one entry arrives after the next entry is committed."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.disconnect(other)
+        cfg.delays.hold_requests([leader], [follower], containing="apple")
+        scenario.start(leader, "apple")
+        scenario.wait_until_held([leader], [follower])
+        cfg.delays.stop_holding()
+        scenario.commit([leader, follower], "banana")
+
+        cfg.delays.drop_requests([leader], [follower])
+        scenario.deliver([leader])
+        cfg.disconnect(leader)
+        cfg.connect(other)
+        cfg.one("cherry", 2, True)
+
+
+def growing_log(make_config: Callable[..., Config]) -> None:
+    """The leader's log grows during a Call, and the new entry reaches no follower."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        cfg.delays.hold_replies(followers, [leader], containing="apple")
+        index = scenario.start(leader, "apple")
+        scenario.wait_until_received(followers, "apple")
+        scenario.happens(lambda: cfg.delays.count_held(followers, [leader]) > 3, 0.15)  # it may send the entry again
+        cfg.delays.drop_requests([leader], followers)
+        scenario.start(leader, "banana")
+        scenario.deliver(followers)
+        scenario.wait_until_applied([leader], index)
+
+        cfg.disconnect(leader)
+        cfg.one("cherry", 2, True)
+
+
+def lost_replies(make_config: Callable[..., Config]) -> None:
+    """A follower's replies are lost for a while."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        scenario.commit([leader, follower, other], 1)
+        cfg.delays.drop_replies([follower], [leader])
+        scenario.wait_for_replies([follower], leader, 6)
+        scenario.heal()
+        cfg.one(2, 3, True)
+
+
+def wrong_entries_after_the_match(make_config: Callable[..., Config]) -> None:
+    """A deposed leader learns the commit index while its log continues with wrong entries."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old_leader, *others = scenario.wait_for_leader()
+        scenario.commit([old_leader, *others], 1)
+        cfg.disconnect(old_leader)
+        scenario.start(old_leader, *range(100, 112))
+        new_leader, follower = scenario.wait_for_leader(others)
+        scenario.commit([new_leader, follower], *range(200, 211), "apple")
+
+        cfg.delays.drop_requests([new_leader], [old_leader], containing="apple")  # shorter requests arrive
+        cfg.connect(old_leader)
+        scenario.happens(lambda: cfg.nCommitted(2)[0] == 3, 0.5)
+        scenario.heal()
+        cfg.duties.check_applied()
+
+
+def refused_heartbeat(make_config: Callable[..., Config]) -> None:
+    """A new leader gets no command, and only its heartbeats meet a conflicting log."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        first_leader, *others = scenario.wait_for_leader()
+        scenario.commit([first_leader, *others], 1)
+        cfg.disconnect(first_leader)
+        scenario.start(first_leader, 2, 3)
+        second_leader, third_leader = scenario.wait_for_leader(others)
+        scenario.commit([second_leader, third_leader], 4, 5)
+        scenario.elect(third_leader)
+        cfg.connect(first_leader)
+        cfg.duties.check_applied()
+
+
+def longer_but_older_log(make_config: Callable[..., Config]) -> None:
+    """A candidate has the longer log, and its voter the newer one."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        candidate, *others = scenario.wait_for_leader()
+        cfg.disconnect(candidate)
+        scenario.start(candidate, 1, 2, 3)
+        voter, other = scenario.wait_for_leader(others)
+        scenario.commit([voter, other], 4)
+
+        cfg.disconnect(other)
+        cfg.delays.drop_requests([voter], [candidate])
+        cfg.connect(candidate)
+        scenario.wait_until("the old leader steps down", lambda: not scenario.leads(candidate))
+        scenario.wait_for_replies([voter], candidate)
+        cfg.delays.stop_holding()
+        cfg.one(5, 2, True)
+
+
+def shorter_log(make_config: Callable[..., Config]) -> None:
+    """A candidate lacks only the last committed entry."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, candidate, follower = scenario.wait_for_leader()
+        scenario.commit([leader, candidate, follower], 1)
+        cfg.disconnect(candidate)
+        scenario.happens(lambda: scenario.term(candidate) > scenario.term(leader) + 2)  # not with PreVote
+        scenario.commit([leader], 2)
+        cfg.disconnect(leader)  # the follower may not know that the entry is committed
+        cfg.delays.drop_requests([follower], [candidate])
+        cfg.connect(candidate)
+        scenario.wait_for_replies([follower], candidate)
+        cfg.delays.stop_holding()
+        cfg.one(3, 2, True)
+
+
+def reply_of_an_earlier_term(make_config: Callable[..., Config]) -> None:
+    """A leader gets a success from its earlier term, for entries that it has replaced since."""
+    with make_config(5) as cfg, cfg.scenario as scenario:
+        leader, slow, *others = scenario.wait_for_leader()
+        cfg.partition([leader, slow], others)
+        cfg.delays.hold_replies([slow], [leader], containing="apple")
+        scenario.start(leader, 1, "apple")
+        scenario.wait_until_held([slow], [leader])
+        cfg.delays.drop_replies([slow], [leader], containing="apple")
+        interim_leader, follower, last = scenario.wait_for_leader(others)
+        cfg.partition([leader, slow, *others], [])
+        scenario.commit([interim_leader, leader, slow, follower, last], 2)
+
+        scenario.elect(leader)
+        cfg.delays.drop_requests([leader], [slow, interim_leader, last])
+        scenario.start(leader, "banana")
+        scenario.wait_until_received([follower], "banana")
+        scenario.wait_until_held([slow], [leader])
+        scenario.deliver([slow])
+        scenario.wait_for_replies([follower], leader)
+        cfg.disconnect(leader)
+        cfg.disconnect(follower)
+        cfg.one(3, 3, True)
+
+
+def busy_services(make_config: Callable[..., Config]) -> None:
+    """The last entries are committed while `put` waits for the service."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        cfg.delays.hold_service(leader, 1)
+        scenario.start(leader, 1, 2, "apple")
+        scenario.wait_until_received(followers, "apple")
+        scenario.wait_until("the service has its first entry", lambda: cfg.delays.has_held)
+        scenario.start(leader, 4, "banana")
+        scenario.wait_until_received(followers, "banana")
+        cfg.sleep(0.02)
+        cfg.delays.release()
+        cfg.duties.check_applied()
+
+
+def steady_commands(make_config: Callable[..., Config]) -> None:
+    """Commands keep arriving, so the leader's log has grown whenever a reply arrives."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        cfg.delays.hold_requests([leader], followers)
+        cfg.delays.hold_replies(followers, [leader])
+        index = scenario.start(leader, 0)
+        for command in range(1, 200):
+            cfg.sleep(0.01)
+            if cfg.nCommitted(index)[0]:
+                return
+            scenario.start(leader, command)
+            cfg.delays.release()
+        cfg.fail(
+            "an accepted command was not applied within 2 s", f"server {leader} gave it index {index}, and still leads"
+        )
+
+
+def commits_again(make_config: Callable[..., Config]) -> None:
+    """A leader steps down, and must commit as a leader again."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        scenario.commit([leader, follower, other], 1)
+        cfg.duties.check_leader(follower, 2)
+        cfg.duties.check_leader(leader, 3)
+
+
+SCENARIOS = [
+    late_heartbeat,
+    late_entry,
+    growing_log,
+    lost_replies,
+    wrong_entries_after_the_match,
+    refused_heartbeat,
+    longer_but_older_log,
+    shorter_log,
+    reply_of_an_earlier_term,
+    busy_services,
+    steady_commands,
+    commits_again,
+]

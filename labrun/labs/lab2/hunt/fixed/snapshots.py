@@ -1,0 +1,193 @@
+"""Fixed scenarios for the traps of part 2D. By default, services make snapshots at the indices 9, 19 and so on."""
+
+from collections.abc import Callable
+
+from raft.config import Config
+
+
+def late_snapshot(make_config: Callable[..., Config]) -> None:
+    """A snapshot arrives after its follower has applied later entries."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        for meanwhile in (range(100, 102), range(200, 211)):  # the second time, these lead to a newer snapshot
+            cfg.crash1(follower)
+            scenario.commit([leader, other], *range(9))
+            cfg.delays.hold_requests([leader], [follower], "InstallSnapshot")
+            scenario.restart(follower)
+            scenario.wait_until_held([leader], [follower])
+            cfg.delays.stop_holding()
+            scenario.commit([leader, follower, other], *meanwhile)
+            scenario.deliver([leader])
+            cfg.one(300, 3, True)
+        scenario.restart(leader, follower, other)
+        cfg.one(301, 3, True)
+
+
+def late_discarded_entry(make_config: Callable[..., Config]) -> None:
+    """A request arrives after its follower has discarded the request's entry."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        for _ in range(2):
+            scenario.commit([leader, follower, other], 1)
+            cfg.delays.hold_requests([leader], [follower], containing="apple")
+            scenario.start(leader, "apple")
+            scenario.wait_until_held([leader], [follower])
+            cfg.delays.stop_holding()
+            scenario.commit([leader, follower, other], *range(100, 111))
+            scenario.deliver([leader])
+        cfg.one(2, 3, True)
+
+
+def snapshot_overtakes_service(make_config: Callable[..., Config]) -> None:
+    """The leader's snapshot arrives while entries wait for a service, which then makes an older snapshot."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.delays.snapshot_every([follower], 2)
+        cfg.delays.hold_service(follower, 2)
+        cfg.delays.hold_replies([follower, other], [leader])  # so that five entries are committed at once
+        scenario.start(leader, 1, 2, 3, 4, "apple")
+        scenario.happens(lambda: cfg.delays.count_held([other], [leader]), 0.1)
+        cfg.delays.stop_holding()
+        cfg.delays.release([follower, other], "AppendEntries")
+        scenario.wait_until_applied([follower], 1)
+
+        cfg.delays.drop_requests([leader], [follower], "AppendEntries", containing="banana")
+        scenario.commit([leader], "banana", 7, 8, 9, 10)
+        scenario.wait_until_received([follower], "banana")
+        scenario.wait_for_replies([follower], leader)
+        scenario.wait_until("the service still waits", lambda: cfg.nCommitted(2)[0] < 3, 0)
+        scenario.heal()
+        cfg.duties.check_applied()
+        scenario.restart(follower)
+        cfg.one(11, 3, True)
+
+
+def snapshot_of_a_prefix(make_config: Callable[..., Config]) -> None:
+    """A snapshot reaches a follower that has acknowledged later entries."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.delays.hold_replies([follower, other], [leader])
+        scenario.start(leader, *range(1, 9), "apple")
+        scenario.wait_until_received([follower, other], "apple")
+        cfg.delays.drop_requests([leader], [other])
+        cfg.delays.drop_requests([other], [leader, follower])
+        scenario.start(leader, "banana")
+        scenario.wait_until_received([follower], "banana")
+
+        cfg.delays.drop_requests([leader], [follower], "AppendEntries")
+        scenario.deliver([other])  # the leader commits nine entries, and makes its snapshot
+        scenario.wait_for_replies([follower], leader)
+        scenario.deliver([follower])
+        scenario.wait_until_applied([leader], 10)
+        cfg.crash1(leader)
+        cfg.delays.stop_holding()
+        cfg.one("cherry", 2, True)
+
+
+def snapshot_of_a_conflict(make_config: Callable[..., Config]) -> None:
+    """A snapshot reaches a deposed leader whose wrong entries go on beyond it."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        old_leader, *others = scenario.wait_for_leader()
+        cfg.disconnect(old_leader)
+        scenario.start(old_leader, *range(100, 112))
+        scenario.commit(scenario.wait_for_leader(others), *range(200, 209))
+        cfg.connect(old_leader)
+        scenario.wait_until_applied([old_leader], 9)
+        cfg.duties.check_leader(old_leader, 1)
+
+
+def conflict_after_snapshot(make_config: Callable[..., Config]) -> None:
+    """A deposed leader's wrong entries begin right after its snapshot, and a later leader must back up to there."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        first_leader, *others = scenario.wait_for_leader()
+        scenario.commit([first_leader, *others], *range(1, 10))
+        cfg.disconnect(first_leader)
+        scenario.start(first_leader, 100, 101, 102)
+        second_leader, third_leader = scenario.wait_for_leader(others)
+        scenario.commit([second_leader, third_leader], 200, 201)
+        scenario.elect(third_leader)
+        cfg.connect(first_leader)
+        cfg.one(300, 3, True)
+
+
+def election_after_snapshot(make_config: Callable[..., Config]) -> None:
+    """A server restarts with only a snapshot, and a candidate lacks the snapshot's last entry."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, candidate, voter = scenario.wait_for_leader()
+        scenario.commit([leader, candidate, voter], *range(1, 9))
+        cfg.crash1(candidate)
+        scenario.commit([leader, voter], 9)
+        term = scenario.term(leader)
+        cfg.crash1(leader)
+        cfg.crash1(voter)
+        scenario.restart(candidate)
+        scenario.happens(lambda: scenario.term(candidate) > term + 1)  # not with PreVote
+
+        cfg.delays.drop_requests([voter], [candidate])
+        scenario.restart(voter)
+        scenario.wait_for_replies([voter], candidate)
+        cfg.delays.stop_holding()
+        cfg.one(10, 2, True)
+
+
+def passed_on_snapshot(make_config: Callable[..., Config]) -> None:
+    """A server installs a snapshot, restarts twice, and must pass the snapshot on."""
+    with make_config(5, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other, heir, last = scenario.wait_for_leader()
+        cfg.crash1(heir)
+        cfg.crash1(last)
+        scenario.commit([leader, follower, other], *range(1, 10))
+        scenario.restart(heir)
+        scenario.wait_until_applied([heir], 9)
+        for command in (10, 11):
+            scenario.restart(heir)
+            cfg.one(command, 4, True)
+        scenario.elect(heir)
+        scenario.restart(last)
+        cfg.one(12, 5, True)
+
+
+def follower_with_newer_snapshot(make_config: Callable[..., Config]) -> None:
+    """A leader repeats entries that its follower has discarded, and then needs this follower."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.delays.snapshot_every([leader], 1000)
+        cfg.delays.snapshot_every([follower], 3)
+        scenario.commit([leader, follower, other], 1)
+        cfg.delays.drop_replies([follower], [leader])
+        scenario.commit([leader, follower], 2, 3, 4)
+        cfg.crash1(other)
+        cfg.delays.stop_holding()
+        cfg.one(5, 2, True)
+
+
+def crash_in_a_snapshot(make_config: Callable[..., Config]) -> None:
+    """One server crashes at its first Save in Snapshot, and another one at its first Save in InstallSnapshot."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.crash1(other)
+        cfg.delays.hold_service(follower, 9)
+        scenario.commit([leader], *range(1, 10))
+        scenario.wait_until("the follower's service has entry 9", lambda: cfg.delays.has_held)
+        scenario.crash_after_save(follower)  # its service goes on after 0.8 s
+        scenario.restart(follower)
+        cfg.one(10, 2, True)
+
+        scenario.restart(other)
+        scenario.crash_after_save(other)
+        scenario.restart(other)
+        cfg.one(11, 3, True)
+
+
+SCENARIOS = [
+    late_snapshot,
+    late_discarded_entry,
+    snapshot_overtakes_service,
+    snapshot_of_a_prefix,
+    snapshot_of_a_conflict,
+    conflict_after_snapshot,
+    election_after_snapshot,
+    passed_on_snapshot,
+    follower_with_newer_snapshot,
+    crash_in_a_snapshot,
+]
