@@ -25,7 +25,7 @@ from kvraft._harness.service_config import ServiceConfig
 from labrpc.harness.trial import Figures
 from shardctrler import api
 from shardctrler._harness.client import ControllerClient, ControllerOperation
-from shardctrler._harness.random_clients import RandomChanges
+from shardctrler._harness.random_clients import RandomChanges, check_all_configs
 
 __all__ = ["Config", "ControllerClient", "Trial"]
 
@@ -106,6 +106,10 @@ class Config(ServiceConfig):
         counts = [config.Shards.count(gid) for gid in gids]
         if max(counts) > min(counts) + 1:
             self.reject(f"max {max(counts)} too much larger than min {min(counts)}", config)
+
+    def check_all_configs(self, ck: ControllerClient) -> None:
+        """Ask for every configuration, and check all operations so far against the controller's contract."""
+        check_all_configs(ck)
 
     def check_names(self, ck: ControllerClient, servers: Mapping[int, list[str]]) -> None:
         """Check that these groups have these servers in the newest configuration."""

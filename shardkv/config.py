@@ -29,7 +29,6 @@ from kvraft._harness.clerk_config import ClerkConfig, OpenOperation
 from kvraft._harness.client import ClerkEnd, Client
 from kvraft._harness.history import describe
 from kvraft._harness.operation import Operation
-from kvraft._harness.steering import ServiceSteering
 from labrpc.harness.instance import Instance
 from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.trial import Figures
@@ -40,6 +39,7 @@ from shardkv._harness.ends import MortalEnd, NamedEnds
 from shardkv._harness.groups import ControllerGroup, ShardGroup
 from shardkv._harness.hangs import Hang, describe_hang, describe_threads
 from shardkv._harness.random_clients import RandomClients
+from shardkv._harness.steering import ShardSteering
 
 __all__ = ["Client", "Config", "Trial"]
 
@@ -108,9 +108,9 @@ class Config(ClerkConfig):
         return f"<Config of a controller and the groups {GIDS}, at {self.seconds():.2f} s>"
 
     @functools.cached_property
-    def scenario(self) -> ServiceSteering:
+    def scenario(self) -> ShardSteering:
         """The waits with which a fixed scenario of a hunt reaches its situation."""
-        return ServiceSteering(self, self.delays)
+        return ShardSteering(self, self.delays, self.groups, self.mck, self.makeClient)
 
     def _result_line(self, figures: Figures) -> str:
         return shardctrler.config.PASSED

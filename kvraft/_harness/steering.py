@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any, cast
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
@@ -27,15 +27,52 @@ class ServiceSteering(Steering):
 
     def begin(self, operation: Callable[..., Any], *args: Any) -> None:
         """Call a client's method, such as `client.Append`, in a thread of its own."""
-        client = cast(Any, operation).__self__
+        client = _client_of(operation)
         self._open[client] = self._cfg.spawn(f"client {client.number}", operation, *args)
 
+    def aim_at(self, server: int, operation: Callable[..., Any], *args: Any) -> None:
+        """Begin an operation, and wait until its request to a server is held. Those to the server's peers are lost."""
+        client = self.numbers_of(_client_of(operation))
+        self._delays.drop_requests(client, self._place_of(server)[0]._numbers)
+        self._delays.hold_requests(client, [server])
+        self.begin(operation, *args)
+        self.wait_until_held(client, [server])
+
+    def lose_reply(self, leader: int, operation: Callable[..., Any], *args: Any) -> None:
+        """Begin an operation, and wait until a leader has answered. The clerk hears nothing until `finish`."""
+        client = self.numbers_of(_client_of(operation))
+        self._delays.hold_replies([leader], client)
+        self.begin(operation, *args)
+        self.wait_until_held([leader], client)
+        self._delays.hold_requests(client, [server for group in self._groups for server in group._numbers])
+
     def has_returned(self, *clients: ClerkUser[Any]) -> bool:
-        """Whether the operations that these clients have begun are over."""
-        return not any(self._open[client].is_alive() for client in clients)
+        """Whether the operations that these clients have begun are over; by default, those of all clients."""
+        return not any(self._open[client].is_alive() for client in clients or self._open)
+
+    def has_saved(self, servers: Collection[int], text: str) -> bool:
+        """Whether the saved log of one of these servers contains a text."""
+        return any(text.encode() in self._persister_of(server).ReadRaftState() for server in servers)
+
+    def wait_for_save(self, server: int) -> None:
+        """Wait until a server saves another state, as after a new entry."""
+        persister = self._persister_of(server)
+        before = persister.ReadRaftState()
+        self.wait_until(f"server {server} saves an entry", lambda: persister.ReadRaftState() != before)
+
+    def wait_for_snapshots(self, servers: Collection[int], text: str) -> None:
+        """Wait until each of these servers has saved a snapshot that contains a text."""
+        persisters = list(map(self._persister_of, servers))
+        self.wait_until(
+            f"{text!r} is in a snapshot", lambda: all(text.encode() in p.ReadSnapshot() for p in persisters)
+        )
 
     def finish(self) -> None:
         """End all faults, and wait for the open operations. Fail the test if one of them does not return."""
         self.heal()
         for client, thread in self._open.items():
             self._cfg.wait_for_client(thread, client)
+
+
+def _client_of(method: Any) -> ClerkUser[Any]:
+    return cast("ClerkUser[Any]", method.__self__)

@@ -197,7 +197,7 @@ class CheckHunt(HuntRunner):
 
     def inspect_scenario(self, outcome: Outcome, number: int) -> None:
         super().inspect_scenario(outcome, number)
-        if self.target.plan.is_graded(outcome.scenario) and not outcome.scenario.fixed_name:
+        if outcome.is_graded:
             self._broken_listed.update(outcome.listed_rules)
             if outcome.kind and not self._graded_failure:
                 self._graded_failure = Found(outcome, number, outcome, self.hunt.cpu)

@@ -207,13 +207,13 @@ class Duties:
 
 @contextlib.contextmanager
 def favouring(group: RaftGroup, server: int) -> Iterator[_Favouring]:
-    """A context in which only this server of a group can win an election. Meanwhile, no new message is held."""
+    """A context in which only this server of a group can win an election."""
     cluster = group._cluster
     number = group._numbers[server]
     cluster._note(f"lose the requests to {number} until it sends one, and then all requests of the others", "hold")
     network = _Favouring(server, group._endnames)
     before = cluster.net.detain
-    cluster.net.detain = network.lets_pass
+    cluster.net.detain = lambda *message: network.lets_pass(*message) and (before is None or before(*message))
     try:
         yield network
     finally:

@@ -19,6 +19,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Any, Self, cast
 
 from labrpc.harness.cluster import Cluster
+from labrpc.harness.persister import Persister
 from labrpc.harness.wording import named_servers
 from raft._harness.delays import Delays, Message
 from raft._harness.duties import favouring
@@ -173,9 +174,11 @@ class Steering:
     def crash_after_save(self, server: int) -> None:
         """Wait for a server's next Save that changes something, and crash the server before that call returns."""
         group, i = self._place_of(server)
-        persister, instance = group._saved[i], group._instances[i]
-        assert persister and instance and persister._observer  # noqa: PT018 - the server runs
+        instance = group._instances[i]
+        assert instance is not None, f"server {server} is down"
+        persister = self._persister_of(server)
         observer = persister._observer
+        assert observer is not None
         before = persister.ReadRaftState(), persister.ReadSnapshot()
         has_saved = False
 
@@ -193,6 +196,10 @@ class Steering:
     def _place_of(self, server: int) -> tuple[RaftGroup, int]:
         group = next(group for group in self._groups if server in group._numbers)
         return group, group._numbers.index(server)
+
+    def _persister_of(self, server: int) -> Persister:
+        group, i = self._place_of(server)
+        return cast(Persister, group._saved[i])
 
     def _state(self, server: int) -> tuple[int, bool]:
         group, i = self._place_of(server)

@@ -55,7 +55,7 @@ FAULTS = (
 )
 COMMANDS = ("burst", "burst_everywhere", "trickle")
 CRASHES = ("crash", "restart", "bounce")
-UNGRADED = ("long_log", "snapshot_every")  # a policy's hunt has no such steps
+
 
 _NEEDS = {"fill": "burst", "await_entry": "burst", "await_applied": "burst", "await_snapshot": "slow"}
 _NEEDS |= {"hold_service": "slow", "await_election": "await_leader", "await_timeout": "await_leader"}
@@ -133,9 +133,6 @@ class RaftPlan(Plan):
             yield step._replace(kind="cut", target=0)
         if step.kind == "long_log" and step.commands > 1:
             yield step._replace(commands=step.commands // 2)
-
-    def is_graded(self, scenario: Scenario) -> bool:
-        return not any(step.kind in UNGRADED for step in scenario.steps)
 
     def probe(self, solutions: Solutions) -> Habits:
         """Measure the Raft's timers and names. The scenarios will find a failure of the probe again."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from fractions import Fraction
 from random import Random
 from typing import Any
 
@@ -49,6 +50,8 @@ _FAULTS_OF_CONTROLLER = ("restart", "restart_leader", "cut_leader", "heal")
 @dataclass(frozen=True, kw_only=True, eq=False)
 class ShardPlan(ServicePlan):
     """How to hunt in part 4B. It varies scenarios and probes the Raft as lab 3 does."""
+
+    ungraded_share = Fraction(1, 5)  # the other patterns attack the service, too
 
     def generate(self, rng: Random) -> Scenario:
         """Return changes of the configuration between faults of some kinds."""

@@ -466,7 +466,7 @@ def test_unchanged_solution_continues_with_new_seeds_and_adds_up() -> None:
     first = Machine()
     first.check(30)
     second = Machine(results=reloaded(first.results, "version"))
-    second.check(30)
+    second.check(120)
     assert set(first.trials()).isdisjoint(second.trials())
     assert second.results.trials(TESTS, "TestX2A") > first.results.trials(TESTS, "TestX2A")
 
@@ -482,7 +482,7 @@ def test_file_that_changes_during_a_check_is_no_part_of_the_solution(changed: st
 def test_check_in_which_nothing_has_run_is_not_done() -> None:
     first = Machine()
     assert first.check().is_done
-    screen = Machine(lambda *trial: {"elapsed": 1e6}, reloaded(first.results, "version")).check(5)
+    screen = Machine(results=reloaded(first.results, "version")).check(0.1)
     assert (screen.status, screen.colour, "Done" in text_of(screen)) == (3, "yellow", False)
 
 

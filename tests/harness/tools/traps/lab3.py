@@ -3,12 +3,17 @@
 The comment above a mistake gives a sequence that shows its harm.
 """
 
-from .services import QUEUES, Edit, plant, unchanged
+from .services import DESIGNS, QUEUES, Edit, plant, unchanged
 from .trap import Harmless
 
 CORRECT = {"3A": unchanged("3A"), "3B": unchanged("3B")}
 
 ONE_DESIGN = {"queues": QUEUES}
+# The network duplicates no request, so only a clerk that abandons a Call can overtake its own request.
+IMPATIENT = {
+    name: {**design, "CLERK_TIMEOUT": seconds}
+    for (name, design), seconds in zip(DESIGNS.items(), (1.5, 0.15, 0.3), strict=True)
+}
 
 # Lab 4 uses most of these edits, too.
 ONLY_THE_INDEX = {"if waiter.executed != op:": "if waiter.executed is None:"}
@@ -43,16 +48,19 @@ def snapshot_without(field: str) -> Edit:
 PLANTED = [
     plant("3A", "A lost reply", "no-duplicate-table", NO_TABLE, ONE_DESIGN, found_by="TestUnreliableOneKey3A"),
     # A leader cannot commit until the clerk has repeated its Append there. Then it commits both entries.
-    plant("3A", "A lost reply", "table-only-in-handler", TABLE_ONLY_IN_HANDLER, found_by=""),
+    plant("3A", "A lost reply", "table-only-in-handler", TABLE_ONLY_IN_HANDLER, found_by="twice_in_the_log"),
     # A copy of an Append arrives after the clerk's next write.
-    plant("3A", "A lost reply", "table-knows-only-last-number", ONLY_THE_LAST_NUMBER, found_by=""),
+    plant(
+        "3A", "A lost reply", "table-knows-only-last-number", ONLY_THE_LAST_NUMBER, IMPATIENT, found_by="late_request"
+    ),
     # A copy of write 1 arrives after Append 2, whose reply is lost. The clerk repeats Append 2.
     plant(
         "3A",
         "A lost reply",
         "late-request-overwrites-table",
         {"    self.state.Done[op.Clerk] = op.Number": "self.state.Done[op.Clerk] = op.Number"},
-        found_by="",
+        IMPATIENT,
+        found_by="late_request",
     ),
     # The reply to an Append is lost, and other clerks write 20 times before the repetition arrives.
     plant(
@@ -60,17 +68,23 @@ PLANTED = [
         "A lost reply",
         "table-too-short",
         LIST_OF_OPERATIONS | {"*self.state.Done,": "*self.state.Done[-19:],"},
-        found_by="",
+        found_by="repeats_at_next_leader",
     ),
     # A leader that is cut off accepts a write, and gets its successor's entry at that index before the timeout.
-    plant("3A", "A different operation at the index", "waits-only-for-index", ONLY_THE_INDEX, found_by=""),
+    plant(
+        "3A",
+        "A different operation at the index",
+        "waits-only-for-index",
+        ONLY_THE_INDEX,
+        found_by="replaced_operations",
+    ),
     # A leader accepts an operation and loses office. No other clerk fills the index.
     plant(
         "3A",
         "A different operation at the index",
         "waits-for-ever",
         NO_TIMEOUTS | {"(WATCHES_TERM and ": "(False and "},
-        found_by="",
+        found_by="cut_off_leader",
     ),
     # A leader commits an operation and is cut off. Its successor commits a write, and a Get reaches the old leader.
     plant("3A", "Old data", "get-without-the-log", READS_WITHOUT_THE_LOG, ONE_DESIGN, found_by="TestOnePartition3A"),
@@ -80,14 +94,14 @@ PLANTED = [
         "Staying with a leader that is cut off",
         "waits-until-term-changes",
         NO_TIMEOUTS | {"(WATCHES_TERM and ": "("},
-        found_by="",
+        found_by="cut_off_leader",
     ),
     plant(
         "3A",
         "Staying with a leader that is cut off",
         "clerk-stays-after-timeout",
         {"self.leader = (": "if replies[-1].Err != ErrTimeout:\n                self.leader = ("},
-        found_by="",
+        found_by="cut_off_leader",
     ),
     # A write completes, and another server leads and answers a Get.
     plant(
@@ -104,7 +118,7 @@ PLANTED = [
         "Followers",
         "followers-keep-no-table",
         {"self.state.Done[op.Clerk] =": "if self.leads():\n                self.state.Done[op.Clerk] ="},
-        found_by="",
+        found_by="repeats_at_next_leader",
     ),
     plant(
         "3A",
@@ -124,9 +138,21 @@ PLANTED = [
         found_by="TestSpeed3A",
     ),
     # The reply to an Append is lost, and a snapshot covers it. All servers restart before the repetition arrives.
-    plant("3B", "An incomplete snapshot", "snapshot-without-table", snapshot_without("Done"), found_by=""),
+    plant(
+        "3B",
+        "An incomplete snapshot",
+        "snapshot-without-table",
+        snapshot_without("Done"),
+        found_by="repeats_after_restart",
+    ),
     # A follower gets an Append only within a snapshot. It leads when the clerk repeats the Append.
-    plant("3B", "An incomplete snapshot", "installs-snapshot-without-table", KEEPS_ITS_OWN_TABLE, found_by=""),
+    plant(
+        "3B",
+        "An incomplete snapshot",
+        "installs-snapshot-without-table",
+        KEEPS_ITS_OWN_TABLE,
+        found_by="repeats_at_latecomer",
+    ),
     plant(
         "3B",
         "A growing snapshot",
@@ -144,7 +170,7 @@ PLANTED = [
         {
             "result = self.execute(op)\n        self.trim_log(index)": "self.trim_log(index)\n        result = self.execute(op)"
         },
-        found_by="",
+        found_by="snapshot_within_a_batch",
     ),
     # Several Appends commit at once, and the first causes the last snapshot before a restart.
     plant(
@@ -152,7 +178,7 @@ PLANTED = [
         "The wrong index",
         "snapshot-with-index-of-raft",
         {"self.rf.Snapshot(index,": "self.rf.Snapshot(self.rf.lastApplied,"},
-        found_by="",
+        found_by="snapshot_within_a_batch",
     ),
     # A leader that is cut off accepts a write, and gets a snapshot beyond that index before the timeout. A handler
     # that merely misses the snapshot would be harmless: its own timeout or the clerk's ends the wait.
@@ -161,7 +187,7 @@ PLANTED = [
         "Skipped indices",
         "snapshot-confirms-skipped-index",
         {"waiter.finish(None, (ErrWrongLeader, None))": "waiter.finish(waiter.op, (OK, None))"},
-        found_by="",
+        found_by="skipped_index",
     ),
     # Raft holds its lock in `put`, while the service holds its own lock in Start or Snapshot.
     plant(

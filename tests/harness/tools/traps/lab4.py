@@ -72,14 +72,27 @@ PLANTED = [
         "Too many moves",
         "lowest-gids-get-extra-shards",
         {", key=lambda gid: (-config.Shards.count(gid), gid)": ""},
-        found_by="",
+        found_by="many_changes",
     ),
     # The reply to a Join is lost, and the repetition makes a surplus configuration.
-    plant("4A", "A repeated request", "controller-without-table", lab3.NO_TABLE, found_by=""),
+    plant("4A", "A repeated request", "controller-without-table", lab3.NO_TABLE, found_by="repeated_requests"),
     # A leader cannot commit until the clerk has repeated its Join there. Then it commits both entries.
-    plant("4A", "A repeated request", "controller-table-only-in-handler", lab3.TABLE_ONLY_IN_HANDLER, found_by=""),
+    plant(
+        "4A",
+        "A repeated request",
+        "controller-table-only-in-handler",
+        lab3.TABLE_ONLY_IN_HANDLER,
+        found_by="join_twice_in_the_log",
+    ),
     # A copy of a Join arrives after the same clerk's Leave.
-    plant("4A", "A repeated request", "late-join-undoes-leave", lab3.ONLY_THE_LAST_NUMBER, found_by=""),
+    plant(
+        "4A",
+        "A repeated request",
+        "late-join-undoes-leave",
+        lab3.ONLY_THE_LAST_NUMBER,
+        lab3.IMPATIENT,
+        found_by="late_join",
+    ),
     # The reply to a Query is lost, and the repetition gets configuration 0. Harmless if the handler reads.
     plant(
         "4A",
@@ -90,12 +103,12 @@ PLANTED = [
             self.state.Done[op.Clerk] = op.Number"""
         },
         {"queues": QUEUES, "short-timeout": SHORT_TIMEOUT, "clerk-timeout": CLERK_TIMEOUT},
-        found_by="",
+        found_by="repeated_requests",
     ),
     # A leader that is cut off accepts a Join, and gets its successor's entry at that index before the timeout.
-    plant("4A", "", "controller-waits-only-for-index", lab3.ONLY_THE_INDEX, found_by=""),
+    plant("4A", "", "controller-waits-only-for-index", lab3.ONLY_THE_INDEX, found_by="replaced_requests"),
     # A leader commits an operation and is cut off. Its successor commits a Join, and a Query reaches the old leader.
-    plant("4A", "", "query-without-the-log", lab3.READS_WITHOUT_THE_LOG, found_by=""),
+    plant("4A", "", "query-without-the-log", lab3.READS_WITHOUT_THE_LOG, found_by="replaced_requests"),
     # A write arrives while the configuration that takes its shard away is in the log, but not committed.
     plant(
         "4B",
@@ -103,7 +116,7 @@ PLANTED = [
         "owner-checked-only-in-handler",
         {"CHECKS_EARLY and ": "", "if not self.serves(shard):": "if False:"},
         MIXED,
-        found_by="",
+        found_by="operations_around_configuration",
     ),
     # A Get and then a configuration commit at once. The applier empties the shard before the handler wakes up.
     plant(
@@ -112,7 +125,7 @@ PLANTED = [
         "get-reads-after-shard-has-left",
         {"READS_IN_HANDLER = False": "READS_IN_HANDLER = True"},
         MIXED,
-        found_by="",
+        found_by="operations_around_configuration",
     ),
     # A is down during two changes that move its shards, and B takes both. They disagree on the transfers.
     plant(
@@ -121,11 +134,16 @@ PLANTED = [
         "takes-newest-configuration",
         {"Query(num)": "Query(-1)", "config.Num != state.Current.Num + 1": "config.Num <= state.Current.Num"},
         MIXED,
-        found_by="",
+        found_by="new_owner_lags",
     ),
     # B gains a shard and loses it again before it has arrived. The next owner waits for ever.
     plant(
-        "4B", "Skipped configurations", "next-configuration-before-shards", NEVER_WAITS_FOR_SHARDS, MIXED, found_by=""
+        "4B",
+        "Skipped configurations",
+        "next-configuration-before-shards",
+        NEVER_WAITS_FOR_SHARDS,
+        MIXED,
+        found_by="moves_on_before_arrival",
     ),
     # The same sequence, but the next owner gets an empty shard.
     plant(
@@ -134,7 +152,7 @@ PLANTED = [
         "hands-over-shard-before-arrival",
         NEVER_WAITS_FOR_SHARDS | {"was_mine = state.Held[shard]": "was_mine = state.Current.Shards[shard] == self.gid"},
         MIXED,
-        found_by="",
+        found_by="moves_on_before_arrival",
     ),
     # B fetches a shard before A knows the configuration. Then A executes a write.
     plant(
@@ -146,7 +164,7 @@ PLANTED = [
             "self.state.Frozen[num, shard]": "self.state.Frozen.get((num, shard), self.state.Values[shard])",
         },
         FETCHED,
-        found_by="",
+        found_by="old_owner_lags",
     ),
     # A executes a write while it waits for the reply to its transfer.
     plant(
@@ -160,7 +178,7 @@ PLANTED = [
             return True""",
         },
         PUSHED,
-        found_by="",
+        found_by="unanswered_transfer",
     ),
     plant(
         "4B",
@@ -177,7 +195,7 @@ PLANTED = [
         "shard-travels-without-table",
         {"dict(self.table(shard))": "{}"},
         MIXED,
-        found_by="",
+        found_by="repeats_at_new_owner",
     ),
     # B's reply to an Append is lost, and another shard arrives before the repetition. This edit and the next one are
     # harmless with a table for each shard.
@@ -187,7 +205,7 @@ PLANTED = [
         "arriving-table-replaces-own",
         {"table = self.table(op.Shard)": "table = self.state.Done[0] = {}"},
         ONE_TABLE,
-        found_by="",
+        found_by="repeats_after_arrival",
     ),
     # The same sequence, after an earlier write of that clerk at the shard's old owner.
     plant(
@@ -196,7 +214,7 @@ PLANTED = [
         "arriving-table-lowers-numbers",
         {"max(number, table.get(clerk, 0))": "number"},
         ONE_TABLE,
-        found_by="",
+        found_by="repeats_after_arrival",
     ),
     # A write follows the configuration in A's log. A refuses it, and then hands over a table that lists it.
     plant(
@@ -208,7 +226,7 @@ PLANTED = [
             return ErrWrongGroup, None"""
         },
         MIXED,
-        found_by="",
+        found_by="operations_around_configuration",
     ),
     # A's reply to an Append is lost, and the shard moves. A refuses the repetition, and B executes it.
     plant(
@@ -221,7 +239,7 @@ PLANTED = [
             self.config = self.controller"""
         },
         MIXED,
-        found_by="",
+        found_by="refused_repetition",
     ),
     # B's reply to a transfer is lost, and B executes a write before the repetition. The other designs are left out:
     # their leader fetches a shard with one thread, so the network alone cannot make it arrive twice.
@@ -231,7 +249,7 @@ PLANTED = [
         "installs-shard-twice",
         {"if transfer in self.state.Incoming:": "if op.Num == self.state.Current.Num:"},
         PUSHED,
-        found_by="",
+        found_by="unanswered_transfer",
     ),
     # A shard moves from A to B, back to A for a write, and to B again. A copy of the first transfer arrives first.
     plant(
@@ -240,7 +258,7 @@ PLANTED = [
         "installs-shard-of-old-configuration",
         {"transfer = op.Num, op.Shard": "transfer = self.state.Current.Num, op.Shard"},
         PUSHED,
-        found_by="",
+        found_by="transfer_of_an_old_configuration",
     ),
     # The same moves. B fetches before A knows the last configuration, and gets A's copy from the first move.
     plant(
@@ -254,7 +272,7 @@ PLANTED = [
             "Frozen[num, shard]": "Frozen[shard]",
         },
         FETCHED,
-        found_by="",
+        found_by="old_owner_lags",
     ),
     plant(
         "4B",
@@ -271,7 +289,7 @@ PLANTED = [
         "snapshot-without-incoming-shards",
         snapshot_without("Incoming"),
         MIXED,
-        found_by="",
+        found_by="restart_during_transfer",
     ),
     # A makes a snapshot before it has handed over a lost shard, and restarts.
     plant(
@@ -280,10 +298,17 @@ PLANTED = [
         "snapshot-without-outgoing-shards",
         snapshot_without("Outgoing"),
         MIXED,
-        found_by="",
+        found_by="restart_during_transfer",
     ),
     # The reply to an Append is lost, and a snapshot covers it. The group restarts before the repetition arrives.
-    plant("4B", "An incomplete snapshot", "group-snapshot-without-table", snapshot_without("Done"), MIXED, found_by=""),
+    plant(
+        "4B",
+        "An incomplete snapshot",
+        "group-snapshot-without-table",
+        snapshot_without("Done"),
+        MIXED,
+        found_by="repeats_at_new_owner",
+    ),
     # B confirms a shard, and restarts from a snapshot in which it still waits for it. The shard moves on, and no clerk
     # comes to B. Harmless with fetched shards: B fetches again, which adds an entry.
     plant(
@@ -292,7 +317,7 @@ PLANTED = [
         "no-empty-command",
         {'self.rf.Start(Op("Nothing"))': ""},
         PUSHED,
-        found_by="",
+        found_by="restart_without_clerks",
     ),
     # One shard moves from A to B, and then one from B to A. Both leaders call before either request arrives. With
     # pushed shards, B must have got A's shard first, so A's Call is a repetition after a lost reply.
@@ -302,7 +327,7 @@ PLANTED = [
         "calls-other-group-with-lock",
         {"reply = call(self.make_end": "    reply = call(self.make_end"},
         MIXED,
-        found_by="",
+        found_by="crossing_transfers",
     ),
     # All servers of a group have taken a configuration. Their leader changes before its transfer succeeds.
     plant(
@@ -314,12 +339,19 @@ PLANTED = [
             "state.Current = config.copy()": "state.Current = config.copy()\n        self.start_transfers()",
         },
         MIXED,
-        found_by="",
+        found_by="new_leaders_during_transfer",
     ),
     # A follower misses a shard and an Append to it. It gets the changed entry, appends again, and leads later.
-    plant("4B", "Shared dicts", "state-shares-dict-with-log", {"dict(op.Values)": "op.Values"}, MIXED, found_by=""),
+    plant(
+        "4B",
+        "Shared dicts",
+        "state-shares-dict-with-log",
+        {"dict(op.Values)": "op.Values"},
+        MIXED,
+        found_by="replayed_arrival",
+    ),
     # A leader that is cut off accepts a write, and gets its successor's entry at that index before the timeout.
-    plant("4B", "", "group-waits-only-for-index", lab3.ONLY_THE_INDEX, MIXED, found_by=""),
+    plant("4B", "", "group-waits-only-for-index", lab3.ONLY_THE_INDEX, MIXED, found_by="replaced_in_a_group"),
 ]
 
 HARMLESS = [

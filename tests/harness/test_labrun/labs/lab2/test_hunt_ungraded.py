@@ -90,6 +90,8 @@ def test_policy_keeps_the_scenarios_of_release_f1393c3(scenarios_of, part, rules
 def test_students_hunt_adds_the_ungraded_patterns_to_the_scenarios_of_a_policy(scenarios_of, part):
     plan = PLANS[part]
     scenarios = scenarios_of(part, Amount(scenarios=20))
-    graded = [(scenario, seed) for scenario, seed in scenarios if plan.is_graded(scenario)]
+    graded = [
+        (s, seed) for s, seed in scenarios if not any(step.kind in ("long_log", "snapshot_every") for step in s.steps)
+    ]
     assert len(scenarios) - len(graded) == len(plan.ungraded) > 0
     assert graded == scenarios_of(part, Amount(scenarios=len(graded)), is_graded=True)

@@ -1,0 +1,337 @@
+"""Fixed scenarios (labrun.hunt.fixed) for the traps of part 4B.
+
+Each one works whether the old owner sends a shard or the new one fetches it, and demands none of the challenges.
+"""
+
+from collections.abc import Callable
+
+from shardkv.config import Config
+
+
+def replayed_arrival(make_config: Callable[..., Config]) -> None:
+    """A shard arrives and gets writes before a follower receives it. That follower leads, and then all restart."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        client, key = cfg.makeClient(), scenario.key_of(old)
+        client.Append(key, "apple")
+        leader, latecomer, _ = scenario.wait_for_leader(new)
+        cfg.ShutdownServer(1, new.index(latecomer))
+        scenario.move(key, new)
+        scenario.wait_for_transfer(key)
+        client.Append(key, "banana")
+        client.Append(key, "cherry")
+        scenario.restart(latecomer)
+        scenario.wait_for_replies([latecomer], leader, 3)
+        scenario.elect(latecomer)
+        scenario.finish_and_check(key)
+        scenario.restart(*old, *new)
+        scenario.finish_and_check(key)
+
+
+def operations_around_configuration(make_config: Callable[..., Config]) -> None:
+    """Gets, the configuration that takes their shard away, and a write are committed together."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        key = scenario.key_of(old)
+        writer, *readers = (cfg.makeClient() for _ in range(7))
+        writer.Put(key, "apple")
+        for number in range(4):
+            leader, *followers = scenario.wait_for_leader(old)
+            cfg.delays.hold_requests(old, cfg.controller.numbers)
+            for reader in readers:
+                scenario.aim_at(leader, reader.Get, key)
+            scenario.aim_at(leader, writer.Append, key, f"({number})")
+            scenario.move(key, new)
+            scenario.wait_until_held([leader], cfg.controller.numbers)
+
+            cfg.delays.stop_holding()
+            cfg.delays.hold_replies(followers, [leader])
+            scenario.deliver(scenario.numbers_of(*readers))
+            cfg.delays.release([leader])
+            scenario.wait_for_save(leader)  # of the configuration
+            scenario.deliver(scenario.numbers_of(writer))
+            cfg.delays.stop_holding()
+            scenario.deliver(followers)
+            scenario.finish_and_check(key)
+            old, new = new, old
+
+
+def write_after_transfer(make_config: Callable[..., Config]) -> None:
+    """A write follows a configuration in the old owner's log, and is committed only after the transfer."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        writer, key = cfg.makeClient(), scenario.key_of(old)
+        writer.Append(key, "apple")
+        leader, *followers = scenario.wait_for_leader(old)
+        scenario.aim_at(leader, writer.Append, key, "banana")
+        cfg.delays.hold_replies(followers, [leader], containing="server-")  # a configuration names servers
+        scenario.move(key, new)
+        scenario.wait_until_held(followers, [leader])
+        scenario.deliver(scenario.numbers_of(writer))
+
+        cfg.delays.stop_holding()
+        cfg.delays.drop_replies(followers, [leader], containing="banana")
+        scenario.deliver(followers)
+        scenario.happens(lambda: scenario.has_saved(new, "apple"), 1)
+        scenario.finish_and_check(key)
+
+
+def old_owner_lags(make_config: Callable[..., Config]) -> None:
+    """A shard moves for the third time, while its old owner does not reach the controller and gets a write."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        client, key = cfg.makeClient(), scenario.key_of(old)
+        for group in (new, old):
+            scenario.move(key, group)
+            scenario.wait_for_transfer(key)
+        client.Append(key, "apple")
+        cfg.delays.drop_requests(old, cfg.controller.numbers)
+        scenario.move(key, new)
+        scenario.wait_for_configuration(new)
+        scenario.happens(lambda: scenario.has_saved(new, "apple"), 0.5)  # only if it is handed over too early
+        scenario.begin(client.Append, key, "banana")
+        scenario.happens(lambda: scenario.has_returned(client), 0.5)
+        scenario.finish_and_check(key)
+
+
+def new_owner_lags(make_config: Callable[..., Config]) -> None:
+    """A group does not reach the controller while it gains a shard and loses it again."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        first, second, third = scenario.join(3)
+        key = scenario.key_of(first)
+        cfg.makeClient().Append(key, "apple")
+        cfg.delays.drop_requests(second, cfg.controller.numbers)
+        scenario.move(key, second)
+        scenario.wait_for_configuration(first, third)
+        scenario.move(key, third)
+        scenario.wait_for_configuration(third)
+        scenario.finish_and_check(key)
+
+
+def moves_on_before_arrival(make_config: Callable[..., Config]) -> None:
+    """Two owners of a shard leave, one after the other, while the first one is down."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        first, second, third = scenario.join(3)
+        client, key = cfg.makeClient(), scenario.key_of(first)
+        cfg.makeClient().Append(key, "apple")
+        cfg.ShutdownGroup(0)
+        scenario.move(key, second)
+        scenario.wait_for_configuration(second, third)
+        scenario.move(key, third)
+        scenario.leave(first)
+        scenario.leave(second)
+        scenario.begin(client.Append, key, "banana")
+        scenario.happens(lambda: scenario.has_returned(client), 1)  # only if an empty shard is served
+        scenario.finish_and_check(key)
+
+
+def repeats_at_new_owner(make_config: Callable[..., Config]) -> None:
+    """A clerk gets no reply until the shard has moved, and its new owner has restarted from a snapshot."""
+    with make_config(3, maxraftstate=100) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        client, key = cfg.makeClient(), scenario.key_of(old)
+        client.Append(scenario.key_of(new), "apple")
+        client.Append(key, "banana")
+        scenario.lose_reply(scenario.wait_for_leader(old)[0], client.Append, key, "cherry")
+        scenario.move(key, new)
+        scenario.wait_for_transfer(key)
+        scenario.wait_for_snapshots(new, "cherry")
+        scenario.restart(*new)
+        scenario.finish_and_check(key)
+
+
+def refused_repetition(make_config: Callable[..., Config]) -> None:
+    """A clerk gets no reply for a write, and its repetition reaches the old owner after the shard has moved."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        client, key = cfg.makeClient(), scenario.key_of(old)
+        clerk, controller = scenario.numbers_of(client), scenario.wait_for_leader(cfg.controller.numbers)[:1]
+        scenario.lose_reply(scenario.wait_for_leader(old)[0], client.Append, key, "apple")
+        cfg.delays.stop_holding()
+        cfg.delays.drop_requests(clerk, old)
+        cfg.delays.hold_replies(controller, clerk)
+        cfg.delays.lose()
+        scenario.wait_until_held(controller, clerk)  # with the old configuration
+
+        scenario.move(key, new)
+        scenario.wait_for_transfer(key)
+        cfg.delays.stop_holding()
+        scenario.deliver()
+        scenario.finish_and_check(key)
+
+
+def repeats_after_arrival(make_config: Callable[..., Config]) -> None:
+    """A clerk gets no reply until its group has received another shard, which the clerk has used before."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        client, moving, staying = cfg.makeClient(), scenario.key_of(old), scenario.key_of(new)
+        client.Append(moving, "apple")
+        client.Append(staying, "banana")
+        scenario.lose_reply(scenario.wait_for_leader(new)[0], client.Append, staying, "cherry")
+        scenario.move(moving, new)
+        scenario.wait_for_transfer(moving)
+        scenario.finish_and_check(staying)
+
+
+def unanswered_transfer(make_config: Callable[..., Config]) -> None:
+    """A leader's reply to a transfer is late, or lost, while clerks write at both owners."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        key = scenario.key_of(old)
+        for number, end_delay in enumerate([cfg.delays.release, cfg.delays.lose]):
+            outdated = cfg.makeClient()
+            outdated.Append(key, f"apple{number}")
+            leaders = [scenario.wait_for_leader(group)[0] for group in (old, new)]
+            scenario.separate(old, new)
+            scenario.move(key, new)
+            scenario.wait_for_configuration(old, new)
+            cfg.delays.stop_holding()
+            cfg.delays.hold_replies(leaders[:1], new)
+            cfg.delays.hold_replies(leaders[1:], old)
+            scenario.happens(lambda: cfg.delays.has_held, 1)  # not if a follower hands the shard over
+
+            cfg.delays.stop_holding()
+            scenario.begin(outdated.Append, key, f"banana{number}")
+            scenario.begin(cfg.makeClient().Append, key, f"cherry{number}")
+            scenario.happens(scenario.has_returned, 0.7)
+            end_delay()
+            cfg.sleep(0.3)  # the groups may repeat the transfer
+            scenario.finish_and_check(key)
+            old, new = new, old
+
+
+def transfer_of_an_old_configuration(make_config: Callable[..., Config]) -> None:
+    """A request of a shard's first transfer arrives while the shard moves the same way again."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        client, key = cfg.makeClient(), scenario.key_of(old)
+        client.Append(key, "apple")
+        old_leader, new_leader = (scenario.wait_for_leader(group)[0] for group in (old, new))
+        cfg.delays.hold_requests(old, [new_leader])
+        cfg.delays.hold_requests(new, old)
+        scenario.move(key, new)
+        scenario.wait_until("the transfer begins", lambda: cfg.delays.has_held)
+        cfg.delays.stop_holding()
+        scenario.restart(old_leader if cfg.delays.count_held(old, new) else new_leader)  # the sender
+        scenario.wait_for_transfer(key)
+        scenario.move(key, old)
+        scenario.wait_for_transfer(key)
+        client.Append(key, "banana")
+
+        cfg.sleep(0.25)  # the groups may still confirm the transfer
+        scenario.separate(old, new)
+        scenario.move(key, new)
+        scenario.wait_for_configuration(old, new)
+        scenario.deliver()
+        scenario.finish_and_check(key)
+
+
+def restart_during_transfer(make_config: Callable[..., Config]) -> None:
+    """Both groups restart from snapshots while a shard is between them, and its old owner has left."""
+    with make_config(3, maxraftstate=100) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        key = scenario.key_of(old)
+        cfg.makeClient().Append(key, "apple")
+        scenario.separate(old, new)
+        scenario.leave(old)
+        scenario.wait_for_configuration(old, new)
+        scenario.restart(*old, *new)
+        scenario.finish_and_check(key)
+        cfg.join(0)
+        scenario.leave(new)
+        scenario.finish_and_check(key)
+
+
+def new_leaders_during_transfer(make_config: Callable[..., Config]) -> None:
+    """Both groups get new leaders while a shard is between them, and a write waits for it."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        client, key = cfg.makeClient(), scenario.key_of(old)
+        client.Append(key, "apple")
+        scenario.separate(old, new)
+        scenario.move(key, new)
+        scenario.wait_for_configuration(old, new)
+        scenario.begin(client.Append, key, "banana")
+        for group in (old, new):
+            leader, *followers = scenario.wait_for_leader(group)
+            cfg.delays.drop_requests([leader], followers)
+            scenario.wait_for_leader(followers)
+        scenario.finish_and_check(key)
+
+
+def restart_without_clerks(make_config: Callable[..., Config]) -> None:
+    """A group restarts from a snapshot in which it awaits a shard, and must pass the shard on without any clerk."""
+    with make_config(3, maxraftstate=1000) as cfg, cfg.scenario as scenario:
+        old, new = scenario.join(2)
+        client, key, other_key = cfg.makeClient(), scenario.key_of(old), scenario.key_of(new)
+        client.Append(key, "apple")
+        scenario.separate(old, new)
+        scenario.move(key, new)
+        scenario.wait_for_configuration(new)
+        scenario.begin(client.Put, other_key, "x" * 1000)  # causes a snapshot, if the group accepts it now
+        scenario.happens(scenario.has_returned, 0.5)
+        scenario.finish_and_check(key)
+        cfg.sleep(0.25)  # the groups may still confirm the transfer
+        scenario.restart(*new)
+        scenario.move(key, old)
+        scenario.finish_and_check(key)
+
+
+def crossing_transfers(make_config: Callable[..., Config]) -> None:
+    """Two groups exchange shards, and their leaders call each other at the same time."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        one, other = scenario.join(2)
+        keys = scenario.key_of(one), scenario.key_of(other)
+        leader, other_leader = (scenario.wait_for_leader(group)[0] for group in (one, other))
+        cfg.delays.drop_replies(one, other)
+        cfg.delays.drop_replies(other, one)
+        scenario.move(keys[0], other)
+        scenario.move(keys[1], one)
+        cfg.sleep(1)  # each group gets as far as it can without a reply
+        cfg.delays.hold_requests([leader], [other_leader])
+        cfg.delays.hold_requests([other_leader], [leader])
+        scenario.happens(lambda: cfg.delays.count_held(one, other) and cfg.delays.count_held(other, one), 1)
+        cfg.delays.stop_holding()
+        cfg.delays.release()
+        scenario.finish_and_check(*keys)
+
+
+def replaced_in_a_group(make_config: Callable[..., Config]) -> None:
+    """A group's deposed leader gets a write and a Get just before it learns of newer writes."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        (group,) = scenario.join(1)
+        old_leader, *others = scenario.wait_for_leader(group)
+        writer, reader, rival = (cfg.makeClient() for _ in range(3))
+        cfg.delays.drop_requests([old_leader], others)
+        cfg.delays.drop_requests([*others, *scenario.numbers_of(rival)], [old_leader])
+        for number in range(3):
+            rival.Append("a", f"({number})")
+
+        cfg.delays.hold_requests(others, [old_leader])
+        scenario.aim_at(old_leader, writer.Append, "a", "apple")
+        scenario.aim_at(old_leader, reader.Get, "a")
+        scenario.wait_until_held(others, [old_leader])
+        scenario.deliver(scenario.numbers_of(writer, reader))
+        cfg.delays.stop_holding()
+        scenario.deliver(others)
+        scenario.finish_and_check("a")
+
+
+SCENARIOS = [
+    replayed_arrival,  # first, because a hunt with --inspect always records its first scenario
+    operations_around_configuration,
+    write_after_transfer,
+    old_owner_lags,
+    new_owner_lags,
+    moves_on_before_arrival,
+    repeats_at_new_owner,
+    refused_repetition,
+    repeats_after_arrival,
+    unanswered_transfer,
+    transfer_of_an_old_configuration,
+    restart_during_transfer,
+    new_leaders_during_transfer,
+    restart_without_clerks,
+    crossing_transfers,
+    replaced_in_a_group,
+]

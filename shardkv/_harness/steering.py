@@ -1,0 +1,94 @@
+"""`cfg.scenario` in part 4B (see raft._harness.steering). A group is the range of its servers' numbers in the trial."""
+
+from __future__ import annotations
+
+import string
+from collections.abc import Callable, Sequence
+
+from kvraft._harness.clerk_config import ClerkConfig
+from kvraft._harness.client import Client
+from kvraft._harness.steering import ServiceSteering
+from raft._harness.delays import Delays
+from shardctrler._harness.client import ControllerClient
+from shardkv._harness.groups import ShardGroup
+from shardkv.api import key2shard
+
+__tracebackhide__ = True
+
+
+class ShardSteering(ServiceSteering):
+    """Steers the groups of a sharded service. `mck` is a client of the controller."""
+
+    def __init__(
+        self,
+        cfg: ClerkConfig,
+        delays: Delays,
+        groups: Sequence[ShardGroup],
+        mck: ControllerClient,
+        make_client: Callable[[], Client],
+    ) -> None:
+        super().__init__(cfg, delays)
+        self._shard_groups = {group.numbers: group for group in groups}
+        self._mck = mck
+        self._make_client = make_client
+        self._replies_before_change = 0
+
+    def join(self, count: int) -> list[range]:
+        """Let the first groups join, wait until they serve their shards, and return them."""
+        groups = list(self._shard_groups.values())[:count]
+        self._mck.Join({group.gid: group.names for group in groups})
+        client = self._make_client()
+        for group in groups:
+            client.Get(self.key_of(group.numbers))
+        return [group.numbers for group in groups]
+
+    def key_of(self, group: range) -> str:
+        """Return a key that belongs to a group in the newest configuration."""
+        owners = self._mck.Query(-1).Shards
+        keys = [key for key in string.ascii_lowercase if owners[key2shard(key)] == self._shard_groups[group].gid]
+        self.wait_until("the group has a shard", lambda: keys, 0)
+        return keys[0]
+
+    def move(self, key: str, group: range) -> None:
+        """Give a key's shard to a group in a new configuration. Do not wait until it has moved."""
+        self._replies_before_change = len(self._replies)
+        self._mck.Move(key2shard(key), self._shard_groups[group].gid)
+
+    def leave(self, group: range) -> None:
+        """Let a group leave. Do not wait until its shards have moved."""
+        self._replies_before_change = len(self._replies)
+        self._mck.Leave([self._shard_groups[group].gid])
+
+    def separate(self, one: range, other: range) -> None:
+        """Lose all requests between two groups."""
+        self._delays.drop_requests(one, other)
+        self._delays.drop_requests(other, one)
+
+    def wait_for_configuration(self, *groups: range) -> None:
+        """Wait until these groups have committed a configuration since the last `move` or `leave`."""
+
+        def has_replicated(group: range) -> bool:
+            within = (
+                r for r in self._replies[self._replies_before_change :] if r.sender in group and r.receiver in group
+            )
+            return any(reply.has("server-") for reply in within)  # a configuration names servers
+
+        self.wait_until("the new configuration is in the log", lambda: all(map(has_replicated, groups)), 2)
+        for group in groups:
+            leader, *followers = self.wait_for_leader(group)
+            self.wait_for_replies(followers, leader)
+
+    def wait_for_transfer(self, key: str) -> None:
+        """Wait until a new clerk, which knows only the newest owner, can read a key."""
+        client = self._make_client()
+        self.begin(client.Get, key)
+        if not self.happens(lambda: self.has_returned(client)):
+            self.finish()  # fails if the shard never arrives
+
+    def finish_and_check(self, *keys: str) -> None:
+        """Call `finish`, read some keys with a new clerk, and check the history."""
+        self.finish()
+        client = self._make_client()
+        for key in keys:
+            client.Get(key)
+        self._cfg.check_history()
