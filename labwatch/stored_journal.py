@@ -54,6 +54,7 @@ class _Line(msgspec.Struct):
     state: int = 0
     snapshot: int = 0
     digest: int = 0
+    state_digest: int = 0
     index: int | None = None
     command: Any = None
     size: int = 0

@@ -134,6 +134,8 @@ def test_config_calls_replies_and_saves_are_recorded(journal: Journal, cfg: Conf
     events = [event for event in events_since(journal, start) if event["kind"] != "check"]
     digests = [event.pop("digest") for event in events if event["kind"] == "saved"]
     assert len(set(digests)) == 3
+    state_digests = [event.pop("state_digest") for event in events if event["kind"] == "saved"]
+    assert state_digests[0] != state_digests[-1]
     assert events == [
         {"kind": "noted", "text": "disconnect 1"},
         {"kind": "connect", "server": 1, "incarnation": 1, "yes": False},
@@ -462,3 +464,10 @@ def test_decode_plain_needs_no_message_classes() -> None:
     )
     with pytest.raises(labgob.LabgobError, match="cannot decode"):
         labgob.decode_plain(b"\xc1")
+
+
+@pytest.mark.parametrize(("snapshot", "kind"), [(b"state", "applied_snapshot"), (b"", "applied")])
+def test_message_with_both_flags_is_a_snapshot_if_it_carries_one(snapshot: bytes, kind: str) -> None:
+    journal = Journal(lambda: 0.0)
+    journal.applied(0, 1, ApplyMsg(CommandValid=True, SnapshotValid=True, Snapshot=snapshot))
+    assert [event["kind"] for event in events_since(journal, 0)] == [kind]
