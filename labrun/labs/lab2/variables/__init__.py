@@ -41,7 +41,7 @@ def find_variables(source: Source, behaviour: Behaviour | None = None) -> Variab
     in_source = {"term": said, "role": said, "commit": code.assigned_from("LeaderCommit")}
     found: Variables = {}
     for name in USUAL_NAMES:
-        named = [field for field in used if has_usual_name(field[-1:], name)]
+        named = [field for field in used if _is_named(field, name)]
         likely = [*named, *(field for field in in_source.get(name, ()) if field in fields)]
         if name == "role":  # `state` may be an object with all other variables
             likely = [field for field in likely if not any(other[:-1] == field for other in fields)]
@@ -54,8 +54,13 @@ def find_variables(source: Source, behaviour: Behaviour | None = None) -> Variab
     return found
 
 
+def _is_named(field: Variable, name: Name) -> bool:
+    """The types of fields are unknown here, so a field inside an object `log` does not count as the log."""
+    return has_usual_name(field[-1:] if name == "log" else field, name)
+
+
 def _has_usual_name(field: Variable) -> bool:
-    return any(has_usual_name(field[-1:], name) for name in USUAL_NAMES)
+    return any(_is_named(field, name) for name in USUAL_NAMES)
 
 
 def is_field(node: ast.AST) -> bool:

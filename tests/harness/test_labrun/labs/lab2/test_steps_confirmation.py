@@ -175,3 +175,15 @@ def test_candidate_that_votes_for_a_rival_and_stays_gets_a_warning(inspect):
     generous = Variation("generous", edits={"in (NOBODY, ": "in (NOBODY, self.me, "})
     [finding] = inspect("TestRivals2A", "", generous).findings
     assert (finding.kind, finding.certainty) == ("candidate votes for a rival", "warning")
+
+
+@pytest.mark.parametrize(("field", "is_judged"), [("snap.index", True), ("cursor.index", False)])
+def test_name_of_a_field_may_begin_with_its_object(inspect, field, is_judged):
+    in_an_object = Variation(
+        "base-in-an-object",
+        top="class Position:\n    pass",
+        first={"__init__": f"self.{field.partition('.')[0]} = Position()"},
+        patterns={r"self\.base\b": f"self.{field}"},
+    )
+    findings, unchecked = inspect("TestSnapshot2D", "", in_an_object)
+    assert (findings, not unchecked) == ((), is_judged)
