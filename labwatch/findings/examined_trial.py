@@ -46,6 +46,11 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
         recording = self.evidence.recording
         return StateIndex(recording, self, self.evidence) if recording else None
 
+    def has_incomplete_reply(self, call: CallType) -> bool:
+        """Whether labgob has reported an unsent field in the class of a Call's reply, so that its values mislead."""
+        name = call.sent.request.reply_type.__name__
+        return any(c.cls == name and c.kind in ("private", "undeclared") for c in self.evidence.complaints)
+
     # --- what depends on the protocol ---
 
     def unchecked_steps(self) -> list[str]:

@@ -70,6 +70,9 @@ def gets_votes(phase: LastPhase) -> Iterator[Finding]:
         way = trial.places.way_to_call("vote")
         yield Finding(observation, "does a candidate ask all peers?", places=way, facts=facts)
         return
+    if any(map(trial.has_incomplete_reply, refusals)):  # the voter may have agreed
+        yield Finding()
+        return
 
     requests = list(trial.calls_of("vote"))
     used_votes = set()  # pairs of a server and a term

@@ -57,6 +57,8 @@ def _has_list(call: RaftCall) -> bool:
 def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
     """Explain why a follower lacks entries: it ignores a snapshot, it refuses them, or the leader sends none."""
     trial = phase.trial
+    if not last_call.yes and trial.has_incomplete_reply(last_call):  # the follower may have agreed
+        return Finding()
     leader = phase.servers[last_call.sent.server]
     appends = [call for call in phase.answered_by(peer) if call.kind == "append"]
     shown_call = appends[-1] if appends and appends[-1].yes is False else last_call

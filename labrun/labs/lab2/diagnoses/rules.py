@@ -11,6 +11,7 @@ from labwatch.findings.finding import WARNING, WRONG_STEP, Finding, detects
 from labwatch.source import Line
 
 PERSISTENT = ("term", "vote", "log")
+OF_EMPTY_REPLIES = ("no term in replies", "refusal without the term", "held back by refused votes")
 
 
 @detects("broken rule", WRONG_STEP)
@@ -70,4 +71,13 @@ def older_snapshot(trial: TrialIndex) -> Iterator[Finding]:
 
 @detects("warning of the rules", WARNING, explains=("heartbeats pause",))
 def warning(trial: TrialIndex) -> Iterator[Finding]:
-    return (finding for finding in trial.evidence.of_rules if finding.family is WARNING)
+    return (found for found in trial.evidence.of_rules if found.family is WARNING and _may_be_cause(trial, found))
+
+
+def _may_be_cause(trial: TrialIndex, finding: Finding) -> bool:
+    if finding.kind in OF_EMPTY_REPLIES:  # the handler may have set the value in a field that is not sent
+        return not any(map(trial.has_incomplete_reply, trial.calls.values()))
+    if finding.kind == "snapshot saved alone":  # it does harm only after a restart
+        restarts = (start for server in trial.servers.values() for start in server.starts[1:])
+        return any(start.number > finding.events[-1].number for start in restarts)
+    return True

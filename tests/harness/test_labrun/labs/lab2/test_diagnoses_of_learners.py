@@ -32,3 +32,17 @@ def test_no_cause_points_away_from_an_endless_loop(tmp_path):
     failure = diagnose(write_raft(tmp_path, changed(without([]), {storing: loop + storing})), "TestBackup2B", 1)
     assert failure.message.endswith("in Raft.AppendEntries")
     assert not failure.causes
+
+
+@pytest.mark.parametrize(
+    ("field", "test", "stage"),
+    [("VoteGranted", "TestInitialElection2A", "no vote granted"), ("Success", "TestBasicAgree2B", "entries refused")],
+)
+@pytest.mark.parametrize("is_misspelt", [True, False])
+def test_reply_with_an_unsent_field_is_no_refusal(tmp_path, field, test, stage, is_misspelt):
+    line = f"reply.{field} = True"
+    raft = write_raft(
+        tmp_path, changed(without([]), {line: f"reply.{field.lower()} = True" if is_misspelt else "pass"})
+    )
+    kinds = diagnose(raft, test, 1).kinds
+    assert ("unsent field" in kinds, stage in kinds) == (is_misspelt, not is_misspelt)
