@@ -35,6 +35,7 @@ class RuleSet(NamedTuple):
     make: Callable[..., Rules]  # takes `durable`, `virtual` and `extended`, as labwatch.Monitor does
     extended: frozenset[str]  # the rules that a policy may forgive
     newest: frozenset[str]  # the extended rules that count only with --extended-rules all
+    unscored: frozenset[str] = frozenset()  # the kinds of warnings that count under no policy
 
 
 class RuleCheck:
@@ -58,6 +59,7 @@ class RuleCheck:
         self._journal = journal
         self._rules = RulesOfGroups(journal, make)
         self._forgiven = {"list": rules.extended, "count": rules.newest}.get(extended_rules, frozenset())
+        self.unscored = rules.unscored
         self._listed = listed
         self._is_incomplete = False
 
@@ -106,7 +108,7 @@ class RuleCheck:
 
     def counts(self, rule: str) -> bool:
         """Whether a rule or a kind of warning may fail a trial or cost points."""
-        return rule not in self._forgiven
+        return rule not in self._forgiven and rule not in self.unscored
 
     @property
     def failing(self) -> list[Broken]:

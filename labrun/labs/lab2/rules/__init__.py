@@ -8,8 +8,8 @@
     monitor.unchecked                             # which rules were not checked, and why
 
 `dispatcher` passes each event to the modules with rules: `elections`, `terms`, `logs`, `commitment`, `acknowledged`,
-`applying` and `storage`; with warnings: `timers`, `random_timeouts`, `catching_up` and `storage`; and with
-hints: `traffic`. They share a Cluster (labrun.labs.lab2.model), and report to `findings`.
+`applying` and `storage`; with warnings: `timers`, `random_timeouts`, `refused_votes`, `catching_up` and `storage`;
+and with hints: `traffic`. They share a Cluster (labrun.labs.lab2.model), and report to `findings`.
 
 **Soundness.** The monitor must never report or warn of a correct Raft, however it is written and scheduled.
 Where this conflicts with finding more mistakes, the monitor finds fewer. In particular:
@@ -52,7 +52,7 @@ receiver of RequestVote.
 
 from labrun.labs.lab2.model.cluster import PAPER_KINDS
 from labrun.labs.lab2.model.message_fields import UNUSED_FIELDS
-from labrun.labs.lab2.rules.findings import EXTENDED_RULES, NEWEST_RULES
+from labrun.labs.lab2.rules.findings import EXTENDED_RULES, NEWEST_RULES, UNSCORED_WARNINGS
 from labrun.labs.lab2.rules.monitor import Monitor
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labrun.labs.lab2.rules.traffic import MAX_HEARTBEATS
@@ -64,6 +64,7 @@ __all__ = [
     "NEWEST_RULES",
     "PAPER_KINDS",
     "REACTION_TIME",
+    "UNSCORED_WARNINGS",
     "UNUSED_FIELDS",
     "Broken",
     "Monitor",

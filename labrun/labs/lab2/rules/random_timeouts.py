@@ -21,6 +21,8 @@ MAX_LATENCY = 0.001  # s by which a tick is late on average
 MIN_RANGE = 0.1  # s, of random timeouts. The paper's range has 0.15 s
 MAX_CHANCE_OF_TICK = 0.75  # that a random timeout ends in the most likely tick
 MAX_CHANCE = 1e-6  # that random timeouts look constant
+LONG_SERIES = 50  # timeouts of a candidate. The chance that all end in the most likely tick is below MAX_CHANCE
+MAX_SPREAD_OF_SERIES = 0.045  # s. The latencies of many ticks add up, and a deadline can fall on either side of a tick
 
 
 class Timeouts(NamedTuple):
@@ -47,6 +49,21 @@ def check_timeouts(instances: Sequence[Timeouts], findings: Findings) -> None:
                 "timeout at each reset, not once in Make or in a default argument (section 5.2)"
             )
             findings.warn("constant election timeout", text)
+            return
+    for instance in instances:
+        _check_series(instance, findings)
+
+
+def _check_series(instance: Timeouts, findings: Findings) -> None:
+    """A long series allows more jitter. Its warning has a kind of its own, so that policies keep their points."""
+    times = instance.as_candidate
+    if len(times) >= LONG_SERIES and max(times) - min(times) <= MAX_SPREAD_OF_SERIES < min(times):
+        text = (
+            f"all {len(times)} timeouts of server {instance.server} as a candidate took {min(times):.2f} to "
+            f"{max(times):.2f} s; draw a new random timeout from a wide range at each reset, not once in Make or in a "
+            "default argument (section 5.2)"
+        )
+        findings.warn("nearly constant timeout", text)
 
 
 def _is_constant(groups: list[tuple[list[float], list[float]]]) -> bool:

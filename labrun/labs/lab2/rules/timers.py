@@ -16,6 +16,7 @@ from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME
 from labrun.labs.lab2.rules.random_timeouts import Timeouts, check_timeouts
+from labrun.labs.lab2.rules.refused_votes import RefusedVotes
 from labwatch import journal as j
 
 MIN_TIMEOUT = 0.14  # s; no election timeout is shorter
@@ -59,8 +60,10 @@ class Timers:
         self._findings = findings
         self._timers: dict[int, _Timer] = defaultdict(_Timer)  # of the running servers
         self._timeouts: list[Timeouts] = []  # of all instances
+        self._refused_votes = RefusedVotes(cluster, self._timeouts, findings)
 
     def see_start(self, e: j.Start) -> None:
+        self._refused_votes.see_start(e)
         self._timers[e.server] = timer = _Timer(reset=e.time)
         self._timeouts.append(Timeouts(e.server, timer.first_timeouts, timer.timeouts))
 
@@ -69,6 +72,7 @@ class Timers:
 
     def see_sent(self, kind: str, term: int, e: j.Sent) -> None:
         """Note a request of a live instance."""
+        self._refused_votes.see_sent(e)
         timer = self._timers[e.server]
         if kind == "other":
             timer.has_prevotes = True
@@ -97,6 +101,7 @@ class Timers:
 
     def see_handled(self, call: RaftCall, began: j.Began, reply: Message) -> None:
         """Note a request that a live instance has answered."""
+        self._refused_votes.see_handled(call, began, reply)
         timer = self._timers[began.server]
         if reply.term is None or reply.term > call.term or call.term < timer.newest_term:
             return
@@ -109,6 +114,7 @@ class Timers:
 
     def see_end_of_call(self, call: RaftCall, reply: Message | None, e: j.OfCall) -> None:
         """Note that a Call of a live instance has ended, with a reply or without one."""
+        self._refused_votes.see_end_of_call(call, reply, e)
         timer = self._timers[e.server]
         timer.quiet_since, timer.outdated = e.time, 0
         if reply is not None:

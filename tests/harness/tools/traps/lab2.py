@@ -114,10 +114,18 @@ PLANTED = [
         "2A",
         "Timeouts that are not random",
         "draws-once",
-        "no_majority TestManyElections2A",
+        "lonely_candidate",
         {},
         patterns={r"random\.(uniform|randint)": r"random.Random(self.luck).\1"},
         first={"__init__": "self.luck = random.random()"},
+    ),
+    plant(
+        "2A",
+        "Timeouts that are not random",
+        "draws-in-a-default-argument",
+        "lonely_candidate",
+        {"def reset_timer(self):": "def reset_timer(self, luck=random.random()):"},
+        patterns={r"random\.(uniform|randint)": r"random.Random(luck).\1"},
     ),
     plant(
         "2A",
@@ -130,8 +138,16 @@ PLANTED = [
     plant(
         "2B",
         "Resetting the timer too often",
+        "each-candidate-resets-timer",
+        "refused_candidates",
+        {},
+        first={"consider": "self.reset_timer()"},
+    ),
+    plant(
+        "2B",
+        "Resetting the timer too often",
         "refused-vote-resets-timer",
-        "shorter_log",
+        "refused_candidates",
         {
             "        if args.Term < self.currentTerm or not": "        if args.Term == self.currentTerm:\n            self.reset_timer()\n        if args.Term < self.currentTerm or not"
         },

@@ -16,6 +16,22 @@ def no_majority(make_config: Callable[..., Config]) -> None:
         cfg.checkOneLeader()
 
 
+def lonely_candidate(make_config: Callable[..., Config]) -> None:
+    """A server is alone until its timeouts differ, or until equal ones cannot be chance."""
+    with make_config(2) as cfg, cfg.scenario as scenario:
+        leader, candidate = scenario.wait_for_leader()
+        cfg.crash1(leader)
+        cfg.delays.drop_requests([candidate], [leader])
+        scenario.wait_for_term([candidate], scenario.term(candidate) + 1)
+        timeouts = []
+        for _ in range(52):
+            began = cfg.seconds()
+            scenario.wait_for_term([candidate], scenario.term(candidate) + 1)
+            timeouts.append(cfg.seconds() - began)
+            if max(timeouts) - min(timeouts) > 0.07:
+                break
+
+
 def late_votes(make_config: Callable[..., Config]) -> None:
     """A vote arrives when its candidate has started another election."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -64,16 +80,17 @@ def newer_term_in_replies(make_config: Callable[..., Config]) -> None:
 
 
 def persistent_old_leader(make_config: Callable[..., Config]) -> None:
-    """A deposed leader gets no replies, and keeps sending heartbeats to servers that need a new leader."""
+    """A candidate keeps getting heartbeats of an older term, because its own messages are lost."""
     with make_config(3) as cfg, cfg.scenario as scenario:
-        old_leader, *others = scenario.wait_for_leader()
-        cfg.disconnect(old_leader)
-        new_leader, follower = scenario.wait_for_leader(others)
-        cfg.disconnect(new_leader)
-        cfg.delays.drop_replies([follower], [old_leader])
-        cfg.delays.hold_requests([follower], [old_leader])
-        cfg.connect(old_leader)
-        scenario.wait_until("the follower starts an election", lambda: cfg.delays.has_held, 8)
+        leader, follower, candidate = scenario.wait_for_leader()
+        cfg.disconnect(candidate)
+        for _ in range(5):  # these elections show how long its timeouts are
+            scenario.wait_for_term([candidate], scenario.term(candidate) + 1)
+        cfg.delays.drop_requests([candidate], [leader, follower])
+        cfg.delays.drop_replies([candidate], [leader])
+        cfg.connect(candidate)
+        term = scenario.term(candidate)
+        scenario.wait_until("the candidate starts further elections", lambda: scenario.term(candidate) > term + 1, 12)
 
 
 def silent_peer(make_config: Callable[..., Config]) -> None:
@@ -102,6 +119,7 @@ def leads_again(make_config: Callable[..., Config]) -> None:
 
 SCENARIOS = [
     no_majority,
+    lonely_candidate,
     late_votes,
     late_rival,
     newer_term_in_replies,

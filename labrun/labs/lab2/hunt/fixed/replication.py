@@ -134,6 +134,40 @@ def shorter_log(make_config: Callable[..., Config]) -> None:
         cfg.one(3, 2, True)
 
 
+def refused_candidates(make_config: Callable[..., Config]) -> None:
+    """Six candidates of one term ask a server with a newer log, each before that server's timeout can end."""
+    with make_config(7) as cfg, cfg.scenario as scenario:
+        voter, *candidates = scenario.wait_for_leader()
+        first_term = scenario.term(voter) + 1
+        cfg.delays.drop_requests([voter, *candidates], candidates)
+        cfg.delays.hold_requests(candidates, [voter])
+        scenario.start(voter, 1)
+        scenario.wait_until("an election begins", lambda: max(map(scenario.term, candidates)) >= first_term)
+
+        term = first_term + 3
+        asked_after: dict[int, float] = {}  # by candidate: the seconds until its request of this term was held
+        began = cfg.seconds()
+        while len(asked_after) < 6 and cfg.seconds() < began + 10:
+            for candidate in candidates:
+                if candidate in asked_after or not cfg.delays.count_held([candidate], [voter]):
+                    continue
+                if scenario.term(candidate) < term:
+                    cfg.delays.lose([candidate])
+                else:
+                    cfg.delays.drop_requests([candidate], [voter])
+                    asked_after[candidate] = cfg.seconds() - began
+            cfg.sleep(0.01)
+        scenario.wait_until("all ask in a newer term", lambda: len(asked_after) == 6 and scenario.term(voter) < term, 0)
+
+        short_timeout = min(asked_after.values()) / 3
+        for candidate in asked_after:
+            scenario.deliver([candidate])
+            if scenario.happens(lambda: scenario.term(voter) > term, 0.65 * short_timeout):
+                break
+        scenario.wait_for_term([voter], term + 1)
+        cfg.sleep(0.01)  # until its requests have left
+
+
 def reply_of_an_earlier_term(make_config: Callable[..., Config]) -> None:
     """A leader gets a success from its earlier term, for entries that it has replaced since."""
     with make_config(5) as cfg, cfg.scenario as scenario:
@@ -210,6 +244,7 @@ SCENARIOS = [
     refused_heartbeat,
     longer_but_older_log,
     shorter_log,
+    refused_candidates,
     reply_of_an_earlier_term,
     busy_services,
     steady_commands,

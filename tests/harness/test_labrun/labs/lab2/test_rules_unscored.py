@@ -1,0 +1,85 @@
+"""Tests of the warnings that cost no points, and of the fixed scenarios about timers."""
+
+import pytest
+
+from labrun.labs.lab2.rules import UNSCORED_WARNINGS
+from labrun.labs.lab2.tools import RaftTools
+from labrun.watchers.rule_check import RuleCheck
+from raft.raft import RequestVoteArgs, RequestVoteReply
+from support.fake_raft_trial import FakeTrial
+from tools.correct_rafts.variation import Variation, write_raft
+from tools.traps import finding, lab2
+
+RESTARTS_IN_EACH_TERM = Variation("restarts", first={"observe": "if term > self.currentTerm:\n    self.reset_timer()"})
+
+
+def warned(trial):
+    trial.journal.ended_trial()
+    return [warning.partition(":")[0] for warning in trial.monitor.warnings]
+
+
+def after_timeouts(timeouts):
+    trial = FakeTrial(servers=7)
+    trial.step = 0.0001
+    for term, timeout in enumerate([0.3, *timeouts], 1):
+        trial.now += timeout
+        trial.call(1, 2, RequestVoteArgs(term, 1), RequestVoteReply(), lost="disabled")
+    return trial
+
+
+@pytest.mark.parametrize("extended_rules", ["off", "list", "count", "all"])
+def test_no_policy_counts_them(extended_rules):
+    journal = FakeTrial().journal
+    rules = RuleCheck(journal, RaftTools().rules(), durable=True, virtual=True, extended_rules=extended_rules)
+    assert not any(map(rules.counts, UNSCORED_WARNINGS))
+    assert rules.counts("postponed election")
+
+
+@pytest.mark.parametrize(
+    ("terms", "requests", "pause", "is_warned"),
+    [(1, 6, 0.28, True), (1, 6, 0.2, False), (20, 4, 0.1, True), (40, 1, 0.4, False), (40, 4, 0.07, False)],
+    ids=["one term", "short silence", "many terms", "only newer terms", "newer terms before each timeout"],
+)
+def test_refusals_must_not_hold_a_server_back(terms, requests, pause, is_warned):
+    trial = after_timeouts([0.3, 0.6] * 10)
+    for term in range(30, 30 + terms):
+        for _ in range(requests):
+            trial.call(1, 6, RequestVoteArgs(term, 1), RequestVoteReply(term, False))
+            trial.now += pause
+    assert ("held back by refused votes" in warned(trial)) == is_warned
+
+
+def test_long_series_of_timeouts_must_vary_by_more_than_jitter():
+    assert warned(after_timeouts([0.43, 0.46] * 25)) == ["nearly constant timeout"]
+    assert warned(after_timeouts([0.43] * 50)) == ["constant election timeout"]
+    assert not warned(after_timeouts([0.43, 0.46] * 24))
+    assert not warned(after_timeouts([0.43, 0.48] * 25))
+
+
+@pytest.mark.parametrize(
+    ("saves", "is_warned"),
+    [
+        ([(b"old", b"snap"), (b"new", b"snap")], True),
+        ([(b"new", b""), (b"new", b"snap")], True),
+        ([(b"new", b"snap"), (b"new", b"snap")], False),
+        ([(b"old", b"10:snap"), (b"new", b"10:snap")], False),
+    ],
+    ids=["snapshot first", "state first", "together", "index in the snapshot"],
+)
+def test_snapshot_must_be_saved_with_its_state(saves, is_warned):
+    trial = FakeTrial()
+    trial.journal.saved(0, 1, b"old", b"")
+    trial.journal.made_snapshot(0, 1, 10, b"snap")
+    for state, snapshot in saves:
+        trial.journal.saved(0, 1, state, snapshot)
+    assert warned(trial) == ["snapshot saved alone"] * is_warned
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["draws-once", "old-leader-resets-timer", "refused-vote-resets-timer"])
+def test_scenario_warns_only_of_the_broken_timer(tmp_path_factory, name):
+    planted = next(planted for planted in lab2.PLANTED if planted.name == name)
+    broken = planted.designs["at-once"](tmp_path_factory.mktemp("broken"))
+    correct = write_raft(tmp_path_factory.mktemp("correct"), variations=[RESTARTS_IN_EACH_TERM])
+    assert finding.run(finding.target_for(planted.part, broken), planted.found_by, 1).finding.startswith("warning")
+    assert finding.run(finding.target_for(planted.part, correct), planted.found_by, 1) == ("", True)
