@@ -129,6 +129,7 @@ class Record:
     mistake_place: str = ""  # its second part, such as "myraft.py:169"
     shown_code: ShownCode | None = None  # for the report; its fields may change in any release
     similar: Record | None = None  # after a failure on real threads: a trial in virtual time that fails in the same way
+    situation: str = ""  # of the fixed scenario in which a hunt has found this
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")

@@ -1,7 +1,8 @@
 """The findings in a trial's record, and the list that has one of them for each mistake.
 
-The list only chooses what to show. Verdicts and points count all trials, so a mistake that the list takes for an effect
-of another one appears in the next check.
+Two different failures share an entry only if both blame the same line for the same mistake. A broken rule about one
+server's own decision, such as a vote, never shares its entry with a different failure. Only a warning can be left out
+as an effect of another entry. The list only chooses what to show: verdicts and points count all trials.
 """
 
 from __future__ import annotations
@@ -32,20 +33,39 @@ class Finding:
     level: Level = "failure"
     kind: str = ""
     place: str = ""  # the blamed line if the record quotes its code, or else a line to look at
+    symptom: str = ""  # of a failure: the broken rule, or else the message without its numbers
     effects: frozenset[str] = frozenset()  # the kinds of other trouble in the trial that it can explain
     listed_rules: tuple[str, ...] = ()  # that its trial has broken, too
-    stands_alone: bool = False  # whether it is listed although it has followed another finding in some trial
+    stands_alone: bool = False  # whether it is no effect of a different finding
 
     @property
     def key(self) -> tuple[object, ...]:
-        return self.part, self.check, self.record.test, self.level, self.kind, self.place, self.stands_alone
+        return (
+            self.part,
+            self.check,
+            self.record.test,
+            self.level,
+            self.kind,
+            self.place,
+            self.symptom,
+            self.stands_alone,
+        )
+
+    def has_cause_of(self, other: Finding) -> bool:
+        """Whether both blame the same line for the same mistake."""
+        return bool(self.record.code and self.place) and (self.kind, self.place) == (other.kind, other.place)
 
     def explains(self, other: Finding) -> bool:
-        """Whether another finding repeats this one, or blames no line and looks like one of its effects."""
+        """Whether another finding repeats this one, or is a warning that looks like one of its effects."""
         is_at_same_line = bool(other.place) and other.place == self.place
+        is_different_failure = other.level == "failure" and other.symptom != self.symptom
+        if is_different_failure and (other.stands_alone or not other.record.code):
+            return False
         if other.record.code:
-            return is_at_same_line and (other.kind == self.kind or other.level == "warning")
-        return is_at_same_line or other.kind == self.kind or (other.kind in self.effects and not other.stands_alone)
+            return other.has_cause_of(self) or (is_at_same_line and other.level == "warning")
+        if is_at_same_line or other.kind in (self.kind, self.symptom):
+            return True
+        return other.level == "warning" and other.kind in self.effects and not other.stands_alone
 
 
 def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]:
@@ -55,18 +75,20 @@ def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]
     for step in record.findings:
         level: Level = "wrong step" if step.certainty == "proved" else "warning"
         shown = about_finding(record, step)
-        yield finding(shown, step.text, level, step.kind, step.place, trouble if step.has_effect else frozenset())
+        yield finding(
+            shown, step.text, level, step.kind, step.place, effects=trouble if step.has_effect else frozenset()
+        )
     if record.passed:
         stands_alone = outcome.scenario is not None and not any(step.has_effect for step in record.findings)
         for kind, text in _warnings(outcome):
             yield finding(record.changed(message=text), text, "warning", kind, stands_alone=stands_alone)
         return
-    symptom = without_numbers(record.message)[:MAX_KIND]
+    rule = next(iter(record.broken_rules), "") if record.cause == "paper" else ""
+    symptom = rule or without_numbers(record.message)[:MAX_KIND]
+    is_own_decision = bool(rule) and rule not in part.joint_rules
     kind = record.mistake_kind or symptom
-    is_past_listed_rule = record.cause == "paper" and bool(outcome.listed_rules)  # its entry says so
     text = outcome.text or record.message
-    effects = trouble | {symptom}
-    yield finding(record, text, "failure", kind, record.mistake_place, effects, stands_alone=is_past_listed_rule)
+    yield finding(record, text, "failure", kind, record.mistake_place, symptom, trouble, stands_alone=is_own_decision)
 
 
 def _warnings(outcome: Outcome) -> Iterator[tuple[str, str]]:
@@ -76,6 +98,9 @@ def _warnings(outcome: Outcome) -> Iterator[tuple[str, str]]:
     for text in (*record.warnings, *outcome.warnings):
         kind = kinds.get(text, "Warning")
         yield without_numbers(text) if kind.endswith("Warning") else kind, text
+    for remark in record.remarks:
+        if f"warning: {remark}" in record.printed_warnings:  # a warning without points; it begins with its kind
+            yield remark.partition(":")[0], remark
     for line in record.printed_warnings:
         if line.startswith(LAB_WARNING):
             yield "needless election", line.removeprefix("warning: ")

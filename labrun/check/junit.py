@@ -17,7 +17,7 @@ def junit_reports(screen: Screen) -> Iterator[pytest.TestReport]:
         if finding.level != "warning":
             report = _passed(title_of(number, finding))
             report.outcome = "failed"
-            report.longrepr = "\n".join(entry_lines(finding, WIDTH))
+            report.longrepr = "\n".join(entry_lines(finding, screen.mistakes, WIDTH))
             yield report
     if screen.is_wrong:
         return

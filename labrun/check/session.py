@@ -288,6 +288,7 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
         has_rules=rules is not None,
         extended_rules=rules.extended if rules else frozenset(),
         newest_rules=rules.newest if rules else frozenset(),
+        joint_rules=rules.joint if rules else frozenset(),
         weight=described.weight if described else Part.weight,
         fixed=tuple(map(situation_of, hunts_of(lab)[name].fixed)) if has_hunt else (),
     )

@@ -123,6 +123,10 @@ def execute(
         outcome = trial.outcome()
     if trial.rules:
         outcome.warnings = trial.rules.warnings | outcome.warnings
+        if target.is_graded:  # shrinking would only cost the grader's time
+            outcome.warnings = {
+                kind: text for kind, text in outcome.warnings.items() if kind not in trial.rules.unscored
+            }
         outcome.listed_rules = trial.rules.broken_listed
     if depth != "verdict":
         outcome.symptoms = _symptoms(trial, outcome, error)

@@ -1,8 +1,8 @@
 """The hunt as a test of pytest: one for each part of the lab, and for each worker of xdist.
 
 Worker k uses the seed of trial k. A user's hunt begins with known failures and the fixed scenarios, and ends with the
-first failure. A hunt of --check reports each new symptom and goes on.
-It leaves shrinking to the command that the check prints.
+first failure. A hunt of --check reports each new symptom and goes on. It leaves shrinking to the command that the
+check prints.
 """
 
 from __future__ import annotations
@@ -231,7 +231,8 @@ class CheckHunt(HuntRunner):
         record = record.changed(
             seed=self.hunt.seed,
             repeat=self.command(saved),
+            situation=self.situation(outcome),
             warnings=tuple(outcome.warnings.values()),
             warning_kinds=tuple(outcome.warnings),
         )
-        self._worker.report_scenario(record, "\n  ".join([record.message, *self.details(outcome)]), saved)
+        self._worker.report_scenario(record, "\n  ".join([record.message, *self.details()]), saved)

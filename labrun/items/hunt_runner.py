@@ -103,13 +103,13 @@ class HuntRunner(ItemRunner):
                 self.print_line(f"  {self.explained.polling.message}")
             hunt = self.hunt
             if hunt.fixed_scenarios:
-                self.print_line(f"  {hunt.fixed_scenarios} of {len(hunt.fixed)} fixed scenarios have run")
+                self.print_line(f"  ran {hunt.fixed_scenarios} of {len(hunt.fixed)} fixed scenarios")
             if hunt.scenarios:
                 speed = f"{counted(hunt.scenarios, 'scenario')} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
                 self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
         if found:
             self._repeat_with_journal(found.outcome, self.final_window)
-            failure = HuntFailure(found, self.details(found.outcome))
+            failure = HuntFailure(found, self.details())
             self.explained.failure = diagnose(self.execution, failure if self.error is None else self.error)
             raise failure
         if hunt.scenarios or hunt.fixed:
@@ -227,11 +227,13 @@ class HuntRunner(ItemRunner):
     def report_symptoms(self, outcome: Outcome, number: int) -> None:
         """Pass on a scenario that has just been recorded. `explained.findings` and `error` are its own."""
 
-    def details(self, outcome: Outcome) -> list[str]:
-        """Return the lines below the message of a scenario that has just run again."""
-        lines = self._stack_of_error() or self._rest_of_message()
+    def details(self) -> list[str]:
+        return self._stack_of_error() or self._rest_of_message()
+
+    def situation(self, outcome: Outcome) -> str:
+        """Return the situation of a fixed scenario, or ""."""
         function = self.target.plan.fixed_of(outcome.scenario)
-        return [f"situation: {situation_of(function)}", *lines] if function else lines
+        return situation_of(function) if function else ""
 
     def command(self, saved: SavedScenario) -> str:
         """Return the command that begins with a stored scenario. Without the store, it hunts up to the scenario."""
@@ -264,7 +266,9 @@ class HuntRunner(ItemRunner):
         record, found = super().record(error).changed(seed=self.hunt.seed), self.hunt.found
         if found:
             command = self.command(self.save(found.outcome, found.number))
-            return record.changed(story=self._as_test(found.outcome), repeat=command)
+            return record.changed(
+                story=self._as_test(found.outcome), repeat=command, situation=self.situation(found.outcome)
+            )
         if self.hunt.scenarios or self.hunt.fixed:
             settings = replace(self.settings, hunt=Amount(scenarios=self.hunt.scenarios or 1))  # a time would vary
             return record.changed(

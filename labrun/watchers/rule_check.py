@@ -36,6 +36,7 @@ class RuleSet(NamedTuple):
     extended: frozenset[str]  # the rules that a policy may forgive
     newest: frozenset[str]  # the extended rules that count only with --extended-rules all
     unscored: frozenset[str] = frozenset()  # the kinds of warnings that count under no policy
+    joint: frozenset[str] = frozenset()  # the rules about several servers, and not about one server's own decision
 
 
 class RuleCheck:

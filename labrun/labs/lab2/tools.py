@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 
 class RaftTools(Tools):
     def rules(self) -> RuleSet:
-        from labrun.labs.lab2.rules import EXTENDED_RULES, NEWEST_RULES, UNSCORED_WARNINGS, Monitor
+        from labrun.labs.lab2.rules import EXTENDED_RULES, JOINT_RULES, NEWEST_RULES, UNSCORED_WARNINGS, Monitor
 
-        return RuleSet(Monitor, EXTENDED_RULES, NEWEST_RULES, UNSCORED_WARNINGS)
+        return RuleSet(Monitor, EXTENDED_RULES, NEWEST_RULES, UNSCORED_WARNINGS, JOINT_RULES)
 
     def examine(self, evidence: Evidence) -> Any:
         from labrun.labs.lab2.diagnoses.trial_index import TrialIndex

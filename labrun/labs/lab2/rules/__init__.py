@@ -52,7 +52,7 @@ receiver of RequestVote.
 
 from labrun.labs.lab2.model.cluster import PAPER_KINDS
 from labrun.labs.lab2.model.message_fields import UNUSED_FIELDS
-from labrun.labs.lab2.rules.findings import EXTENDED_RULES, NEWEST_RULES, UNSCORED_WARNINGS
+from labrun.labs.lab2.rules.findings import EXTENDED_RULES, JOINT_RULES, NEWEST_RULES, UNSCORED_WARNINGS
 from labrun.labs.lab2.rules.monitor import Monitor
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labrun.labs.lab2.rules.traffic import MAX_HEARTBEATS
@@ -60,6 +60,7 @@ from labwatch.findings.finding import Broken
 
 __all__ = [
     "EXTENDED_RULES",
+    "JOINT_RULES",
     "MAX_HEARTBEATS",
     "NEWEST_RULES",
     "PAPER_KINDS",

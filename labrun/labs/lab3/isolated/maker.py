@@ -93,7 +93,7 @@ class _Observer:
         self._send(Took(self._summary(command), place))
 
     def applied(self, server: int, incarnation: int, message: Any) -> None:
-        if message.CommandValid:
+        if message.CommandValid and not (message.SnapshotValid and message.Snapshot):  # as in the journal
             self._send(Applied(_number(message.CommandIndex), command=self._summary(message.Command)))
         elif message.SnapshotValid:
             self._send(Applied(_number(message.SnapshotIndex), snapshot_size=_size(message.Snapshot)))

@@ -17,6 +17,7 @@ from labrun.check.jobs import EarlyEnd, Job
 from labrun.check.results import Results
 from labrun.check.runner import Runner
 from labrun.check.screen import Screen
+from labrun.hunt.rounds import Tries
 from labrun.known_failures.store import KnownFailures, SavedScenario, StoredSolution
 from labrun.record import Record
 from labrun.scoring import Policy, Scoring
@@ -122,7 +123,7 @@ class FakeProcess:
             if fields is None:
                 self.outcomes.append((self.end, Skip(key, "is skipped: not today")))
             else:
-                of_hunt = min(job.seconds, HUNT_ROUND) if job.is_first_hunt else job.seconds
+                of_hunt = min(job.seconds, HUNT_ROUND) if job.is_first_hunt or job.fixed else job.seconds
                 record = record_of(*key, **({"elapsed": of_hunt} if job.check == HUNT else {}) | fields)
                 if job.check == HUNT:
                     for number, found in enumerate(filter(None, [fields, *machine.scenarios(job)]), 1):
@@ -130,6 +131,11 @@ class FakeProcess:
                         self.outcomes.append((self.end + 0.5, Outcome(record_of(*key, **found), scenario=saved)))
                 self.end += record.elapsed
                 outcome = Outcome(record, scenarios=50 if job.check == HUNT else 0, **machine.details(job))
+                if job.fixed:  # each one takes a second
+                    coverage = {
+                        situation: Tries(1, situation != "ruled out") for situation in job.fixed[: int(job.seconds)]
+                    }
+                    outcome = Outcome(record, coverage=coverage)
                 self.outcomes.append((self.end, outcome))
 
     def kill(self) -> None:

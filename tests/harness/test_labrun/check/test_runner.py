@@ -349,6 +349,45 @@ def test_limits_and_polling_are_kept_for_the_next_check() -> None:
     assert "of 2A: rare\nthe hunts have ended before they tried 1 situation\nthree times\n\nDone" in text
 
 
+# --- fixed scenarios and hunts ---
+
+WITH_FIXED = [replace(PARTS[0], fixed=("ruled out", *(f"situation {n}" for n in range(199))))]
+
+
+def test_done_needs_all_fixed_scenarios_and_the_next_check_continues() -> None:
+    first = Machine(parts=WITH_FIXED)
+    screen = first.check(7)
+    assert not screen.is_done
+    assert "fixed scenarios (19" in " ".join(text_of(screen).split())
+    assert next(job for job in first.jobs if job.check == HUNT).fixed
+    second = Machine(parts=WITH_FIXED, results=reloaded(first.results, "version"))
+    screen = second.check()
+    assert screen.is_done
+    assert "never reached in 1 scenario of 2A: ruled out" in text_of(screen)
+    assert not any("situation 0" in job.fixed for job in second.jobs)
+
+
+def test_selected_tests_get_no_fixed_scenarios() -> None:
+    machine = Machine(parts=[replace(WITH_FIXED[0], is_whole=False)])
+    machine.check()
+    assert not any(job.fixed for job in machine.jobs)
+
+
+def test_most_of_the_time_goes_to_hunts() -> None:
+    machine = Machine(parts=PARTS[:1])
+    machine.check()
+    assert machine.results.effort(HUNT, "TestHunt2A").seconds > 120  # of two cores' 240 s
+
+
+def test_failure_does_not_hide_that_a_part_has_had_no_hunt() -> None:
+    machine = Machine(
+        lambda check, test, seed: (
+            {"cause": "lab"} if test == "TestY2A" else {"elapsed": 1 + 99 * (check == "hunt" and test != "TestHunt2A")}
+        )
+    )
+    assert "2C" in text_of(machine.check(20)).partition("did not fit into the time")[2]
+
+
 # --- the list ---
 
 VOTE_CODE = ShownCode((Excerpt("my.py:10", (Statement(10, ("vote = 1",), 1.0),)),), loose_facts=("a fact",))
@@ -426,6 +465,26 @@ def test_rule_that_is_always_broken_after_a_listed_one_has_an_entry() -> None:
     for outcome in (Outcome(both), Outcome(second, listed_rules=("two votes",))):
         results.add_findings(PARTS[0], TESTS, outcome)
     assert [finding.kind for finding in results.mistakes(PARTS)] == ["two votes", "older term"]
+
+
+def test_different_failure_is_no_effect() -> None:
+    stuck = {"cause": "lab", "message": "no agreement", "mistake_kind": "follower stays behind"}
+    with_warning = TWO_VOTES | {"warnings": ("it lags",), "warning_kinds": ("follower stays behind",)}
+    assert len(listed({"2A": [with_warning, stuck, stuck | {"message": "apply error"}]})) == 3
+
+
+@pytest.mark.parametrize(("rule", "has_entry"), [("vote for an older log", True), ("two leaders", False)])
+def test_only_a_rule_about_several_servers_shares_an_entry(rule: str, has_entry: bool) -> None:
+    part = replace(PARTS[0], joint_rules=frozenset({"two leaders"}))
+    at_one_line = TWO_VOTES | {"code": VOTE.code}
+    results = Results("version", 1)
+    for fields in (at_one_line, at_one_line | {"broken_rules": (rule,)}):
+        results.add_findings(part, TESTS, Outcome(record_of("TestY2A", **fields)))
+    results.add_findings(part, TESTS, Outcome(record_of("TestZ2A", cause="lab"), listed_rules=(rule,)))
+    screen = Machine(results=results, parts=[part]).check(30)
+    assert len(screen.mistakes) == 2 + has_entry
+    assert ("an effect of another entry" in text_of(screen)) == has_entry
+    assert ("the same likely cause as in entry 1" in text_of(screen)) == has_entry
 
 
 def test_warning_never_hides_a_failure() -> None:

@@ -1,0 +1,70 @@
+"""Tests of the fixed scenarios as students and graders meet them."""
+
+import builtins
+import json
+import shlex
+import symtable
+from pathlib import Path
+
+import pytest
+
+from labrun.catalog import LABS
+from labrun.hunt.plan import hunts_of, situation_of
+from labrun.hunt.steps import Scenario
+from support.paths import SOLUTIONS
+from tools.traps.__main__ import PLANTED
+
+PLANS = {part: plan for lab in LABS for part, plan in hunts_of(lab).items()}
+HUNT = "-m2B", "--raft=myraft.py", "--hunt=1x", "--seed=1"
+SITUATION = "situation: a heartbeat arrives after a newer entry is committed"
+
+
+def global_names(table):
+    own = {symbol.get_name() for symbol in table.get_symbols() if symbol.is_global()}
+    return own.union(*map(global_names, table.get_children()))
+
+
+@pytest.mark.parametrize("part", PLANS)
+def test_printed_scenario_needs_no_name_of_its_module(part):
+    plan = PLANS[part]
+    assert len(set(map(situation_of, plan.fixed))) == len(plan.fixed) > 0
+    for function in plan.fixed:
+        source = plan.as_test(Scenario.of_fixed(part, function.__name__), [], "seed=1")
+        assert global_names(symtable.symtable(source, "test", "exec")) - set(dir(builtins)) == {
+            "pytest",
+            f"TestHunt{part}",
+        }
+
+
+@pytest.fixture
+def truncates(lab):
+    return PLANTED["always-truncates"].designs["with-heartbeats"](lab.pytester.path)
+
+
+@pytest.mark.slow
+def test_failure_names_its_situation_and_prints_a_test_that_fails_alike(lab, truncates):
+    assert SITUATION in lab.run_as_given(*HUNT, "--report=out").stdout.str().partition("first failure")[2]
+    (record,) = json.loads(Path("out/results.json").read_text())["trials"]
+    lab.solution(record["story"], "test_scenario.py")
+    assert record["message"] in lab.run_as_given("test_scenario.py", "--raft=myraft.py").stdout.str()
+    lab.run_as_given("test_scenario.py").assert_outcomes(passed=1)
+
+
+@pytest.mark.slow
+def test_hunt_of_a_policy_has_no_fixed_scenario(lab, truncates):
+    lab.run_as_given(*HUNT, "--extended-rules=all").assert_outcomes(passed=1)
+
+
+@pytest.mark.slow
+def test_check_lists_a_fixed_scenario_with_a_command_that_shows_it(lab):
+    PLANTED["counts-old-votes"].designs["at-once"](lab.pytester.path)
+    output = lab.run_as_given("-m2A", "--raft=myraft.py", "--check", "--seed=1").stdout.str()
+    command = next(line for line in output.partition("situation: ")[2].splitlines() if line.startswith("pytest "))
+    assert "cfg.scenario as scenario" in lab.run_as_given(*shlex.split(command)[1:]).stdout.str()
+
+
+@pytest.mark.slow
+def test_design_that_rules_out_a_situation_passes(lab):
+    result = lab.run_as_given("-m2A", f"--raft={SOLUTIONS}/right/prevote_by_method.py", "--hunt=2x", "--seed=1")
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["  2 scenarios in *", "  never reached in 3 scenarios: a vote arrives when its *"])

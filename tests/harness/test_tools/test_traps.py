@@ -1,0 +1,35 @@
+"""Tests of the planted traps: each trap of an assignment is planted, and the lab finds a sample of them."""
+
+import re
+
+import pytest
+
+from conftest import REPOSITORY
+from tools.traps import finding, lab2, lab3, lab4
+from tools.traps.__main__ import HARMLESS, PLANTED, measure
+
+CORRECT = lab2.CORRECT | lab3.CORRECT | lab4.CORRECT
+SAMPLE = {planted.found_by: planted for planted in PLANTED.values() if not planted.found_by.startswith("Test")}
+
+
+def test_each_trap_of_the_assignments_is_planted_or_named_as_harmless():
+    pages = "".join((REPOSITORY / f"docs/{page}.md").read_text() for page in ("assignment", "kvraft", "shardkv"))
+    traps = set(re.findall(r"^- \*([^*]+)\.\*", pages, re.MULTILINE))
+    assert traps == {record.trap for record in (*PLANTED.values(), *HARMLESS)} - {""}
+
+
+@pytest.mark.slow_except("always-truncates", "waits-only-for-index")
+@pytest.mark.parametrize("name", [planted.name for planted in SAMPLE.values()])
+def test_each_scenario_finds_a_mistake(name):
+    design = list(PLANTED[name].designs)[1]
+    is_found, line = measure((name, design), range(1, 2))
+    assert is_found, line
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("part", ["2D", "3B", "4A", "4B"])
+@pytest.mark.parametrize("design", [0, 1])
+def test_correct_solution_reaches_each_situation_and_passes(part, design, tmp_path):
+    target = finding.target_for(part, list(CORRECT[part].values())[design](tmp_path))
+    results = {name: finding.run(target, name, seed=1) for name in finding.scenarios_of(target)}
+    assert {name: result for name, result in results.items() if result != ("", True)} == {}
