@@ -16,7 +16,7 @@ import pytest
 from labrun.check.checks import HUNT, ORDER, TESTS, Check, Part
 from labrun.check.findings import Finding, Level, findings_of, one_for_each_mistake
 from labrun.hunt.rounds import Tries
-from labrun.items.claims import Answer
+from labrun.items.trial.claims import Answer
 from labrun.tally import FAILURES, Tally, Verdict
 from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome

@@ -22,10 +22,10 @@ from labrun.hunt.plan import Outcome, situation_of
 from labrun.hunt.saved import to_saved
 from labrun.hunt.search import Found
 from labrun.items import RUNNER, WORKER
-from labrun.items.explaining import diagnose
 from labrun.items.hunt_runner import HuntFailure, HuntRunner
 from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
+from labrun.items.trial.explaining import diagnose
 from labrun.items.unexplained import plain_failure
 from labrun.known_failures.old_releases import OldFailures
 from labrun.known_failures.store import KnownFailure, SavedScenario, StoredSolution, digest, has_tried_enough

@@ -30,10 +30,10 @@ from labrun.hunt.plan import Outcome, situation_of
 from labrun.hunt.saved import from_saved, to_saved
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario
-from labrun.items.claims import Answer, claims_of
-from labrun.items.explaining import diagnose
 from labrun.items.identities import TRIAL
 from labrun.items.item_runner import ItemRunner
+from labrun.items.trial.claims import Answer, claims_of
+from labrun.items.trial.explaining import diagnose
 from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.known_failures.store import SavedScenario
 from labrun.record import Record, cause_of, facts_of, message_of

@@ -1,7 +1,7 @@
 """The life of a lab test's trial, in three steps.
 
-1. Judging (labrun.items.judging) runs the trial, and decides its verdict.
-2. Explaining (labrun.items.explaining) owns all other hidden runs, and cannot change the verdict.
+1. Judging (labrun.items.trial.judging) runs the trial, and decides its verdict.
+2. Explaining (labrun.items.trial.explaining) owns all other hidden runs, and cannot change the verdict.
 3. Making the record (labrun.items.item_runner) happens in pytest's report hook, and runs nothing.
 
 Import this module only when lab tests run, because it imports the lab, the simulator and all checks.
@@ -20,10 +20,10 @@ from labrpc.harness.wording import shown
 from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals
 from labrun.items import WORKER, time_limit
-from labrun.items.explaining import Explaining
 from labrun.items.item_runner import ItemRunner
-from labrun.items.judging import Judging
-from labrun.items.lab_item import LabItem
+from labrun.items.trial.explaining import Explaining
+from labrun.items.trial.judging import Judging
+from labrun.items.trial.lab_item import LabItem
 from labrun.record import LAB_WARNING, Record
 from labrun.watchers.refused_calls import debugger_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck

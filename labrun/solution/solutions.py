@@ -44,6 +44,10 @@ class Solutions:
         """The folders with the solutions' own modules."""
         return [folder for solution in self for folder in (solution.root, *solution.folders)]
 
+    def modules(self) -> list[Path]:
+        """Return the Python files of all pieces."""
+        return sorted(file for solution in self for file in solution.modules())
+
     def owns(self, path: str) -> bool:
         """Whether a file belongs to one of the solutions."""
         return any(solution.owns(path) for solution in self)

@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 from labrun.hunt.rounds import Tries
-from labrun.items.claims import Answer
+from labrun.items.trial.claims import Answer
 from labrun.known_failures.store import SavedScenario
 from labrun.record import Record
 from labrun.trial_id import Key, TrialId
@@ -36,7 +36,7 @@ class Task:
     servers: dict[str, Any] | None = None  # only for a grader's judge: the sandbox and the limits of its servers
     settings: list[str] = field(default_factory=list)  # for repeat commands: the user's options of pytest itself
     hunts_one_round: bool = False  # whether a hunt ends as soon as it has tried each situation
-    recorded: dict[str, Answer] | None = None  # only for --check: the answers of earlier jobs (labrun.items.claims)
+    recorded: dict[str, Answer] | None = None  # only for --check: Claims.answers of earlier jobs
     listed_rules: frozenset[str] = frozenset()  # only for --check: the rules that its list has already
     scenarios: tuple[SavedScenario, ...] = ()  # only for --check: a hunt runs these in place of a search
     fixed: tuple[str, ...] = ()  # the same for fixed scenarios, by their situations

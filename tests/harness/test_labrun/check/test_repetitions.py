@@ -85,15 +85,13 @@ def trial_of(test):
     return TrialId(test=test, file=file, function=test, part=part, is_scenario=test in HUNTS)
 
 
-class FakeSolutions(list):
-    def __init__(self, file, version):
-        module = SimpleNamespace(read_bytes=lambda: b"%d" % version)
-        super().__init__([SimpleNamespace(modules=lambda: [module])])
-        self.main_files = [ROOT / file]
+def solutions_of(file, version):
+    module = SimpleNamespace(read_bytes=lambda: b"%d" % version)
+    return SimpleNamespace(main_files=[ROOT / file], modules=lambda: [module])
 
 
 def settings_of(version, **options):
-    solutions = SimpleNamespace(of=lambda lab: FakeSolutions(MINE, version))
+    solutions = SimpleNamespace(of=lambda lab: solutions_of(MINE, version))
     nothing = Settings(**{field.name: None for field in fields(Settings)})
     return replace(nothing, solutions=solutions, of_pytest=(), **{"schedule": "random"} | options)
 
@@ -138,7 +136,7 @@ class Student(RuleBasedStateMachine):
                 SeenFailures(self.store, run, ROOT, [trial_of(mistake.test)]).remember(trial_of(mistake.test), record)
 
     def stored(self, file):
-        return StoredSolution.of(FakeSolutions(file, self.version), ROOT)
+        return StoredSolution.of(solutions_of(file, self.version), ROOT)
 
     def run_check(self, parts=("2A", "2B"), seconds=6000, *, file=MINE, afresh=False, ctrl_c_at=math.inf):
         trials = {name_in_check(trial): trial for trial in map(trial_of, [*TESTS, *sorted(self.scenarios)])}
