@@ -7,6 +7,7 @@ as an effect of another entry. The list only chooses what to show: verdicts and 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -33,7 +34,7 @@ class Finding:
     level: Level = "failure"
     kind: str = ""
     place: str = ""  # the blamed line if the record quotes its code, or else a line to look at
-    symptom: str = ""  # of a failure: the broken rule, or else the message without its numbers
+    symptom: str = ""  # of a failure: the broken rule, or else the message without its values
     effects: frozenset[str] = frozenset()  # the kinds of other trouble in the trial that it can explain
     listed_rules: tuple[str, ...] = ()  # that its trial has broken, too
     stands_alone: bool = False  # whether it is no effect of a different finding
@@ -84,11 +85,16 @@ def findings_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Finding]
             yield finding(record.changed(message=text), text, "warning", kind, stands_alone=stands_alone)
         return
     rule = next(iter(record.broken_rules), "") if record.cause == "paper" else ""
-    symptom = rule or without_numbers(record.message)[:MAX_KIND]
+    symptom = rule or _without_values(record.message)
     is_own_decision = bool(rule) and rule not in part.joint_rules
     kind = record.mistake_kind or symptom
     text = outcome.text or record.message
     yield finding(record, text, "failure", kind, record.mistake_place, symptom, trouble, stands_alone=is_own_decision)
+
+
+def _without_values(message: str) -> str:
+    """Remove numbers and commands from a message, as in "one(apple) failed" and "commit index=2 server=1 apple"."""
+    return without_numbers(re.sub(r"\(.*?\)|index=.*", "", message))[:MAX_KIND]
 
 
 def _warnings(outcome: Outcome) -> Iterator[tuple[str, str]]:

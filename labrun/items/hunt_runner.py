@@ -102,10 +102,11 @@ class HuntRunner(ItemRunner):
             if self.explained.polling:
                 self.print_line(f"  {self.explained.polling.message}")
             hunt = self.hunt
-            if hunt.fixed_scenarios:
-                self.print_line(f"  ran {hunt.fixed_scenarios} of {len(hunt.fixed)} fixed scenarios")
-            if hunt.scenarios:
-                speed = f"{counted(hunt.scenarios, 'scenario')} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
+            if hunt.scenarios or hunt.fixed_scenarios:
+                scenarios = counted(hunt.scenarios, "scenario")
+                if hunt.fixed:
+                    scenarios = f"{hunt.fixed_scenarios} fixed and {counted(hunt.scenarios, 'generated scenario')}"
+                speed = f"{scenarios} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
                 self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
         if found:
             self._repeat_with_journal(found.outcome, self.final_window)

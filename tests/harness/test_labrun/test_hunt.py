@@ -112,7 +112,9 @@ def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
         run_pytest(lab, *command, *options).stdout.no_fnmatch_line("*the last hunt*")
     mended = run_pytest(lab, *command)
     mended.assert_outcomes(passed=1)
-    mended.stdout.fnmatch_lines(["  the scenario that failed in the last hunt passes now", "  3 scenarios in *"])
+    mended.stdout.fnmatch_lines(
+        ["  the scenario that failed in the last hunt passes now", "* 3 generated scenarios in *"]
+    )
 
 
 @pytest.mark.slow

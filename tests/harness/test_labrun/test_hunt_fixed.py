@@ -67,4 +67,6 @@ def test_check_lists_a_fixed_scenario_with_a_command_that_shows_it(lab):
 def test_design_that_rules_out_a_situation_passes(lab):
     result = lab.run_as_given("-m2A", f"--raft={SOLUTIONS}/right/prevote_by_method.py", "--hunt=2x", "--seed=1")
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["  2 scenarios in *", "  never reached in 3 scenarios: a vote arrives when its *"])
+    result.stdout.fnmatch_lines(
+        ["* fixed and 2 generated scenarios in *", "  never reached in 3 scenarios: a vote arrives when its *"]
+    )

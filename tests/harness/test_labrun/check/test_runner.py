@@ -367,6 +367,14 @@ def test_done_needs_all_fixed_scenarios_and_the_next_check_continues() -> None:
     assert not any("situation 0" in job.fixed for job in second.jobs)
 
 
+def test_warning_of_a_fixed_scenario_is_stored_for_each_part(tmp_path: Path) -> None:
+    warned = {"warnings": ("an election",), "warning_kinds": ("needless election",)}
+    parts = [replace(part, fixed=("a situation",)) for part in PARTS]
+    machine = Machine(parts=parts, scenarios=lambda job: [warned] if job.fixed else [], store=KnownFailures(tmp_path))
+    machine.check(60)
+    assert len(machine.store.of("mine")) == len(parts)
+
+
 def test_selected_tests_get_no_fixed_scenarios() -> None:
     machine = Machine(parts=[replace(WITH_FIXED[0], is_whole=False)])
     machine.check()
@@ -465,6 +473,10 @@ def test_rule_that_is_always_broken_after_a_listed_one_has_an_entry() -> None:
     for outcome in (Outcome(both), Outcome(second, listed_rules=("two votes",))):
         results.add_findings(PARTS[0], TESTS, outcome)
     assert [finding.kind for finding in results.mistakes(PARTS)] == ["two votes", "older term"]
+
+
+def test_other_commands_make_no_different_failure() -> None:
+    assert len(listed({"2A": [{"cause": "lab", "message": f"one({command}) failed"} for command in (1, "apple")]})) == 1
 
 
 def test_different_failure_is_no_effect() -> None:

@@ -9,10 +9,12 @@ import pytest
 FAR = 10**15  # random seeds lie far apart, too
 TESTS = """
 def test_one(make_config):
-    make_config(1).fail("a mistake")
+    with make_config(1) as cfg:
+        cfg.fail("a mistake")
 
 def test_two(make_config):
-    make_config(1).fail("a mistake")
+    with make_config(1) as cfg:
+        cfg.fail("a mistake")
 """
 
 
