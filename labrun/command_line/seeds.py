@@ -125,7 +125,8 @@ def save_seeds(
         else:
             trials.add(record.trial)
     known_failures(config).set_last_run({test: sorted(trials) for test, trials in failed.items() if trials})
-    cache.set(SAVED_SEED, seeds.first)
+    if not seeds.failed:  # repeated trials have their own seeds
+        cache.set(SAVED_SEED, seeds.first)
     by_key = {record.key: record.seed for record in records if not record.passed}
     by_name = {_name_of(trial): by_key[trial.key] for trial in selected if trial.key in by_key}
     if by_name:

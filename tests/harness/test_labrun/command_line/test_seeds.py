@@ -31,4 +31,5 @@ def test_last_failed_repeats_the_seeds_of_several_runs(lab, option):
     assert seeds_of(lab, "-ktest_two", "--trials=2", "--seed=7") == [7, 8]
     assert seeds_of(lab, "--lf", option) == [7, 8, FAR, FAR + 1]
     assert seeds_of(lab, "--seed=failed") == [7, 8, FAR, FAR + 1]
+    assert seeds_of(lab, "--seed=last", "--trials=2") == [7, 7, 8, 8]
     assert seeds_of(lab, "--lf", "--seed=50") == [50, 50, 51, 51]
