@@ -18,8 +18,8 @@ from labrun.report import RECORDS
 from labrun.scoring import Counted, Scoring
 from labrun.trials_table import repeat_lines
 
-# Isolated servers inherit pytest's environment. It gets only the variables that Python needs, and so no secrets.
-VARIABLES = ("PATH", "HOME", "LANG", "TMPDIR", "PYTHONPATH", "LD_LIBRARY_PATH")
+# Isolated servers inherit pytest's environment. It gets only the settings of Python and pytest, and so no secrets.
+VARIABLES = ("PATH", "HOME", "LANG", "TMPDIR", "PYTHONPATH", "LD_LIBRARY_PATH", "PYTEST_ADDOPTS", "PYTEST_TIMEOUT")
 
 
 def main() -> int:
