@@ -78,7 +78,8 @@ def test_hunt_finds_hidden_bug_and_writes_a_failing_test(lab: Lab) -> None:
 @pytest.mark.slow
 def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
     raft = lab.solution((BROKEN / "half_the_votes_are_enough.py").read_text(), "my.py")
-    common = ("-m", "2A", "--hunt", "500x", "--raft", "my.py", "--seed", "1")
+    lab.solution("from labrun.labs.lab2.hunt.parts import PLANS\nPLANS['2A'].fixed.clear()\n", "only_generated.py")
+    common = ("-m", "2A", "--hunt", "500x", "--raft", "my.py", "-p", "only_generated", "--seed", "1")
     result, record = run_hunt(lab, *common)
     result.assert_outcomes(failed=1)
     result.stdout.re_match_lines(
@@ -94,7 +95,7 @@ def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
             r"    with make_config\(\d\) as cfg:",
             r".*the test so far",
             r".*repeat with",
-            r"pytest -m 2A --hunt \d+x --raft my.py --seed 1",
+            r"pytest -m 2A --hunt \d+x --raft my.py -p only_generated --seed 1",
         ],
         consecutive=False,
     )

@@ -241,7 +241,9 @@ def test_lead_of_the_output(named: str, lead: explanations.Lead) -> None:
 
 
 @pytest.mark.slow
-def test_cause_in_a_hunt_points_to_the_changed_function() -> None:
+def test_cause_in_a_hunt_points_to_the_changed_function(monkeypatch: pytest.MonkeyPatch) -> None:
+    # The warning "snapshot saved alone" would end each hunt before its failure.
+    monkeypatch.setattr("labrun.labs.lab2.rules.storage.SavedSnapshots._check_state", lambda *args: None)
     mutant = find_mutant("raft", "InstallSnapshot | self.persist(args.Data)", "early")
     hunts = (steps.run_hunt(subject("raft"), mutant, [], seed, Amount(scenarios=400)) for seed in range(1, 6))
     finding = next(found for found in hunts if found.is_failure)  # a warning may come first
