@@ -198,7 +198,10 @@ def busy_services(make_config: Callable[..., Config]) -> None:
     with make_config(3) as cfg, cfg.scenario as scenario:
         leader, *followers = scenario.wait_for_leader()
         cfg.delays.hold_service(leader, 1)
+        cfg.delays.drop_requests([leader], followers)  # so that three entries are committed at once
         scenario.start(leader, 1, 2, "apple")
+        cfg.sleep(0.01)
+        cfg.delays.stop_holding()
         scenario.wait_until_received(followers, "apple")
         scenario.wait_until("the service has its first entry", lambda: cfg.delays.has_held)
         scenario.start(leader, 4, "banana")
