@@ -5,6 +5,8 @@ import re
 import pytest
 
 from conftest import REPOSITORY
+from tools.correct_rafts.generator import named
+from tools.correct_rafts.variation import write_raft
 from tools.traps import finding, lab2, lab3, lab4
 from tools.traps.__main__ import HARMLESS, PLANTED, measure
 
@@ -33,3 +35,9 @@ def test_correct_solution_reaches_each_situation_and_passes(part, design, tmp_pa
     target = finding.target_for(part, list(CORRECT[part].values())[design](tmp_path))
     results = {name: finding.run(target, name, seed=1) for name in finding.scenarios_of(target)}
     assert {name: result for name, result in results.items() if result != ("", True)} == {}
+
+
+@pytest.mark.slow
+def test_log_in_two_parts_is_not_accused_of_removing_entries(tmp_path):
+    raft = write_raft(tmp_path, named(["long-timeouts", "pipelining", "chunked-snapshots", "log-in-two-parts"]))
+    assert not finding.run(finding.target_for("2D", raft), "snapshot_of_a_prefix", seed=1).finding
