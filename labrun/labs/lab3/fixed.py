@@ -6,7 +6,7 @@ from kvraft.config import Config
 
 
 def replaced_operations(make_config: Callable[..., Config]) -> None:
-    """A deposed leader accepts operations just before it learns that their indices have other ones."""
+    """Handlers of a deposed leader wait at indices at which other operations are committed."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         old_leader, *others = scenario.wait_for_leader()
         writer, reader, rival, other = (cfg.makeClient(cfg.All(), number) for number in range(4))

@@ -27,13 +27,20 @@ def global_names(table):
 @pytest.mark.parametrize("part", PLANS)
 def test_printed_scenario_needs_no_name_of_its_module(part):
     plan = PLANS[part]
-    assert len(set(map(situation_of, plan.fixed))) == len(plan.fixed) > 0
     for function in plan.fixed:
         source = plan.as_test(Scenario.of_fixed(part, function.__name__), [], "seed=1")
         assert global_names(symtable.symtable(source, "test", "exec")) - set(dir(builtins)) == {
             "pytest",
             f"TestHunt{part}",
         }
+
+
+@pytest.mark.parametrize("part", PLANS)
+def test_each_fixed_scenario_has_a_situation_of_its_own(part):
+    """A check tells by the situations which fixed scenarios must still run."""
+    plan = PLANS[part]
+    generated = {pattern.situation for pattern in (*plan.patterns, *plan.boundaries, *plan.ungraded)}
+    assert len(set(map(situation_of, plan.fixed)) - generated) == len(plan.fixed) > 0
 
 
 @pytest.fixture
