@@ -24,7 +24,7 @@ from labrun.trial_id import Key, hunt_of
 MAX_TRIALS = 500  # in a job
 MIN_JOB, MAX_JOB = 1.5, 10.0  # s. Short jobs waste time on collecting tests, and long ones keep other checks waiting
 JOB_SHARE = 0.1  # of the time that all trials have used so far: the length of a job between these limits
-FIRST_HUNTS = 0.4  # of the remaining time of all cores: the limit for the first hunts of all parts together
+FIRST_HUNTS = 0.3  # of the remaining time of all cores: the limit for the first hunts of all parts together
 PATIENCE = 45.0  # s of trials without a new mistake, for each unit of a part's weight
 MIN_HUNT = 0.5  # s
 REAL_SECONDS = 5.0  # a guess at a trial on real threads, before the test has run in virtual time
