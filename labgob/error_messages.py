@@ -35,6 +35,9 @@ def describe_unencodable(value: Any, error: Exception) -> str:
         advice = ValueType(of_field).advice
         remedy = f"write `{advice}`, not `list`" if advice else "give all elements one class, and name it in the type"
         problem = f"contains {name_of(type(part))}: {remedy}"
+    elif part is of_field and is_named_tuple(type(part)) and isinstance(error, TypeError):
+        name = type(part).__name__  # such as a command, whose field in the Raft must keep the type Any
+        problem = f"holds the NamedTuple {name}: make it a dataclass, and call labgob.Register({name})"
     elif isinstance(part, (enum.Enum, *CONTAINERS)) and isinstance(error, TypeError):
         advice = type(part).__name__ if isinstance(of_field, enum.Enum) else ValueType(of_field).advice
         problem = f"holds {name_of(type(part))}, which its field's type must name"
