@@ -10,17 +10,16 @@ class Note:
     """Something that happened in a line, such as "false: votes = 1"."""
 
     text: str
-    weight: float
     fact: str = ""  # the entry of the record's `facts` that the note stands for
 
 
 @dataclass(frozen=True)
 class Statement:
-    """A statement without its blocks. A report with little room shows those with the greatest weight."""
+    """A statement without its blocks. A report with little room shows those with the lowest rank."""
 
     number: int  # of its first line
     lines: tuple[str, ...]
-    weight: float
+    rank: int = 0  # 0 for an excerpt's main line, 1 for its other leads, and more for the statements around them
     column: int = 0  # at which the notes point
     notes: tuple[Note, ...] = ()
 
@@ -35,7 +34,5 @@ class Excerpt:
 class ShownCode:
     """The code behind a failure or a finding, and the words that a report needs beside it."""
 
-    excerpts: tuple[Excerpt, ...] = ()  # in the order of the source
-    places: tuple[str, ...] = ()  # other functions that took part, as "ticker (myraft.py:20)"
+    excerpts: tuple[Excerpt, ...] = ()  # the most telling one first
     loose_facts: tuple[str, ...] = ()  # those of the record's `facts` that belong to no line
-    brief_cause: str = ""  # the beginning of the cause that the excerpts belong to, without the names of its functions

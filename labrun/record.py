@@ -130,6 +130,7 @@ class Record:
     shown_code: ShownCode | None = None  # for the report; its fields may change in any release
     similar: Record | None = None  # after a failure on real threads: a trial in virtual time that fails in the same way
     situation: str = ""  # of the fixed scenario in which a hunt has found this
+    cause_period: tuple[float, float] | None = None  # s; the times of the first and last event of the first cause
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from types import MemberDescriptorType
 from typing import Any
 
+MAX_SHOWN = 30  # characters of a value in a summary's text
 MAX_FIELDS = 10  # of a summary
 MAX_LENGTH = 200  # characters of a field
 
@@ -46,7 +47,7 @@ def summarize(command: Any) -> Any:
     if type(command) in _PLAIN or type(command) is Unread:
         return command
     fields = dict(itertools.islice(_fields(command), MAX_FIELDS))
-    text = " ".join([type(command).__name__, *(str(value)[:30] for value in fields.values())])
+    text = " ".join([type(command).__name__, *(str(value)[:MAX_SHOWN] for value in fields.values())])
     return Unread(f"<{text}>", {name: value for name, value in fields.items() if len(str(value)) <= MAX_LENGTH})
 
 

@@ -119,6 +119,11 @@ def time_of(event: Timed | None) -> str:
     return "an unknown time" if event is None else f"{event.time:.3f} s"
 
 
+def times_named_in(text: str) -> list[float]:
+    """Return the times that a sentence names. This is the inverse of `time_of`, and also reads "(1.000 to 1.200 s)"."""
+    return [float(time) for time in re.findall(r"(?:(?:\b(?:at|by|from|since|to|until)|,) |\()(\d+\.\d{3})\b", text)]
+
+
 def describe_fields(fields: Mapping[str, object]) -> str:
     """Describe the fields of a request or a reply, as in "Client=7, Seq=2"."""
     return ", ".join(f"{name}={short_repr(value)}" for name, value in fields.items()) or "only zero values"

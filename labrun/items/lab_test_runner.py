@@ -19,12 +19,15 @@ from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrpc.harness.wording import shown
 from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals
+from labrun.command_line.settings import terminal_width
 from labrun.items import WORKER, time_limit
 from labrun.items.item_runner import ItemRunner
 from labrun.items.trial.explaining import Explaining
 from labrun.items.trial.judging import Judging
 from labrun.items.trial.lab_item import LabItem
+from labrun.layout.sections import code_of, rows_of
 from labrun.record import LAB_WARNING, Record
+from labrun.trials.excerpts import with_explanation
 from labrun.watchers.refused_calls import debugger_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
 
@@ -91,8 +94,12 @@ class LabTestRunner(ItemRunner):
             self._warn_of_rules(run.rules)
         if run.findings.busy_loop:
             self.warn("busy loop", shown(run.findings.busy_loop.message(run.source())))
-        if self.explained.cause_of_warning:
-            self.print_line(f"    likely cause: {self.explained.cause_of_warning}")
+        if self.explained.warning.causes:
+            self.print_line(f"    likely cause: {self.explained.warning.causes[0]}")
+            record = with_explanation(self.record(None), self.explained.warning, run)
+            width = terminal_width(self.item.config)
+            for row in rows_of(code_of(record, width), width):
+                self.print_line(row)
 
     def _warn_of_rules(self, rules: RuleCheck) -> None:
         facts = self.explained.facts_of_rule

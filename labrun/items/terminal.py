@@ -385,8 +385,8 @@ def _one_report_of_each_mistake(
     for report in failed:
         if report not in shown:
             pytest_internals.show_in_summary_only(report)
-    if s.trials > 1 and failed:
-        reporter.stats["failed"] = shown  # after many trials, the others have no line in the short summary either
+    if failed and (s.trials > 1 or reporter.isatty):  # a script may read the short summary of a single run
+        reporter.stats["failed"] = shown
     yield shown
     if failed:
         reporter.stats["failed"] = failed

@@ -19,7 +19,8 @@ from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
 from labrun.items.shared_folder import InterruptedTrial
 from labrun.lab_files import has_references
-from labrun.layout.sections import Section, explanation_of, is_explanation, own_run
+from labrun.layout.sections import Section, code_of, explanation_of, is_explanation, own_run
+from labrun.layout.shortening import split_message
 from labrun.layout.wrapping import wrap
 from labrun.record import Cause, Record, facts_of, message_of
 from labrun.solution.locate import SolutionError
@@ -43,6 +44,7 @@ MAX_COLUMNS_LINES = 60  # the last lines of --columns
 MAX_COMPARED = 10  # lines of a log
 HANGS: frozenset[Cause] = frozenset({"deadlock", "spin", "timeout"})
 ONLY_HARNESS = "All traceback entries are hidden"  # as pytest says
+PICTURE_WIDTH = 80  # characters of an excerpt
 COLUMN_WIDTH = 40  # characters for each server in a text file
 
 
@@ -179,6 +181,9 @@ class TrialReport:
             "interrupted": isinstance(self._error, KeyboardInterrupt),
             "recorded_facts": own_run(record).facts,
             "causes": record.causes,
+            "title": split_message(record.message, record.message)[0],
+            "excerpts": code_of(own_run(record), PICTURE_WIDTH),
+            "cause_period": record.cause_period,
             "repeat": record.repeat,
             "broken": [
                 {"rule": broken.rule, "message": broken.message, "t": broken.time, "events": broken.events}

@@ -17,6 +17,7 @@ import pytest
 
 from labrun.command_line.pytest_internals import highlight
 from labrun.excerpt import Excerpt, Note, Statement
+from labrun.layout.shortening import short_ids
 
 GUTTER = len("  233 | ")
 MIN_WIDTH = 30  # characters beside the gutter
@@ -54,7 +55,7 @@ def _statement_rows(statement: Statement, margin: int, room: int) -> Iterator[st
 
 
 def _note_rows(note: Note, column: int, room: int) -> Iterator[str]:
-    text = _UNBREAKABLE.sub("\0", note.text)
+    text = _UNBREAKABLE.sub("\0", short_ids(note.text))
     for row in _wrap(f"{' ' * min(column, room // 2)}^ {text}", room, column + 2):
         yield "      | " + row.replace("\0", " ")
 

@@ -112,6 +112,7 @@ def _evidence(
             for thread, lock, at, held in run.findings.self_deadlocks
         ],
         complaints=[complaint for w in seen if (complaint := _complaint(source, w)) is not None],
+        is_virtual=run.virtual,
         durable=run.is_durable,
         has_busy_loop=run.findings.busy_loop is not None,
         has_endless_loop=error is not None and cause_of(error) == "spin",
@@ -135,7 +136,19 @@ def _raised(source: Source, error: BaseException) -> Raised:
         for frame, number in traceback.walk_tb(error.__traceback__)
         if is_of_program(frame)
     ]
-    return Raised(describe_exception(error), lines[-1] if lines else None)
+    line = lines[-1] if lines else None
+    return Raised(describe_exception(error), line, _caller_in(lines, source))
+
+
+def _caller_in(stack: list[Line], source: Source) -> Line | None:
+    """The caller of the last line's function. A helper with a single statement has only passed its arguments on."""
+    callers = [line for line in reversed(stack) if source.functions_at(line) != source.functions_at(stack[-1])]
+    longer = (
+        line
+        for line in callers
+        if any(len(f.body) > 1 or hasattr(f.body[0], "body") for f in source.functions_at(line))
+    )
+    return next(longer, callers[0] if callers else None)
 
 
 def _complaint(source: Source, w: warnings.WarningMessage) -> Complaint | None:

@@ -66,7 +66,11 @@ def _not_checked(reason: str) -> str:
 def _worded(finding: Finding, trial: AnyTrial) -> WordedFinding:
     facts = first_facts(locate(finding, trial))
     journal = trial.evidence.journal
-    explanation = Explanation(shown_facts(as_lines(facts), journal), leads=find_leads(finding, facts, trial))
+    explanation = Explanation(
+        shown_facts(as_lines(facts), journal),
+        facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
+        leads=find_leads(finding, facts, trial),
+    )
     return WordedFinding(
         finding.kind,
         "proved" if finding.certainty == "proved" else "warning",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from labrpc.harness.wording import joined
@@ -32,22 +33,13 @@ def exception(trial: AnyTrial) -> Iterator[Finding]:
     if error is None or trial.evidence.failure == "no return" or not (line or died or raised):
         return
     starts = _starts_of_thread(source, died) if died else []
-    start = f"was started at {joined(starts[:MAX_LINES], 'or')}" if starts else ""
-    where = ""
-    if line:
-        where = f"at {line}, in {line.function}"
-    elif died:  # isolated servers send no traceback
-        where = died.where
-    observation = question = ""
-    if where:
-        observation = f"the exception was raised {where}"
-        if start:
-            observation += f"; its thread {start}"
-    if start and line is None and "argument after * must be an iterable" in error.text:
-        observation = f"the thread {start}"
-        question = "is `args` a tuple, which with one argument needs a comma, as in `args=(peer,)`?"
     facts = list(_state_at(state, raised, error.text)) if state and raised else []
-    yield Finding(observation, question, facts=facts, quoted=line or source.first(starts), explains=(STALL,))
+    found = Finding(facts=facts, quoted=line or source.first(starts), caller=error.caller, explains=(STALL,))
+    if starts and line is None and "argument after * must be an iterable" in error.text:
+        question = "is `args` a tuple, which with one argument needs a comma, as in `args=(peer,)`?"
+        observation = f"the thread was started at {joined(starts[:MAX_LINES], 'or')}"
+        found = replace(found, observation=observation, question=question)
+    yield found
 
 
 def _starts_of_thread(source: Source, died: j.Died) -> list[Line]:

@@ -29,6 +29,7 @@ class Evidence:
     locked_call: CallSite | None = None
     self_deadlocks: Sequence[SelfDeadlock] = ()
     complaints: Sequence[Complaint] = ()  # of labgob
+    is_virtual: bool = False  # whether the trial has run in virtual time
     durable: bool = False  # whether servers must save their state before they answer
     has_busy_loop: bool = False  # whether a loop of the solution never waits
     has_endless_loop: bool = False  # whether the trial was stopped because a thread computed for seconds

@@ -29,10 +29,11 @@ class Explanation:
     kinds: tuple[str, ...] = ()  # of the causes
     fact_ranks: tuple[int, ...] = ()  # for each fact: 0 for the most telling one, and so on
     fact_code: tuple[str, ...] = ()  # for each fact: its line as "LINE | CODE", or ""
+    facts_with_line: tuple[str, ...] = ()  # a screen with code shows these only as notes
     code: str = ""  # the line that the main finding blames, as "FILE:LINE | CODE"
     leads: tuple[Lead, ...] = ()  # the lines to show
     mistake: Mistake = Mistake()
-    brief_cause: str = ""  # the beginning of the cause that `leads` belong to, without the names of its functions
+    period: tuple[float, float] | None = None  # s; of the events behind the first cause
 
 
 def no_cause(error: Exception) -> str:

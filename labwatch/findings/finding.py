@@ -75,6 +75,7 @@ class Finding:
     places: Sequence[Line | None] = ()  # lines in the functions to look at
     blamed: Line | None = None  # a line that looks wrong in the source; it explains nothing unless it has run
     quoted: Line | None = None  # a line whose code the report shows, if none is blamed
+    caller: Line | None = None  # of the quoted line, if the report should show it, too
     facts: Sequence[Fact] = ()  # if the detector has read the recording itself
 
     @property

@@ -8,7 +8,7 @@ from dataclasses import replace
 from itertools import chain
 from typing import TypeVar
 
-from labrpc.harness.wording import one_line, servers_named_in
+from labrpc.harness.wording import one_line, servers_named_in, times_named_in
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.explanation import Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
@@ -28,8 +28,7 @@ Trial = TypeVar("Trial", bound=AnyTrial)
 def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
     findings = list(without_consequences(trial, detectors))
-    worded = (finding for finding in findings if finding.observation)
-    shown = sorted(worded, key=lambda finding: finding.kind == "exception")[:MAX_CAUSES]  # its reason says more
+    shown = [finding for finding in findings if finding.observation][:MAX_CAUSES]
     try:
         explanation = _facts_and_code(findings, shown, trial)
     except Exception as e:
@@ -47,21 +46,32 @@ def _facts_and_code(findings: Sequence[Finding], causes: Sequence[Finding], tria
     """Return all of an explanation except its causes. `causes` are the findings that it will word."""
     ranked_facts = _choose_facts(findings, trial)
     facts = in_order_of_time(ranked_facts)
-    if causes:
-        leading: Finding | None = causes[0]
-        line = causes[0].blamed or causes[0].quoted
-    else:
-        leading = next((finding for finding in findings if finding.quoted), None)
-        line = None
+    error = trial.evidence.error
+    raised = [finding for finding in findings if error and error.line and finding.quoted == error.line]
+    about_a_line = [finding for finding in causes[:1] if _has_line(finding, trial)]
+    leading = next(chain(about_a_line, raised, causes, (finding for finding in findings if finding.quoted)), None)
+    line = leading and (leading.blamed or leading.quoted)
     return Explanation(
         facts=tuple(map(str, facts)),
+        facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
         fact_ranks=tuple(map(ranked_facts.index, facts)),
         fact_code=tuple(_code_of(fact, trial) for fact in facts),
         code=quote(line, trial, str(line)) if line else "",
         leads=find_leads(leading, ranked_facts, trial),
         mistake=_name_mistake(findings, trial),
-        brief_cause=word_briefly(causes[0], trial) if causes else "",
+        period=_period_of(causes[0]) if causes else None,
     )
+
+
+def _has_line(finding: Finding, trial: AnyTrial) -> bool:
+    return bool(finding.blamed or finding.quoted or trial.evidence.source.lines_named_in(finding.observation))
+
+
+def _period_of(finding: Finding) -> tuple[float, float] | None:
+    """Return the first and the last time that the user reads in a cause, or else those of its events and facts."""
+    times = times_named_in(finding.observation) or [event.time for event in finding.events]
+    times = times or [fact.time for fact in finding.facts if not fact.is_routine]
+    return (min(times), max(times)) if times else None
 
 
 def _code_of(fact: Fact, trial: AnyTrial) -> str:
@@ -137,16 +147,10 @@ def _has_happened(finding: Finding, trial: AnyTrial) -> bool:
 
 def word(finding: Finding, trial: AnyTrial) -> str:
     """Say what was observed, ask the finding's question, and name the functions to look at."""
-    text = word_briefly(finding, trial)
-    if functions := describe(functions_of(finding, trial)[:MAX_FUNCTIONS]):
-        text += f" See {functions}" if text.endswith("?") else f"; see {functions}"
-    return text
-
-
-def word_briefly(finding: Finding, trial: AnyTrial) -> str:
-    """Word a finding for a report that shows its functions."""
     text = f"{finding.observation}: {finding.question}" if finding.question else finding.observation
     if not _has_happened(finding, trial):
         is_question = text.endswith("?")
         text = f"{text[:-1]}, and does that line run?" if is_question else f"{text}: does that line run?"
+    if functions := describe(functions_of(finding, trial)[:MAX_FUNCTIONS]):
+        text += f" See {functions}" if text.endswith("?") else f"; see {functions}"
     return text

@@ -158,7 +158,10 @@ class StateIndex(Generic[CallType]):
         return fields_after(self._until(owner, position))
 
     def value(self, owner: Owner, variable: Variable, position: int) -> Value:
-        """A variable before the change at a position. The way stops at a list or dict."""
+        """Return the value that `variable` had just before change number `position`.
+
+        If its path leads through a list or dict, return that whole container.
+        """
         value: Value = Object("", fields_after(c for c in self._until(owner, position) if c.path[:1] == variable[:1]))
         for name in variable:
             if isinstance(value, Object):
@@ -407,8 +410,7 @@ class StateIndex(Generic[CallType]):
 
     def _describe_obstacle(self, obstacle: Obstacle) -> Iterator[Fact]:
         first, last = obstacle.decisions[0], obstacle.decisions[-1]
-        each_time = f" each time since {first.time:.3f} s" if first.time < last.time - 0.001 else ""
-        return self.with_inputs(last, after=each_time)
+        return self.with_inputs(last, after=" repeatedly" if first.time < last.time - 0.001 else "")
 
     def stopped(self, owner: Owner, lines: Sequence[Line]) -> Iterator[Fact]:
         """The condition whose last outcome keeps an owner from some lines, however long ago a thread has tested it."""

@@ -13,8 +13,8 @@ Guarantees:
 - A page has at most 60 KB plus MAX_DATA characters for the trial. It shows only the end of a longer trial, and says so.
   The changes of fields take at most MAX_FIELDS of these characters.
 - `ours` creates a new page from the data of another page. So graders need not trust a page from a submission's process.
-- A page opens at the first broken rule of the paper, or else at the failure, and shows the two elections before it
-  and the check that failed. Without either, it shows the whole trial.
+- A page opens on the events of the likely cause. Without any, it opens at the first broken rule of the paper, or else
+  at the failure, and shows the two elections before it and the check that failed; otherwise it shows the whole trial.
 - Each of several groups is folded into one lane, except the groups of the failure and of its first cause.
 
 The lab's Narrator (labwatch.views.narrator) supplies roles, logs and the words for messages. The page consists of
@@ -133,6 +133,8 @@ def _packed(trial: Trial, left_out: int, fields: bytes) -> str:
         "failed": next((alarm.time for alarm in alarms if alarm.kind == "failure"), None),
         "passed": head.cause in ("paper", "race") and trial.failed is None,  # the lab's test, though not the trial
         "alarms": alarms,
+        "excerpts": head.excerpts,
+        "cause_period": trial.cause_period,
         "protocol": trial.protocol,
         "servers": len(trial.lanes) + trial.has_clients,  # the lanes
         "has_clients": trial.has_clients,

@@ -21,6 +21,7 @@ from labwatch.views.grouped_narrator import narrate
 from labwatch.views.narrator import Narrator, microseconds
 
 MAX_TEXT = 300  # characters of a command, a note or a printed line
+MAX_TITLE = 500
 MAX_LIST = 12  # elements of a list in args or a reply
 MAX_TRACKS = 50
 NEVER = -1  # the time of an event that has not happened
@@ -102,6 +103,9 @@ class Head(msgspec.Struct):
     repeat: str = ""
     recorded_facts: list[str] = []  # changes of fields that explain it, a line each
     causes: list[str] = []  # likely ones, a line each
+    title: str = ""  # the message as one line
+    excerpts: list[tuple[str, str]] = []  # each with its title
+    cause_period: tuple[float, float] | None = None  # s
     broken: list[Rule] = []
     races: list[RaceFound] = []
     history: History | None = None
@@ -238,7 +242,7 @@ class Trial:
         self._wanted = {number for rule in head.broken for number in rule.events}  # events that broken rules name
         self._places: dict[int, Place] = {}  # by event: only those in `_wanted`
         self._differs: Alarm | None = None  # the first command that differs from another server's at its index
-        self._applied: dict[tuple[int, int], Mark] = {}  # by group and index: the first command applied there
+        self._applied: dict[tuple[int, int], tuple[Mark, str]] = {}  # by group and index: the first command there
         self.begin = microseconds(events[0].time) if events else 0  # the time of the first event in the journal
         self.end = self._read(events)  # when clean-up begins, or the journal ends
         self.messages = [self._message(call) for call in self.narration.calls.values()]
@@ -297,6 +301,10 @@ class Trial:
         return Tracks(tracks.title, rows)
 
     @property
+    def cause_period(self) -> list[int]:
+        return list(map(_from_header, self.head.cause_period or ()))
+
+    @property
     def alarms(self) -> list[Alarm]:
         head = self.head
         found = [Alarm("paper", _from_header(b.t), b.message, shows=self._shown(b.events)) for b in head.broken]
@@ -312,8 +320,7 @@ class Trial:
             failed = self.failed
             if failed is None:  # the failure is not from a check of the test
                 failed = min((alarm.time for alarm in found), default=self.end)
-            first_line = head.message.partition("\n")[0]
-            short = clipped(first_line, MAX_TEXT)
+            short = clipped(head.title or " ".join(head.message.split("\n")), MAX_TITLE)
             found.append(Alarm("failure", failed, short, detail="" if self._facts == short else self._facts))
         return sorted(found, key=lambda alarm: alarm.time)
 
@@ -415,9 +422,8 @@ class Trial:
         command = str(e.command)[:MAX_TEXT]
         mark = self._mark(e, e.server, "applied", f"{e.index}: {command}")
         group = max(first for first in self._firsts if first <= e.server)
-        first = self._applied.setdefault((group, e.index), mark)
-        if first.text != mark.text and self._differs is None:
-            before = first.text.partition(": ")[2]
+        first, before = self._applied.setdefault((group, e.index), (mark, command))
+        if command != before and self._differs is None:
             self._differs = Alarm(
                 "applied",
                 mark.time,

@@ -118,11 +118,12 @@ function drawHistoryNames({ c, theme, layout, trial }) {
   const y = layout.history + history.row / 2;
   c.fillText(narrow ? "key" : `key ${quoted(history.key)}`, 8, y);
   c.fillStyle = theme.muted;
-  c.fillText(verdictOf(history), layout.gutter + 5, y);
+  c.fillText(verdictOf(history, trial.message), layout.gutter + 5, y);
 }
 
-function verdictOf({ verdict, all, left_out }) {
+function verdictOf({ verdict, all, left_out }, message) {
   const count = left_out + all.length;
+  if (verdict === "ok" && message) return `the ${count} recorded operations on this key fit one order (green); the test failed for the reason above`;
   if (verdict === "ok") return `the green line is an order of the ${count} operations that explains all results`;
   if (verdict === "unknown") return `${count} operations, too many at once to decide; the green line is the longest order found`;
   return `no order of the ${count} operations explains all results; the green line is the longest`;

@@ -38,7 +38,7 @@ function showHead(trial, jump) {
   if (trial.repeat) byId("facts").append(" · ", make("code", {}, trial.repeat));
   if (trial.left_out)
     byId("facts").append(make("br"), `The first ${trial.left_out} events are not shown, because the page would be too large.`);
-  byId("changes").append(...(trial.recorded_facts ?? []).map((fact) => make("li", {}, make("code", {}, fact))));
+  byId("changes").append(...codeOf(trial));
   const others = trial.alarms.filter((alarm) => alarm !== failure);
   const causes = trial.causes.filter((cause) => !others.some(({ text }) => cause.includes(text)));
   byId("causes").append(...causes.map((cause) => make("li", {}, cause)));
@@ -60,6 +60,12 @@ function showHead(trial, jump) {
       )
       .filter(Boolean),
   );
+}
+
+// The excerpts of the terminal's report. Without any, as in the journal of an earlier release, the recorded facts.
+function codeOf({ excerpts = [], recorded_facts = [] }) {
+  if (!excerpts.length) return recorded_facts.map((fact) => make("li", {}, make("code", {}, fact)));
+  return excerpts.map(([title, code]) => make("li", { class: "excerpt" }, make("h3", {}, title), make("pre", {}, code)));
 }
 
 // For a trial that failed although the lab's test passed, by the kind of its first alarm.

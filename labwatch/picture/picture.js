@@ -130,6 +130,15 @@ class Picture {
     this.show(this.view.axis.first, this.view.axis.last);
   }
 
+  // Show the events of the likely cause. The panel describes the first alarm.
+  toCause() {
+    this.toFirstAlarm();
+    const [begin, end] = this.trial.cause_period ?? [];
+    if (begin === undefined || end < this.trial.begin) return;
+    const margin = Math.max((end - begin) * 0.2, end - begin > 1000 ? 10000 : 150000);
+    this.showTimes(begin - margin, end + margin);
+  }
+
   // Show the first broken rule of the paper, because later failures may follow from it. Without one, show the failure.
   toFirstAlarm() {
     const rule = this.trial.alarms.findIndex((alarm) => alarm.kind === "paper");
@@ -622,10 +631,10 @@ async function start() {
   connectSearch(picture);
   connectKeys(picture);
   connectPointer(picture);
-  picture.toFirstAlarm();
+  picture.toCause();
   picture.setLogs(Boolean(trial.fields?.log?.indices.length)); // resizes, too: the header has its height now
   if (trial.groups.length && picture.painter.layout.lane < LANE.roomy) picture.setLogs(false);
-  picture.toFirstAlarm();
+  picture.toCause();
   picture.drawNow();
   picture.drawn = performance.now(); // ms since the page was asked for
   return picture;

@@ -53,10 +53,11 @@ class Complaint(NamedTuple):
 
 
 class Raised(NamedTuple):
-    """The exception that ended a trial: its class and text, and the innermost line of the solution."""
+    """The exception that ended a trial: its class and text, the solution's innermost line, and its caller."""
 
     text: str
     line: Line | None
+    caller: Line | None = None
 
 
 def distinct(lines: Iterable[Line | None]) -> list[Line]:

@@ -45,7 +45,7 @@ class Explained:
     failure: Explanation = field(default_factory=Explanation)
     similar: Record | None = None  # a trial in virtual time that fails like this one on real threads
     facts_of_rule: tuple[str, ...] = ()  # about the first rule that a passed trial has broken
-    cause_of_warning: str = ""  # for a warning of the lab's own test
+    warning: Explanation = field(default_factory=Explanation)  # of the lab's own test
     findings: tuple[WordedFinding, ...] = ()  # of --inspect
     uninspected: tuple[str, ...] = ()  # why --inspect may have missed some
     polling: Polling | None = None  # of --inspect
@@ -106,7 +106,9 @@ class Explaining:
             run.record_changes(self._lab_item.test(), None)
             self._explained.facts_of_rule = explain(run, self._verdict.warnings).facts
         if has_lab_warning and self._settings.trials == 1:
-            self._explained.cause_of_warning = next(iter(explain(run, self._verdict.warnings).causes), "")
+            if self._is_recordable:
+                run.record_changes(self._lab_item.test(), None)
+            self._explained.warning = explain(run, self._verdict.warnings)
         self._inspect(None)
 
     def _explain_failure(self, error: BaseException) -> None:

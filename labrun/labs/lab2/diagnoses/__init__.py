@@ -59,7 +59,7 @@ DETECTORS: list[Detector[TrialIndex]] = [
     *general.WAITS,
     *SYMPTOMS,
     *general.WAITING_LOOPS,
-    traffic.flood,
+    *only_if(traffic.is_flood_the_failure, traffic.flood),
     stages.untrimmed_log,
     stages.stalled_stage,
     interface.unknown_names,

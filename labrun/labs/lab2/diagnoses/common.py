@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
@@ -10,6 +11,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
+from labwatch.source import Line
 
 REACTION_TIME = 0.3  # s that a server may need to act on a message
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election
@@ -36,7 +38,20 @@ def unsent(trial: TrialIndex, kind: str, observation: str, facts: Sequence[Fact]
     if reason := trial.places.why_unreached(lines):
         return Finding(f"{observation}: the Call at {lines[0]} is not reached, because {reason}")
     question = with_hidden_errors(f"is the Call at {lines[0]} reached?", trial)
-    return Finding(observation, question, places=trial.places.way_to_call(kind)[1:], facts=facts)
+    way = trial.places.way_to_call(kind)
+    return Finding(observation, question, places=way[1:], facts=facts, quoted=_last_executed(trial, way))
+
+
+def _last_executed(trial: TrialIndex, way: Sequence[Line]) -> Line | None:
+    """The last line that has run on the way to a Call. `way` has the Call and its callers; only a recording tells."""
+    if trial.state is None:
+        return None
+    for line in way:
+        for function in trial.source.functions_at(line)[:1]:
+            statements = trial.source.executed(ast.stmt, inside=function)
+            if executed := [at for _, at in statements if at.number <= line.number]:
+                return max(executed)
+    return None
 
 
 def with_hidden_errors(question: str, trial: TrialIndex) -> str:

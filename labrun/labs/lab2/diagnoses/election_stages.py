@@ -196,9 +196,11 @@ def keeps_its_term(phase: LastPhase) -> Iterator[Finding]:
 @detects("heartbeats pause", STALL)
 def keeps_its_command(phase: LastPhase) -> Iterator[Finding]:
     """Without a fault of the network, the leader that has accepted the last command stays until it is applied."""
-    for took in phase.trial.accepted[-1:]:
-        if took.time > phase.calm and (took.term or 0) < phase.term and not phase.trial.put.get(took.index or 0):
-            yield new_election(phase)
+    if not phase.trial.accepted:
+        return
+    last = phase.trial.accepted[-1]
+    if last.time > phase.calm and (last.term or 0) < phase.term and not phase.trial.put.get(last.index or 0):
+        yield new_election(phase)
 
 
 def new_election(phase: LastPhase) -> Finding:
@@ -208,27 +210,27 @@ def new_election(phase: LastPhase) -> Finding:
     if not starts:
         return Finding()
     sent = ([start for start in starts if start.server in trial.named_servers[:1]] or starts)[-1]
-    said = f"server {sent.server} asked for votes at {time_of(sent)}"
+    observation = f"server {sent.server} asked for votes at {time_of(sent)}"
     question = "does the leader keep sending heartbeats, does each reset the timer, and is the timeout much longer?"
     heard = [c for c, began in trial.received("append") if began.server == sent.server and began.time < sent.time]
     granted = (began for call, began in trial.received("vote") if call.reply.votegranted)
     votes = [began for began in granted if began.server == sent.server and began.time < sent.time]
     if (sent.server, sent.incarnation, trial.calls[sent.call].term - 1) in trial.leaders:
-        said += ", although it led the term before"
+        observation += ", although it led the term before"
         question = "does a leader ignore its election timer?"
     elif votes and sent.time - votes[-1].time < REACTION_TIME:
-        said += f", {sent.time - votes[-1].time:.2f} s after it had granted a vote"
+        observation += f", {sent.time - votes[-1].time:.2f} s after it had granted a vote"
         question = "does a granted vote reset the election timer?"
     elif heard:
         last = heard[-1].sent
-        said += f", {sent.time - last.time:.2f} s after the last AppendEntries to it"
+        observation += f", {sent.time - last.time:.2f} s after the last AppendEntries to it"
         newest = [c for c in trial.calls_of("append") if c.sent.server == last.server and c.sent.time < sent.time][-1]
         if newest.sent.time + REACTION_TIME < sent.time < (newest.returned or phase.end):
-            said += f", while the leader's Call to server {newest.sent.to} had not returned"
+            observation += f", while the leader's Call to server {newest.sent.to} had not returned"
             question = "does each Call have a thread of its own?"
     count = counted(sum(start.time >= phase.calm for start in starts), "election")
     return Finding(
-        f"the servers began {count} from {phase.calm:.3f} s on; {said}",
+        f"the servers began {count} from {phase.calm:.3f} s on; {observation}",
         question,
         places=[trial.places.handler("append"), *trial.places.way_to_call("append")],
         facts=recorded(phase, StageFacts.new_election, sent),

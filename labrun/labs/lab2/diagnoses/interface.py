@@ -123,15 +123,21 @@ def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
 
 @detects("invalid message on applyCh", DEFECT, explains=(SYMPTOM,))
 def ignored_message(trial: TrialIndex) -> Iterator[Finding]:
-    """A message on applyCh had an index, but neither CommandValid nor SnapshotValid."""
-    ignored = [message for server in trial.servers.values() for message in server.ignored if message.index]
+    """A message on applyCh had neither CommandValid nor SnapshotValid.
+
+    An empty message may be intended, so one without an index counts only if no server has applied a command.
+    """
+    ignored = [message for server in trial.servers.values() for message in server.ignored]
+    if trial.put or not trial.accepted:
+        ignored = [message for message in ignored if message.index]
     if not ignored:
         return
     first = min(ignored, key=lambda message: message.number)
     times = "once" if len(ignored) == 1 else f"{len(ignored)} times"
+    index = f"with index {first.index}" if first.index else "and had no CommandIndex either"
     yield Finding(
         f"{times} a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; the first "
-        f"came from server {first.server} at {time_of(first)}, with index {first.index}",
+        f"came from server {first.server} at {time_of(first)}, {index}",
         places=list(trial.places.invalid_messages()),
     )
 

@@ -45,6 +45,11 @@ def flood(trial: TrialIndex) -> Iterator[Finding]:
         yield from _in_quick_succession(trial)
 
 
+def is_flood_the_failure(trial: TrialIndex) -> bool:
+    """Whether the test has counted the RPCs, or they may have slowed it down. In virtual time, they delay nothing."""
+    return trial.evidence.failure == "RPC bytes" or bool(_counted(trial)) or not trial.evidence.is_virtual
+
+
 def _in_quick_succession(trial: TrialIndex) -> Iterator[Finding]:
     """A server mostly sent a peer RPCs in quick succession, and more than the commands need.
 

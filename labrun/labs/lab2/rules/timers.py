@@ -182,11 +182,13 @@ class Timers:
             return
         if timer.last_sent.time - timer.untroubled_since >= STEADY and not self._cluster.is_calling(e):
             text = (
-                f"server {e.server} led term {timer.term} until {time_of(timer.last_sent)}, and {action} at "
+                f"server {e.server} sent as leader of term {timer.term} at {time_of(timer.last_sent)}, and {action} at "
                 f"{time_of(e)}, though its followers had answered and it had seen no newer term; a leader steps down "
                 "only for a newer term (Figure 4)"
             )
             question = "does a leader ignore its election timer, and keep its role for a message of its own term?"
+            if isinstance(e, j.Said):
+                question = "is GetState right, and does a leader keep its role for a message of its own term?"
             self._findings.warn(
                 "needless election", text, e, question=question, is_certain=self._cluster.virtual, variables=("role",)
             )
