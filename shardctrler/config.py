@@ -25,6 +25,7 @@ from kvraft._harness.service_config import ServiceConfig
 from labrpc.harness.trial import Figures
 from shardctrler import api
 from shardctrler._harness.client import ControllerClient, ControllerOperation
+from shardctrler._harness.invariants import describe_configs
 from shardctrler._harness.random_clients import RandomChanges, check_all_configs
 
 __all__ = ["Config", "ControllerClient", "Trial"]
@@ -134,13 +135,6 @@ class Config(ServiceConfig):
 
     def reject(self, message: str, *configs: api.Config) -> None:
         """Fail the test because of these results of Query."""
-        facts = f"Query returned {' and '.join(map(str, configs))}"
-        if len(configs) == 2:
-            owners = enumerate(zip(configs[0].Shards, configs[1].Shards, strict=False))
-            if moves := [f"{shard} ({old} -> {new})" for shard, (old, new) in owners if old != new]:
-                facts = f"the owners differ for the shards {', '.join(moves)}; {facts}"
-            gids = [list(config.Groups) for config in configs]
-            if not moves and set(gids[0]) != set(gids[1]):  # a report may cut the long configurations
-                facts = f"the gids are {gids[0]} and {gids[1]}; {facts}"
+        facts = f"Query returned {' and '.join(describe_configs(*configs))}"
         self._trial.rejected = configs
         self.fail(message, facts, kind="wrong result")

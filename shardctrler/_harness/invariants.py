@@ -8,15 +8,19 @@ from __future__ import annotations
 import bisect
 import itertools
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from shardctrler._harness.client import ControllerOperation
 from shardctrler.api import Config, NShards
+
+Subject = Literal["number", "surplus", "stale", "disagreement", "groups", "move", "balance", "moves"]
 
 
 class Violation(NamedTuple):
     message: str  # apart from numbers, equal for all violations of one invariant
     facts: str
+    subject: Subject  # for the diagnosis
+    number: int  # of the wrong configuration
 
 
 class _Answer(NamedTuple):
@@ -35,12 +39,32 @@ def violations(history: Sequence[ControllerOperation]) -> Iterator[Violation]:
     for answer in answers:
         first = first_answers.setdefault(answer.config.Num, answer)
         if first.config != answer.config:
-            facts = f"{_describe(first.query)} returned {first.config}, and {_describe(answer.query)} {answer.config}"
-            yield Violation("a configuration has changed, or the servers disagree about it", facts)
-    configs = [first_answers[num].config for num in sorted(first_answers)]
+            one, other = describe_configs(first.config, answer.config)
+            facts = f"{_describe(first.query)} returned {one}, and {_describe(answer.query)} {other}"
+            message = "a configuration has changed, or the servers disagree about it"
+            yield Violation(message, facts, "disagreement", first.config.Num)
+    yield from wrong_changes([first_answers[num].config for num in sorted(first_answers)], history)
+
+
+def wrong_changes(configs: Sequence[Config], history: Sequence[ControllerOperation]) -> Iterator[Violation]:
+    """Check each configuration against the one before it, if `configs` has both."""
+    changes = _Changes([operation for operation in history if operation.kind != "Query"])
     for old, new in itertools.pairwise(configs):
         if new.Num == old.Num + 1:
             yield from _wrong_change(old, new, changes.that_may_make(new.Num))
+
+
+def describe_configs(*configs: Config) -> list[str]:
+    """Describe configurations briefly. A group has its servers' names only if the configurations differ in them."""
+
+    def describe_group(gid: int, names: list[str]) -> str:
+        return f"{gid}: {names}" if any(other.Groups.get(gid, names) != names for other in configs) else str(gid)
+
+    descriptions = []
+    for config in configs:
+        groups = " ".join(describe_group(gid, names) for gid, names in sorted(config.Groups.items()))
+        descriptions.append(f"Config(Num={config.Num}, Shards=[{' '.join(map(str, config.Shards))}], gids=[{groups}])")
+    return descriptions
 
 
 class _Changes:
@@ -70,19 +94,19 @@ def _wrong_numbers(answers: Sequence[_Answer], changes: _Changes) -> Iterator[Vi
     for query, config in answers:
         (asked,), told = query.args, f"{_describe(query)} returned configuration {config.Num}"
         if 0 <= asked < config.Num:
-            yield Violation("Query has returned another configuration", told)
+            yield Violation("Query has returned another configuration", told, "number", config.Num)
         if config.Num > (most := changes.most(query)):
             facts = f"{told}, but the number of Joins, Leaves and Moves until then is {most}"
-            yield Violation("there are more configurations than changes", facts)
+            yield Violation("there are more configurations than changes", facts, "surplus", config.Num)
         if config.Num == asked:
             continue
         earlier = bisect.bisect_left(returns, query.called)
         if earlier and (known := newest[earlier - 1]).config.Num > config.Num:
             facts = f"{told}, although {_describe(known.query)} had returned configuration {known.config.Num}"
-            yield Violation("Query has gone back to an older configuration", facts)
+            yield Violation("Query has gone back to an older configuration", facts, "stale", config.Num)
         if config.Num < (least := changes.least(query)):
             facts = f"{told}, but the number of Joins, Leaves and Moves that had returned before is {least}"
-            yield Violation("Query lacks a change that had returned", facts)
+            yield Violation("Query lacks a change that had returned", facts, "stale", config.Num)
 
 
 def _newer(one: _Answer, other: _Answer) -> _Answer:
@@ -93,11 +117,19 @@ def _wrong_change(old: Config, new: Config, changes: Sequence[ControllerOperatio
     """Check that one of the changes turns a configuration into the next one."""
     fitting = [change for change in changes if _groups_after(old, change) == new.Groups]
     problems = [_problem_of_shards(old, new, change) for change in fitting]
+    before, after = describe_configs(old, new)
     if not fitting:
-        calls = " or ".join(change.as_call for change in changes)
-        yield Violation("a configuration has the wrong groups", f"{calls} has turned {old} into {new}")
-    elif all(problems):
-        yield Violation(problems[0], f"{fitting[0].as_call} has turned {old} into {new}")
+        request = changes[0].as_call if len(changes) == 1 else f"one of {len(changes)} concurrent requests"
+        if old.Groups.keys() != new.Groups.keys() and any(
+            _groups_after(old, c).keys() == new.Groups.keys() for c in changes
+        ):
+            after = str(new)  # with the names of the new servers, because the gids are right
+        yield Violation(
+            "a configuration has the wrong groups", f"{request} has turned {before} into {after}", "groups", new.Num
+        )
+    elif problems[0] and all(problems):
+        subject, message = problems[0]
+        yield Violation(message, f"{fitting[0].as_call} has turned {before} into {after}", subject, new.Num)
 
 
 def _groups_after(old: Config, change: ControllerOperation) -> dict[int, list[str]]:
@@ -106,23 +138,24 @@ def _groups_after(old: Config, change: ControllerOperation) -> dict[int, list[st
     return {gid: names for gid, names in old.Groups.items() if change.kind == "Move" or gid not in change.args[0]}
 
 
-def _problem_of_shards(old: Config, new: Config, change: ControllerOperation) -> str:
-    """Return what is wrong with the shards after a change, or ""."""
+def _problem_of_shards(old: Config, new: Config, change: ControllerOperation) -> tuple[Subject, str] | None:
+    """Return what is wrong with the shards after a change."""
     if change.kind == "Move":
         moved, owner = change.args
         expected = [owner if shard == moved else gid for shard, gid in enumerate(old.Shards)]
-        return "" if new.Shards == expected else "Move must give its shard to its group, and change nothing else"
-    if not new.Groups:
-        return ""
+        if new.Shards != expected:
+            return "move", "Move must give its shard to its group, and change nothing else"
+    if change.kind == "Move" or not new.Groups:
+        return None
     counts = [new.Shards.count(gid) for gid in new.Groups]
     if sum(counts) < NShards:
-        return "a shard has no group after Join or Leave"
+        return "balance", "a shard has no group after Join or Leave"
     if max(counts) > min(counts) + 1:
-        return "the shards are not even after Join or Leave"
+        return "balance", "the shards are not even after Join or Leave"
     moves = sum(before != after for before, after in zip(old.Shards, new.Shards, strict=True))
     if old.Groups and moves > (fewest := fewest_moves(old.Shards, list(new.Groups))):
-        return f"non-minimal transfer of {moves} shards, where {fewest} would do"
-    return ""
+        return "moves", f"non-minimal transfer of {moves} shards, where {fewest} would do"
+    return None
 
 
 def fewest_moves(shards: Sequence[int], gids: Sequence[int]) -> int:

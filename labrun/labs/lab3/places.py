@@ -23,13 +23,14 @@ class ServicePlaces(CallGraph):
         if head is None:
             return []
         calling = {(call.file, call.function) for call in self.readers("Call")}
-        return [next((line for line in (head, *self.helpers(head)) if (line.file, line.function) in calling), head)]
+        way = [head, *self.helpers(head)]
+        return [next((line for line in way if (line.file, line.function) in calling), way[-1])]
 
     def handler(self, method: str) -> list[Line]:
         """The handler of a method such as "KVServer.Get", and the functions that pass operations to Start."""
         functions = self.source.functions(method.rpartition(".")[2])
         heads = [head for function, head in functions if function not in self._of_clerk][:1]
-        starts = self.readers("Start")
+        starts = sorted(self.readers("Start"), key=lambda line: not any(self.way_from(head, line) for head in heads))
         is_in_handler = any(start.function == head.function for start in starts for head in heads)
         return heads if is_in_handler else heads + starts[:1]
 
@@ -45,6 +46,17 @@ class ServicePlaces(CallGraph):
     def trimming(self) -> list[Line]:
         """The functions that decide to make a snapshot."""
         return distinct([*self.first_readers("RaftStateSize"), self._receiver()])
+
+    def polling(self) -> list[Line]:
+        """The line at which a server of a sharded service asks the controller."""
+        return self._outside_clerk(self.readers("Query"))[:1]
+
+    def calls_of_server(self) -> list[Line]:
+        """The lines at which a server of a sharded service makes an end, to call another group."""
+        return self._outside_clerk(self.readers("make_end"))
+
+    def _outside_clerk(self, lines: list[Line]) -> list[Line]:
+        return [line for line in lines if self._of_clerk.isdisjoint(self.source.functions_at(line))]
 
     def first_readers(self, *attributes: str) -> list[Line]:
         """The first line that reads each attribute, if one does."""

@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import labgob
+from labrpc.harness.command_summary import MAX_SHOWN
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab3.places import ServicePlaces
 from labwatch import journal as j
@@ -73,7 +74,7 @@ class ServiceIndex:
                 self._of_clerks[call.clerk].append(call.operation)
             self._calls[id(call.operation)].append(call)
         self.operations = [calls[0].operation for calls in self._calls.values()]  # also those outside the history
-        self._values = {o.value: _words(o.value) for o in self.operations if o.kind != "Get" and o.value}
+        self._values = {o.value: _words(o.value[:MAX_SHOWN]) for o in self.operations if o.kind != "Get" and o.value}
 
         self._entries: dict[int, list[Entry]] = defaultdict(list)  # by the id of an operation
         by_index: dict[int, list[Entry]] = defaultdict(list)

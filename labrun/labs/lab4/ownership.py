@@ -29,7 +29,7 @@ Sighting = tuple[float, int, Sequence[int]]  # a time (s) at which a configurati
 def describe_ownership(trial: Trial, journal: j.Journal, evidence: Mapping[str, Any]) -> dict[str, Any]:
     """Return a row with the configurations' numbers, and a row for each shard. Mark the shard of a key in question."""
     controller = next(iter(journal.groups), range(0))
-    configs = _configurations(trial.controller_history, configs_in_replies(journal.events, controller))
+    configs = configurations(trial.controller_history, configs_in_replies(journal.events, controller))
     key = _key_in_question(trial, evidence["history"])
     rows = [{"name": "configuration", "values": [(time, str(number)) for time, number, _ in configs]}]
     for shard in range(NShards):
@@ -50,7 +50,7 @@ def _name_of(gid: int) -> str:
     return f"group {gid}" if gid else "no group"
 
 
-def _configurations(history: Sequence[ControllerOperation], replies: Iterator[Sighting]) -> list[Sighting]:
+def configurations(history: Sequence[ControllerOperation], replies: Iterator[Sighting]) -> list[Sighting]:
     """Return the configurations in order, each with the first time at which it is known to exist, and gids or ()."""
     changes = sorted(operation.returned for operation in history if operation.kind != "Query")
     sightings: list[Sighting] = [(0.0, 0, [0] * NShards), *replies]

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
-from labrun.labs.lab3.diagnoses import commands, operations, service_progress, service_results, stages
+from labrun.labs.lab3.diagnoses import commands, operations, service_progress, service_results, stages, unwritten
 from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
@@ -41,6 +41,7 @@ DETECTORS: list[Detector[ServiceTrial]] = [
     *only_if(lambda trial: trial.evidence.journal.dropped, *of_raft(raft.traffic.flood)),
     circumstances.incomplete_journal,
     *general.PITFALLS,
+    *of_service(unwritten.unwritten_part),
     *general.DEFECTS,
     locks.call_with_lock_held,
     *of_service(commands.changed_command),

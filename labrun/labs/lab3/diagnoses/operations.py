@@ -121,6 +121,8 @@ def changes_of_service(state: StateIndex[Any], server: int, key: str, until: flo
     """The changes that may concern a key. A constructor begins with an empty table, also if it then restores data."""
     changes = [c for c in state.recording.changes_until(until) if c.owner.identity == ("service", server)]
     changes = [c for c in changes if Key(key) in c.path or {type(c.old), type(c.new)} & {dict, Object, tuple}]
+    if tables := {c.field for c in state.recording.changes if c.owner.part == "service" and _is_store(c)}:
+        changes = [change for change in changes if change.field in tables]  # not the copies in commands and results
     restored = {(c.owner, c.field): c for c in changes if c.is_initial}
     restored |= {(c.owner, c.field): c for c in changes if c.is_initial and values_for(c, key)}
     return [change for change in changes if not change.is_initial or change in restored.values()]
@@ -173,6 +175,14 @@ def follow(state: State, service: ServiceIndex, operation: Operation, server: in
             yield from last_decisions(state, last)
         facts = _facts_of_clerk(state, last, with_decision=not is_regular)
         yield from (replace(fact, owner=f"client {operation.client}") for fact in facts)
+
+
+def decision_to_execute(service: ServiceIndex, operation: Operation, server: int) -> list[Fact]:
+    """A server's decision whether to execute the last entry of an operation, and the change that has led to it."""
+    state, entries, answer = service.trial.state, service.applied_entries(operation), service.answer(operation)
+    if state is None or not entries:
+        return []
+    return list(_execution(state, server, entries[-1].index, _numbers_in(answer) if answer else set()))
 
 
 def last_decisions(state: StateIndex[Any], call: ClerkCall) -> Iterator[Fact]:
@@ -234,7 +244,7 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
     """
     changes, decisions = _handling(state, server, index)
     stores = [change for change in changes if _is_store(change)]
-    if decision := _decision_to_execute(state, decisions, stores):
+    if decision := _decisive_guard(state, decisions, stores):
         yield state.decided(decision, f"received entry {index}; ")
         if last_input := _last_input(state, decision, numbers):
             yield state.fact(last_input)
@@ -244,7 +254,7 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
         yield from state.facts(change for change in changes if len(change.path) > 1)
 
 
-def _decision_to_execute(state: State, decisions: list[Decision], stores: list[Change]) -> Decision | None:
+def _decisive_guard(state: State, decisions: list[Decision], stores: list[Change]) -> Decision | None:
     """Choose the decision that best explains why a service has made `stores` for an entry, or has made none."""
     needed_outcomes = _guards_of_stores(state)
     guards = [decision for decision in decisions if decision.line.location in needed_outcomes]
@@ -283,8 +293,8 @@ def _last_input(state: State, decision: Decision, numbers: set[int]) -> Change |
     for change in reversed(state.between(decision.owner, variables, 0.0, decision.time)):
         if state.position[change] >= decision.changes or is_constant(change):
             continue
-        keys = (step for step in change.path if not isinstance(step, str))
-        if all(key.value in numbers for key in keys):
+        keys = [step for step in change.path if not isinstance(step, str)]
+        if isinstance(change.new, dict) or all(key.value in numbers for key in keys[-1:]):
             return change
     return None
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
@@ -11,8 +10,6 @@ from kvraft._harness.operation import Operation
 from labrpc.harness.wording import describe_fields
 from labrun.labs.lab3.service_index import ServiceIndex, fields_of
 from labwatch.findings.finding import Finding
-
-KIND_FIELD = re.compile(r"(op|operation|kind|type|method)$", re.IGNORECASE)  # a kind may be sent as a number
 
 
 def looks_repeated(service: ServiceIndex, operation: Operation) -> Iterator[Finding]:
@@ -49,11 +46,7 @@ def _reused_identity(service: ServiceIndex, operation: Operation) -> Iterator[Fi
 def _identity(request: bytes, operation: Operation) -> dict[str, Any]:
     """The fields of a request that can identify it: all but the operation's kind, key and value."""
     content = [operation.kind, operation.kind.lower(), operation.kind.upper(), operation.key, operation.value]
-    return {
-        name: value
-        for name, value in fields_of(request).items()
-        if value not in content and not KIND_FIELD.search(name)
-    }
+    return {name: value for name, value in fields_of(request).items() if value not in content}
 
 
 def _numbers_gets(service: ServiceIndex) -> bool:

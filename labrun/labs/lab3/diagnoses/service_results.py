@@ -11,7 +11,9 @@ from kvraft._harness.clerk_calls import MAX_CLERK_CALLS
 from kvraft._harness.contradictions import Contradiction, first_contradiction
 from kvraft._harness.operation import Operation
 from labrpc.harness.wording import describe_fields, short_repr, time_of
+from labrun.labs.lab3.diagnoses.operations import decision_to_execute, effects_of
 from labrun.labs.lab3.diagnoses.request_numbers import looks_repeated
+from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
 from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 
@@ -59,7 +61,7 @@ def contradicted_get(service: ServiceIndex) -> Iterator[Finding]:
     explanations = {
         executed_twice: "executed twice",
         _one_entry_executed_twice: "executed twice",
-        _write_not_committed: "answers early",
+        write_not_committed: "answers early",
         _reused_number: "looks repeated",
         _get_answered_early: "answers early",
         _repeated_get_has_no_result: "repeated Get has no result",
@@ -68,6 +70,12 @@ def contradicted_get(service: ServiceIndex) -> Iterator[Finding]:
     if service.shows_operations():
         for explain, kind in explanations.items():
             yield from (replace(found, kind=found.kind or kind) for found in explain(service, contradiction))
+    harm = "was executed twice" if contradiction.kind == "repeated" else "has lost its effect"
+    write = service.lost_write(contradiction) or contradiction.write
+    if contradiction.kind == "repeated" or service.lost_write(contradiction):
+        yield from _with_lost_field(service, f"{write.as_call} {harm}", "lost in a snapshot")
+    if contradiction.kind == "repeated":
+        yield replace(_repetition_has_passed(service, contradiction, f"{write.as_call} {harm}"), kind="executed twice")
     if not service.has_failed_with(contradiction):
         yield Finding(str(contradiction))
 
@@ -89,16 +97,27 @@ def executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Itera
     answer = service.answer(contradiction.get)
     for server in sorted(service.trial.servers, key=lambda server: answer is None or server != answer.server):
         for restored in _restored_snapshots(service, server, range(first.index, last.index)):
+            yield from _with_lost_field(
+                service, f"{write.as_call} was executed twice", "executed again after a snapshot"
+            )
             yield Finding(
                 f"{said}, and in between, {restored}",
                 "do servers recognise a repeated operation, and do they restore the table for that from the snapshot?",
                 kind="executed again after a snapshot",
                 places=[*service.places.applying(), *service.places.first_readers("Encode", "Decode")],
             )
-    yield Finding(
-        said,
-        "do servers recognise a repeated operation when it comes out of applyCh, and execute it once?",
-        places=service.places.applying(),
+    yield _repetition_has_passed(service, contradiction, said)
+
+
+def _repetition_has_passed(service: ServiceIndex, contradiction: Contradiction, observation: str) -> Finding:
+    answer = service.answer(contradiction.get)
+    server = answer.server if answer and answer.server in service.trial.numbers else service.trial.numbers[0]
+    facts = decision_to_execute(service, contradiction.write, server)
+    return Finding(
+        observation,
+        "does every server recognise a repeated operation when it comes out of applyCh, even an old one?",
+        places=[fact.stack[0] for fact in facts if fact.stack] or service.places.applying(),
+        facts=facts,
     )
 
 
@@ -125,6 +144,11 @@ def _one_entry_executed_twice(service: ServiceIndex, contradiction: Contradictio
     )
 
 
+def _with_lost_field(service: ServiceIndex, observation: str, kind: str) -> Iterator[Finding]:
+    if loss := lost_in_snapshot(service):
+        yield replace(loss, observation=f"{observation}; {loss.observation}", kind=kind)
+
+
 def _restored_snapshots(service: ServiceIndex, server: int, indices: range) -> Iterator[str]:
     """Describe each time that a server received a snapshot, or restarted with one, that ends at one of some indices."""
     known = service.trial.servers[server]
@@ -139,7 +163,7 @@ def _restored_snapshots(service: ServiceIndex, server: int, indices: range) -> I
             yield f"server {server} restarted with a snapshot (up to index {index}, {time_of(start)})"
 
 
-def _write_not_committed(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
+def write_not_committed(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:
     """A write returned although no server had applied it, and a later Get lacks its effect or shows it late."""
     write = contradiction.write if contradiction.kind == "reordered" else service.lost_write(contradiction)
     if write is not None and not _is_committed(service, write):
@@ -317,6 +341,7 @@ def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) ->
         )
     restored = next(_restored_snapshots(service, server, range(entry.index, max(reached, entry.index) + 1)), "")
     if restored:
+        yield from _with_lost_field(service, f"the effect of {write.as_call} is lost", "write lost in a snapshot")
         executes = "" if server in by_server or server not in entry.applied else f"did server {server} execute it, "
         yield Finding(
             f"{said}, and {restored}",
@@ -330,9 +355,12 @@ def _write_had_no_effect(service: ServiceIndex, contradiction: Contradiction) ->
             "not",
             "does every server execute all that comes out of applyCh?",
             kind="follower does not execute",
+            facts=decision_to_execute(service, write, server),
             places=service.places.applying(),
         )
-    yield Finding(said, places=service.places.applying())
+    effects = effects_of(service.trial.state, server, write, answer.ended) if service.trial.state else ()
+    facts = [fact for fact, _ in effects][-1:] or decision_to_execute(service, write, server)
+    yield Finding(said, places=service.places.applying(), facts=facts)
 
 
 def _servers_that_showed(service: ServiceIndex, write: Operation) -> set[int]:

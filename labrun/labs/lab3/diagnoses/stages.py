@@ -139,7 +139,6 @@ def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
             f"{hang.phase.leader} led",
             "does it try every server, also after a timeout?",
             places=[*hang.clerk, *(helper for line in hang.clerk for helper in hang.service.places.helpers(line))],
-            facts=hang.facts,
         )
 
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
-from labrun.labs.lab3.diagnoses import commands, of_raft, of_service, service_progress
-from labrun.labs.lab4.diagnoses import hangs, histories, results
+from labrun.labs.lab3.diagnoses import commands, of_raft, of_service, service_progress, unwritten
+from labrun.labs.lab4.diagnoses import configurations, hangs, histories, results
 from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
@@ -23,6 +23,7 @@ DETECTORS: list[Detector[ShardedTrial]] = [
     *general.WITHOUT_JOURNAL,
     circumstances.incomplete_journal,
     *general.PITFALLS,
+    *in_each_group(*of_service(unwritten.unwritten_part)),
     *general.DEFECTS,
     locks.call_with_lock_held,
     *in_each_group(commands.changed_in_log, *of_raft(*raft.MISTAKES)),
@@ -30,9 +31,8 @@ DETECTORS: list[Detector[ShardedTrial]] = [
     *general.WAITS,
     *only_if(has_stalled, locks.call_blocks_handlers),
     *in_each_group(*general.DISTORTIONS),
-    *only_if(histories.has_failed_by_controller_history, histories.wrong_controller_history),
     results.saved_too_much,
-    results.wrong_configuration,
+    configurations.wrong_configuration,
     results.wrong_result,
     hangs.hanging_operation,
 ]

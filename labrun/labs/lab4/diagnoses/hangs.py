@@ -8,32 +8,33 @@ The failure's message already has the key's owner and its answers (shardkv/_harn
 
 from __future__ import annotations
 
-from collections import defaultdict
+import math
 from collections.abc import Iterator
 from dataclasses import replace
-from itertools import chain, islice
-from typing import TYPE_CHECKING, cast
+from itertools import islice
+from typing import TYPE_CHECKING
 
-from labrpc.harness.wording import counted, joined, time_of
+from kvraft._harness.operation import Operation
+from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses.log_stages import has_entry_of_its_term
 from labrun.labs.lab3.diagnoses import stages
-from labrun.labs.lab3.diagnoses.operations import last_decisions
-from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial, configurations_in
-from labrun.labs.lab4.ownership import configs_in_replies
+from labrun.labs.lab3.diagnoses.operations import effects_of
+from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
+from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay, Transfer
+from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STALL, Finding, detects, first_missing
 from labwatch.findings.state_index import StateIndex, quote_request, quote_sent
 from labwatch.groups import in_group
 from labwatch.state.recording import Owner
-from labwatch.state.values import Object, path_text
 from labwatch.trial_model import Call
 from labwatch.views.narrator import fields_of_reply
+from shardkv.api import key2shard
 
 if TYPE_CHECKING:
     from shardkv._harness.hangs import Hang
 
 LATELY = 5.0  # s before the failure, in which a group that still tries to move a shard has made a Call
-MAX_LINKS = 3  # pairs of groups whose Calls are described
 
 
 @detects("hanging operation", STALL)
@@ -54,7 +55,8 @@ def hanging_operation(trial: ShardedTrial) -> Iterator[Finding]:
         serving = [group for group in groups if group.serves_shards]
         for group in serving:  # a group that refuses all requests gets no new entry from them
             yield from missing_in(group, first_missing([has_entry_of_its_term], views[group].phase))
-        yield from _shard_has_not_arrived(trial, serving, hang.config.Num, views[groups[0]])
+        if hang.operation and groups[0].serves_shards and _is_answered(views[groups[0]]):
+            yield from _shard_has_stopped(trial, ShardWay(trial, hang.operation.key), views[groups[0]], groups[0])
     of_clerk = first_missing(stages.OF_CLERK, views[groups[0]])
     if of_clerk and groups[0].serves_shards and not views[groups[0]].calls:
         of_clerk = replace(
@@ -63,51 +65,120 @@ def hanging_operation(trial: ShardedTrial) -> Iterator[Finding]:
     yield from missing_in(groups[0], of_clerk)
 
 
-def _shard_has_not_arrived(
-    trial: ShardedTrial, groups: list[GroupTrial], newest: int, of_owner: stages.Hang
+def _is_answered(of_owner: stages.Hang) -> bool:
+    """Whether the owner answers the clerk, so that neither the clerk's search nor a silent handler is the reason."""
+    return any(call.reply is not None for call in of_owner.calls)
+
+
+def _shard_has_stopped(
+    trial: ShardedTrial, way: ShardWay, of_owner: stages.Hang, owner: GroupTrial
 ) -> Iterator[Finding]:
-    """A group has not got the newest configuration, or the groups still try to move a shard, or never have."""
-    links = _calls_between_groups(trial)
-    current = [calls for calls in links if (calls[-1].returned or trial.end) > trial.end - LATELY][:MAX_LINKS]
-    fetched = {group: _newest_fetched(trial, group) for group in groups if group.leader is not None}
-    behind = [f"{group.name} last fetched number {number}" for group, number in fetched.items() if number < newest]
-    said = [f"the newest configuration is {newest}, but {joined(behind)}"] if behind else []
-    if current:
-        said.append(f"the groups still call each other: {'; '.join(_describe_link(trial, calls) for calls in current)}")
-    elif behind and links:
-        said.append(f"the last Call between groups: {_describe_link(trial, links[0][-1:])}")
-    elif not links and not behind and newest > 1 and of_owner.to_leader:
-        said.append(f"the controller has sent configuration {newest} to all groups, and no group has called another")
-    facts: list[Fact] = []
-    if state := trial.state:  # each group's first fact comes first, and its second one last
-        of_groups = [_configuration_of(state, group, newest) for group in groups]
-        facts += chain(
-            *(islice(each, 1) for each in of_groups),
-            *(islice(last_decisions(state, call), 1) for call in of_owner.to_leader[-1:]),
-            *(_decision_of_handler(state, _most_telling(trial, calls)) for calls in current),
-            *(islice(each, 1) for each in of_groups),
+    """Follow the shard from the group that last served it, and say where it has stopped."""
+    if not way.fetched(owner):
+        yield Finding(
+            f"{owner.name} owns shard {way.shard}, and never got a configuration from the controller",
+            "does a thread of its leader ask for the next configuration, and pass it through the log?",
+            places=owner.service.places.polling(),
         )
-    if said:
-        places = [] if current else groups[0].service.places.readers("Query")[:1]
-        yield Finding("; ".join(said), places=places, facts=facts)
-    of_owner.facts = [*of_owner.facts, *facts]
+    history = trial.evidence.harness.history
+    finished = [each for each in history if key2shard(each.key) == way.shard and each.returned < math.inf]
+    writes = [each for each in finished if each.kind != "Get" and each.value]
+    transfers = way.transfers(writes[-1]) if writes else []
+    answer = owner.service.answer(finished[-1]) if finished else None
+    moves = way.moves
+    if answer:  # leave out the moves that had brought the shard to this group
+        earlier = (m.number for m in moves if m.new is way.group_of(answer.server) and m.time < answer.ended)
+        last_arrival = max(earlier, default=0)
+        moves = [move for move in moves if move.number > last_arrival]
+
+    for group in trial.shard_groups:
+        if loss := lost_in_snapshot(group.service):
+            place = moves[-1] if moves else f"{owner.name} owns shard {way.shard}"
+            yield replace(loss, observation=f"{place}; in {group.name}, {loss.observation}")
+
+    arrival = None
+    for move in moves:
+        yield from _configuration_is_missing(trial, way, move)
+        since = max(move.time, arrival.time if arrival else 0.0)
+        arrival = next((each for each in transfers if each.receiver is move.new and each.time >= since), None)
+        if arrival is None and (writes or move is moves[-1]):
+            yield _not_sent(trial, way, move)
+    if arrival:
+        state = trial.state
+        yield Finding(
+            f"{moves[-1]}, and {arrival}, but that group still refuses the key",
+            "does the group install the shard through its log, and then serve it?",
+            facts=[*_after_arrival(state, owner, writes[-1], arrival), *of_owner.facts] if state else (),
+        )
 
 
-def _newest_fetched(trial: ShardedTrial, group: GroupTrial) -> int:
-    """The number of the newest configuration in the controller's replies to a group's servers."""
-    replies = [call.ended for call in trial.calls.values() if call.ended and call.sent.server in group.numbers]
-    return max((number for _, number, _ in configs_in_replies(replies, next(iter(trial.of_groups)))), default=0)
+def _configuration_is_missing(trial: ShardedTrial, way: ShardWay, move: Move) -> Iterator[Finding]:
+    """One of the two groups has skipped a configuration, or has stopped at an earlier one."""
+    for group in sorted((move.old, move.new), key=lambda group: max(way.fetched(group), default=0)):
+        fetched = way.fetched(group)
+        newest = max(fetched, default=0)
+        places = group.service.places.polling()
+        if skipped := set(range(1, newest)) - fetched:
+            observation = f"{move}, and {group.name} fetched number {newest}, but never number {min(skipped)}"
+            yield Finding(observation, "does a group take the configurations one at a time?", places=places)
+        if newest >= move.number or group.leader is None:
+            continue
+        observation = f"{move}, but {group.name} fetched " + (f"none after number {newest}" if newest else "none")
+        if calls := way.calls_of(group, since=trial.end - LATELY):
+            yield _still_calling(trial, observation, calls)
+        facts = list(_why_no_query(trial.state, group)) if trial.state else []
+        question = "what does the group wait for before it takes the next one, and which line should end that wait?"
+        yield Finding(observation, question, places=places, facts=facts)
 
 
-def _calls_between_groups(trial: ShardedTrial) -> list[list[Call]]:
-    """The Calls of each method from one group for shards to another. The list with the last Call comes first."""
-    serving = {server for group in trial.shard_groups for server in group.numbers}
-    links: dict[object, list[Call]] = defaultdict(list)
-    for call in trial.calls.values():
-        sent = call.sent
-        if {sent.server, sent.to} <= serving and sent.to not in trial.group_of(sent.server):
-            links[trial.group_of(sent.server), trial.group_of(sent.to), sent.request.method].append(call)
-    return sorted(links.values(), key=lambda calls: -calls[-1].sent.number)
+def _not_sent(trial: ShardedTrial, way: ShardWay, move: Move) -> Finding:
+    """Both groups have fetched a configuration, and the shard has not travelled."""
+    calls = way.calls_of(move.old, move.new, since=move.time)
+    if (newest := max(way.fetched(move.new), default=0)) > move.number + 1:
+        return Finding(
+            f"{move}, and no message took it there, but {move.new.name} has gone on to fetch number {newest}",
+            "does a group wait for all shards of one configuration before it takes the next one?",
+            places=move.new.service.places.polling(),
+        )
+    if calls and calls[-1].sent.time > trial.end - LATELY:
+        return _still_calling(trial, str(move), calls)
+    sites = move.new.service.places.calls_of_server()
+    if not sites and not way.calls_of():
+        return Finding(f"{move}, and no group has called another: next, write an RPC that moves the data of a shard")
+    since = calls[-1].sent.time if calls else move.time
+    facts: list[Fact] = []
+    for group in (move.new, move.old):
+        if trial.state and group.leader is not None:
+            facts += islice(trial.state.stalled(_leader_of(group), sites, trial.end - LATELY), 2)
+    return Finding(
+        f"{move}; both fetched it, but neither has called the other since {since:.3f} s",
+        "does each new leader retry the move until it is done, with the servers that the old owner had before it left?",
+        places=sites[:1],
+        facts=facts,
+    )
+
+
+def _still_calling(trial: ShardedTrial, observation: str, calls: list[Call]) -> Finding:
+    call = _most_telling(trial, calls)
+    sent = call.sent
+    if call.delivered:
+        result = f"answered {fields_of_reply(call)}"
+    else:
+        result = "gave no reply" if call.lost else "has not answered"
+    return Finding(
+        f"{observation}; {trial.name_of_group(sent.server)} still sent {quote_sent(sent)} at {time_of(sent)}, and "
+        f"server {sent.to} of {trial.name_of_group(sent.to)} {result}",
+        "is that answer right, and does the sender act on it?",
+        places=[trial.source.head(sent.method_name)],
+        facts=list(_decision_of_handler(trial.state, call)) if trial.state else (),
+    )
+
+
+def _after_arrival(state: StateIndex[Call], group: GroupTrial, write: Operation, arrival: Transfer) -> Iterator[Fact]:
+    """The line at which a group's leader has stored a shard that arrived, or else the decision of the handler."""
+    effects = effects_of(state, group.leader, write, state.end) if group.leader is not None else ()
+    stored = [fact for fact, _ in effects if fact.time >= arrival.time]
+    yield from stored[-1:] or _decision_of_handler(state, arrival.call)
 
 
 def _most_telling(trial: ShardedTrial, calls: list[Call]) -> Call:
@@ -115,21 +186,6 @@ def _most_telling(trial: ShardedTrial, calls: list[Call]) -> Call:
     leader = trial.of_groups[trial.group_of(calls[-1].sent.to)].leader
     recent = (call for call in reversed(calls) if call.sent.time > trial.end - LATELY)
     return next((call for call in recent if call.sent.to == leader and call.delivered), calls[-1])
-
-
-def _describe_link(trial: ShardedTrial, calls: list[Call]) -> str:
-    call = _most_telling(trial, calls)
-    sent = call.sent
-    if call.delivered:
-        result = f"answered {fields_of_reply(call)}"
-    else:
-        result = "gave no reply" if call.lost else "has not answered"
-    count = sum(other.sent.time > trial.end - LATELY for other in calls)
-    again = f" ({counted(count, 'such Call')} in the last {LATELY:g} s)" if count > 1 else ""
-    return (
-        f"{trial.name_of_group(sent.server)} sent {quote_sent(sent)} to {trial.name_of_group(sent.to)} at "
-        f"{time_of(sent)}{again}, and server {sent.to} {result}"
-    )
 
 
 def _decision_of_handler(state: StateIndex[Call], call: Call) -> Iterator[Fact]:
@@ -141,24 +197,10 @@ def _decision_of_handler(state: StateIndex[Call], call: Call) -> Iterator[Fact]:
             yield state.decided(own[-1], f"got {quote_request(call)}; ")
 
 
-def _configuration_of(state: StateIndex[Call], group: GroupTrial, newest: int) -> Iterator[Fact]:
-    """The configuration that a group's leader has reached; if it is not the newest, the condition that keeps it."""
-    if group.leader is None:
-        return
-    owner = Owner("service", group.leader, group.live[group.leader])
-    fields = Object("", state.fields(owner, state.position_at(state.end)))
-    found = {
-        path: cast(int, config.fields["Num"])
-        for path, config in configurations_in((), fields)
-        if all(isinstance(step, str) for step in path)  # not in a list or dict, which may keep other ones
-    }
-    if not found:
-        return
-    path = max(found, key=found.__getitem__)
-    changes = [c for c in state.changes[owner] if c.path == (*path, "Num")[: len(c.path)] and c.time <= state.end]
-    text = f"leads {group.name}, and has configuration {found[path]} in {path_text(path)}"
-    yield replace(state.fact(changes[-1]), text=text, callers=0)
-    if found[path] < newest:
-        since = state.end - LATELY
-        yield from state.stalled(owner, state.source.reads("Query"), since)
-        yield from state.unchanged(owner, tuple(map(str, path)), since)
+def _why_no_query(state: StateIndex[Call], group: GroupTrial) -> Iterator[Fact]:
+    return state.stalled(_leader_of(group), group.service.places.polling(), state.end - LATELY)
+
+
+def _leader_of(group: GroupTrial) -> Owner:
+    assert group.leader is not None
+    return Owner("service", group.leader, group.live[group.leader])

@@ -10,22 +10,12 @@ from collections.abc import Iterator
 from kvraft._harness.history import SHORT_SEARCH, judge
 from labrun.labs.lab4.diagnoses.sharded_trial import ShardedTrial
 from labwatch.findings.finding import DEFECT, Finding, detects
-from shardctrler._harness.invariants import Violation, violations
+from shardctrler._harness.invariants import violations
 
 
-def _first_violation(trial: ShardedTrial) -> Violation | None:
-    return next(violations(trial.evidence.harness.controller_history), None)
-
-
-def has_failed_by_controller_history(trial: ShardedTrial) -> bool:
-    """Whether a hunt's check of the controller's invariants has ended the trial."""
-    violation, error = _first_violation(trial), trial.evidence.error
-    return violation is not None and error is not None and violation.message in error.text
-
-
-@detects("wrong history of the controller", DEFECT, explains=("wrong configuration",))
+@detects("wrong history of the controller", DEFECT)
 def wrong_controller_history(trial: ShardedTrial) -> Iterator[Finding]:
-    if violation := _first_violation(trial):
+    if violation := next(violations(trial.evidence.harness.controller_history), None):
         yield Finding(f"{violation.message}: {violation.facts}", certainty="proved")
 
 
