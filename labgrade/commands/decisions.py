@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Collection, Sequence
 
 from labgrade.base.errors import GradingError
+from labgrade.base.spelling import letters
 from labgrade.commands.grade import return_class
 from labgrade.platforms.common import NOT_HANDED_IN, Status
 from labgrade.platforms.gradescope import Submitter
@@ -34,6 +35,8 @@ def find_stored(folder: GradesFolder, texts: Sequence[str], roster: Roster | Non
         name = text if text in known else find(text, counting, matches)
         if name not in known:
             name = find(text, known.values(), match(known.values(), roster))
+        if name not in known and letters(text) in matches.whole_names:
+            raise GradingError(f"{one_line(text)} has no submission: name the file after this student, and `grade` it")
         if name not in known:
             raise GradingError(
                 f"there is no submission {one_line(text)} in {folder.out}; there are {listed(list(known))}"

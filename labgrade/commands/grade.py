@@ -78,10 +78,10 @@ def grade_class(
         print(f"stopped. The same `grade` command goes on with what is left in {out}", file=sys.stderr)
         raise
     news = _follow_class_list(graded_class)
-    results = _publish(graded_class)
+    results = _publish(graded_class, folder)
     shown_rows = {graded.name for graded in (batch.graded if folder.anew else graded_class)}
     table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
-    print(*news, *table, *return_grades(out, results, scores), sep="\n")
+    print(*news, *table, *return_grades(out, results, scores, is_answer=folder.anew), sep="\n")
     print(f"in {shown_path(out)}: index.html, grades.csv, grades.json, and a folder for each submission")
 
 
@@ -98,8 +98,9 @@ def prepare_regrade(stored: Submission, read: NameReader, roster: Roster | None,
     """Examine a submission's files as they are now, and apply `--file`. Raises GradingError."""
     s = examine_again(stored, read)
     if s is not None:
-        receipt = read_receipts([s.path]).get(s.path, s.receipt)
-        s = by_todays_rules(with_receipt(s, receipt))
+        if s.receipt is None or s.receipt.problem:  # otherwise only `grade` can tell whether this export is the newest
+            s = with_receipt(s, read_receipts([s.path]).get(s.path, s.receipt))
+        s = by_todays_rules(s)
     elif file:
         s = stored
     else:
@@ -156,8 +157,10 @@ def return_class(
     graded_class = open_class(folder, grading, tests, roster)
     if is_current:
         _trust_class_list(graded_class)
-    notes = [*graded_class.news, *_notes_on_class_list(graded_class), *_follow_class_list(graded_class)]
-    print(*notes, *return_grades(out, _publish(graded_class), scores), sep="\n")
+    is_answer = bool(changed) and not is_current
+    about_list = [] if is_answer else _notes_on_class_list(graded_class)
+    notes = [*graded_class.news, *about_list, *_follow_class_list(graded_class)]
+    print(*notes, *return_grades(out, _publish(graded_class, folder), scores, is_answer=is_answer), sep="\n")
 
 
 def _results_of_first_release(out: Path, roster: Roster | None) -> ClassResults:
@@ -191,10 +194,11 @@ def _follow_class_list(graded_class: GradedClass) -> list[str]:
     return news
 
 
-def _publish(graded_class: GradedClass) -> ClassResults:
+def _publish(graded_class: GradedClass, folder: GradesFolder) -> ClassResults:
     grades = {g.name: g for g in publish(graded_class)}
     submissions = {name: graded_class.submissions[name].submission for name in grades}
-    return ClassResults(graded_class.grading, submissions, grades, graded_class.roster, graded_class.matches)
+    question = folder.export_order.question(folder.out)
+    return ClassResults(graded_class.grading, submissions, grades, graded_class.roster, graded_class.matches, question)
 
 
 def _trust_class_list(graded_class: GradedClass) -> None:

@@ -78,7 +78,7 @@ class Canvas(Platform):
         return bool(table.points_possible or ({"ID", "Section"} <= titles and {"SIS User ID", "SIS Login ID"} & titles))
 
     def is_test_student(self, name: str) -> bool:
-        return name in ("Student, Test", "Test Student")  # the second from two columns
+        return name in ("Student, Test", "Test Student", "studenttest")  # in one column, in two, and in a file's name
 
     def score_columns(self, table: ClassList, assignment: str) -> tuple[list[int], list[int]]:
         columns = [c for c, title in enumerate(table.titles) if ASSIGNMENT_NUMBER.search(title)]

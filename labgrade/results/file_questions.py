@@ -1,7 +1,8 @@
 """Ask the staff before a choice between files costs a student points.
 
 No rule can tell a student's work from a backup in every layout. So the grader runs the file in the documented place.
-If that file gets all points for its tests, another file could not do better. Otherwise the staff decides.
+If that file gets all points for its tests, another file could not do better. Otherwise the staff decides, and
+also if the other file has come with a later download.
 """
 
 from __future__ import annotations
@@ -52,7 +53,8 @@ def question_after_trials(s: Submission, pieces: Iterable[Piece], out: str) -> s
     if not doubts:
         return ""
     answer = f"Confirm with `accept {out} {s.name}`, or choose with `regrade {out} {s.name} --file FILE`"
-    return f"it has lost points, and {doubts}. {answer}"
+    reason = "a later download has added files to its folder" if s.has_newer_rival else "it has lost points"
+    return f"{reason}, and {doubts}. {answer}"
 
 
 def _uploaded_names(s: Submission, names: Iterable[str]) -> list[str]:

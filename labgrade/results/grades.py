@@ -25,6 +25,7 @@ from labgrade.base.policy import Grading
 from labgrade.results.file_questions import describe_doubt, doubtful_work, question_after_trials, question_before_trials
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.outdated_results import CHANGED
+from labgrade.store.resubmissions import before_repair
 from labgrade.store.trial_results import Graded
 from labgrade.students.lateness import why_lateness_is_open
 from labgrade.students.open_questions import open_question
@@ -205,11 +206,13 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
 
 
 def pieces_in_question(s: Submission, g: Grade, grading: Grading) -> list[Piece]:
-    """Return the pieces whose tests have lost points, and for which another choice of files might have earned them."""
+    """Return the pieces for which another choice of files might have given other points."""
     if not g.choices or g.reason or not is_finished(g):
         return []
     hunted_parts = {found.part for found in g.hunted if found.cost}
     losses = {t.test: t.part for t in g.tests if t.score < t.max_score or t.part in hunted_parts}
+    if s.has_newer_rival:  # the student's last attempt may be worse
+        losses = {t.test: t.part for t in g.tests}
     return list(doubtful_work(s, grading.pieces_of(losses))) if losses else []
 
 
@@ -229,6 +232,9 @@ def why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     if graded.outdated == CHANGED and s.is_from_staff:
         command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
         return f"{one_line(shown_path(s.path))} has changed since you chose it. Name the right file with `{command}`"
+    if graded.outdated == CHANGED and before_repair(s, graded_class.out):
+        command = f"regrade {shlex.quote(out)} {s.name}"
+        return f"{one_line(shown_path(s.path))} has changed again. If that undid a repair, repeat it. Run `{command}`"
     if graded.outdated:
         return f"{graded.outdated} since it was graded. Run `grade` again"
     if question := graded_class.question_about_list or open_question(s, graded_class.matches, shlex.quote(out)):
@@ -421,7 +427,7 @@ def _failures(records: Sequence[Record]) -> Iterable[Failure]:
             repeat=_for_students(first.repeat),
             cause=first.cause,
             causes=next((list(r.causes) for r in kind if r.causes), []),
-            code=next((r.code for r in kind if r.causes), ""),
+            code=next((r.code for r in kind if r.causes), first.code),
             log=first.log or "",
             picture=next((r.picture for r in kind if r.picture), ""),
         )

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
@@ -44,6 +44,7 @@ def describe_test(t: TestGrade, rule: str) -> list[str]:
         if failure.seeds:
             lines.append(f"    with {shown_seeds(failure.seeds)}")
         lines += [f"    {line}" for line in _how_to_repeat(failure)]
+    lines += [f"warning: {warning} (in {counted(count, 'trial')})" for warning, count in t.warnings.items()]
     return lines
 
 
@@ -141,7 +142,6 @@ def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
         if test in ("", t.test) and not g.reason:
             lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
             lines += [f"  {line}".rstrip() for line in describe_test(t, rule)]
-            lines += [f"  warning: {warning} (in {counted(n, 'trial')})" for warning, n in t.warnings.items()]
     if test:
         return lines
     for found in g.hunted:
@@ -206,16 +206,23 @@ class Agenda:
     missing: Sequence[Message] = ()
     similar: Sequence[Sequence[str]] = ()
     from_partners: Sequence[str] = ()  # scores that students get because of their group
+    settled: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by submission: remarks about chosen files
+
+    def remarks_on(self, g: Grade) -> list[str]:
+        """The remarks that a person should read, such as warnings."""
+        return [remark for remark in g.look if remark not in self.settled.get(g.name, ())]
+
+    def notes_on(self, g: Grade) -> list[str]:
+        """The remarks that need no action. If a choice of files matters, there is a question about it."""
+        notes = list(self.settled.get(g.name, ()))
+        if rules := unchecked_rules(g):
+            notes.append(f"not checked: {rules}")
+        return notes
 
 
 def agenda_lines(agenda: Agenda, grades: Sequence[Grade]) -> list[str]:
     """The agenda for the terminal, followed by the remarks on the grades."""
-    remarks = []
-    rule_notes = []
-    for grade in grades:
-        remarks += [f"{grade.name}: {remark}" for remark in grade.look]
-        if rules := unchecked_rules(grade):
-            rule_notes.append(f"{grade.name}: {rules}")
+    remarks = [f"{grade.name}: {remark}" for grade in grades for remark in agenda.remarks_on(grade)]
     messages = [f"{_address(message)}: {message.text}" for message in agenda.to_contact]
     sections = {
         "questions": agenda.questions,
@@ -224,13 +231,14 @@ def agenda_lines(agenda: Agenda, grades: Sequence[Grade]) -> list[str]:
         f"{counted(len(agenda.missing), 'student')} without a submission": list(map(_address, agenda.missing)),
         "the same code except for names, comments and layout": list(map(listed, agenda.similar)),
         "look at": remarks,
-        "rules of the paper that were not checked": rule_notes,
     }
     lines = []
     for title, items in sections.items():
         if items:
             lines += ["", f"{title}:"]
             lines += [f"  {item}" for item in items]
+    if notes := sum(len(agenda.notes_on(grade)) for grade in grades):
+        lines += ["", f"index.html also has {counted(notes, 'note')} on files and rules, for which you need not act"]
     return lines
 
 

@@ -21,7 +21,7 @@ from labgrade.results.texts import Agenda, agenda_lines, missing_submissions, sc
 from labgrade.store.folder_lock import mark_results_written
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
 from labgrade.students.lateness import questions_about_lateness
-from labgrade.students.matching import Matches
+from labgrade.students.matching import Matches, joined_names
 from labgrade.students.open_questions import questions_about_groups
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
@@ -29,7 +29,7 @@ from labgrade.students.student import Student
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import alike
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import counted, listed, shown_path
+from labrpc.harness.wording import counted, listed, one_line, shown_path
 
 
 @dataclass(frozen=True)
@@ -41,6 +41,7 @@ class ClassResults:
     grades: Mapping[str, Grade]
     roster: Roster | None
     matches: Matches
+    question_about_export: str = ""
 
     @property
     def final(self) -> list[Grade]:
@@ -57,10 +58,13 @@ class ClassResults:
         return {x: self.roster.cell(x.row, column.index) for x in self.roster.students if column.is_excused(x)}
 
 
-def return_grades(out: Path, results: ClassResults, before: WrittenScores | None = None) -> list[str]:
+def return_grades(
+    out: Path, results: ClassResults, before: WrittenScores | None = None, *, is_answer: bool = False
+) -> list[str]:
     """Write the files for students and platforms. Return the lines for the terminal. Raises GradingError.
 
-    `before` are the scores that the folder had when the command began.
+    `before` are the scores that the folder had when the command began. After an answer, the lines have only the
+    changes, the open questions and the uploads.
     """
     out = Path(shown_path(out))
     matches, grades = results.matches, list(results.grades.values())
@@ -78,6 +82,7 @@ def return_grades(out: Path, results: ClassResults, before: WrittenScores | None
             missing=missing_submissions(results.roster, matches, results.grading.syllabus.piece, results.excused),
             similar=[group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1],
             from_partners=scores_from_partners([g.name for g in grades if has_score(g)], matches),
+            settled={g.name: (*results.submissions[g.name].doubts, *g.choices) for g in grades if not g.reason},
         )
         if question := question_about_list(results.roster, out, results.grading):
             agenda = replace(agenda, questions=[f"no submission has a score yet: {question}"], missing=[])
@@ -91,7 +96,12 @@ def return_grades(out: Path, results: ClassResults, before: WrittenScores | None
     if agenda.questions:
         uploads.insert(0, f"answer {counted(len(agenda.questions), 'question')} above before you upload")
     changes = [f"  {line}" for line in describe_changes(before, read_scores(out, results.roster))]
-    return [*agenda_lines(agenda, grades), *(["", "changed scores:", *changes] if changes else []), "", *uploads]
+    lines = agenda_lines(Agenda(agenda.questions), []) if is_answer else agenda_lines(agenda, grades)
+    if changes:
+        lines += ["", "changed scores:", *changes]
+    elif is_answer:
+        lines += ["", "no score has changed"]
+    return [*lines, "", *uploads]
 
 
 def _why_deleted(file: Path, results: ClassResults) -> str:
@@ -170,13 +180,30 @@ def _write_for_class_list(
             )
         else:
             what += f" (for another maximum, add {platform.place_of_maximum} to the class list)"
-    return [f"upload {file}: {what}", *excused, *_notes_on_skipped_rows(platform, column, cells)], by_hand
+    notes = [
+        *_notes_on_replaced_grades(roster, column, cells),
+        *excused,
+        *_notes_on_skipped_rows(platform, column, cells),
+    ]
+    return [f"upload {file}: {what}", *notes], by_hand
+
+
+def _notes_on_replaced_grades(roster: Roster, column: ScoreColumn, cells: Mapping[Student, str]) -> list[str]:
+    """List the grades of the class list that the upload changes. The staff may have entered them by hand."""
+    replaced = [
+        f"  {student.label}: {one_line(old)} in the class list, {cell} in the upload"
+        for student, cell in cells.items()
+        if (old := column.replaced_grade(student, cell))
+    ]
+    if not replaced:
+        return []
+    return [f"it changes these grades of {roster.file}; to keep one, delete its row from {SCORES}:", *replaced]
 
 
 def _notes_on_skipped_rows(platform: Platform, column: ScoreColumn, cells: Mapping[Student, str]) -> list[str]:
     """Name the students whose scores the platform's import will skip."""
     lines = []
-    if locked := ", ".join(_with_identifier(student) for student in cells if column.is_locked(student)):
+    if locked := joined_names([_with_identifier(student) for student in cells if column.is_locked(student)]):
         lines.append(
             f"{platform.title} will skip the scores of {locked}, because their grades are locked or overridden in its "
             "gradebook. Unlock them first, or their feedback will show another score than the gradebook"
@@ -191,7 +218,7 @@ def _with_identifier(student: Student) -> str:
 def _notes_on_excused(roster: Roster, excused: Mapping[Student, str]) -> list[str]:
     if not excused:
         return []
-    names = ", ".join(f"{student.label} ({cell})" for student, cell in excused.items())
+    names = joined_names([f"{student.label} ({cell})" for student, cell in excused.items()])
     answer = "To give a score, clear the cell and pass the list to `return`"
     return [f"no row for {names}: {roster.file} excuses them from this assignment. {answer}"]
 
@@ -229,6 +256,8 @@ def _questions_about_files(out: Path, results: ClassResults) -> dict[str, str]:
 
 def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     """Ask about submissions whose score is missing from the uploads, or may be wrong."""
+    if results.question_about_export:
+        yield results.question_about_export
     unfinished = [name for name, grade in results.grades.items() if not is_finished(grade)]
     if unfinished:
         yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"

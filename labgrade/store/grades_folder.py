@@ -32,6 +32,7 @@ from labgrade.platforms import PLATFORMS
 from labgrade.sandbox.process import SandboxError
 from labgrade.store import old_releases
 from labgrade.store.class_list_changes import BACK, brought_back, is_handed_in_now, reread
+from labgrade.store.export_order import ExportOrder
 from labgrade.store.folder_lock import LOCK, holding_lock, mark_results_behind
 from labgrade.store.moved_course import follow_move
 from labgrade.store.outdated_results import changed_own_tests, changed_packages, compare_with_disk, describe_own_tests
@@ -48,6 +49,7 @@ from labrun.catalog import with_parts
 
 ROSTER, GROUPS, MEANINGS = "roster.csv", "groups.csv", "meanings.json"
 SCORES = "scores.csv"
+EXPORTS = "exports.json"
 PLATFORM_CSV = {platform: f"{platform.name}.csv" for platform in PLATFORMS}
 FEEDBACK, FEEDBACK_ZIP = "feedback", "feedback.zip"
 RESERVED = (
@@ -57,7 +59,7 @@ RESERVED = (
     "index.html",
     "anonymous",
     LOCK,
-    *(ROSTER, GROUPS, MEANINGS, SCORES, *PLATFORM_CSV.values(), FEEDBACK, FEEDBACK_ZIP),
+    *(ROSTER, GROUPS, MEANINGS, EXPORTS, SCORES, *PLATFORM_CSV.values(), FEEDBACK, FEEDBACK_ZIP),
 )
 """The names of files and folders that no submission can have."""
 
@@ -202,6 +204,15 @@ class GradesFolder:
         """The stored submissions by name, with the removed ones."""
         return read_submissions(self.out)
 
+    @functools.cached_property
+    def export_order(self) -> ExportOrder:
+        """The order of Gradescope's exports. `store_settings` keeps its changes."""
+        file = own_file(self.out, EXPORTS)
+        try:
+            return msgspec.convert(json.loads(file.read_text()), ExportOrder) if file.exists() else ExportOrder()
+        except ValueError:
+            raise GradingError(f"{file} is damaged: give another --out, or restore the file from a backup") from None
+
     def store(self, submission: Submission) -> None:
         """Write a submission's description. Raises OSError."""
         store_submission(self.out, submission)
@@ -216,6 +227,8 @@ class GradesFolder:
         settings["folder"] = os.path.abspath(self.out)
         mark_results_behind(self.out)
         replace_file(file, json.dumps(settings, indent=1).encode())
+        if self.export_order != ExportOrder():
+            replace_file(own_file(self.out, EXPORTS), json.dumps(asdict(self.export_order)).encode())
 
     def renew(self, submissions: Sequence[Submission], grading: Grading, roster: Roster | None) -> list[Graded]:
         """Store some submissions. Return them with their results, followed by the others that count."""

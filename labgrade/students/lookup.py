@@ -7,7 +7,8 @@ A file from Moodle or Canvas has a name and a number. Any other file name (for `
 compared with the students in three steps, until one of them finds somebody. So is the name in an exported file's name
 if the class list is not from the same platform.
 
-1. The file name is a student's ID, e-mail address or name, or the name of a group.
+1. The file name is a student's ID, e-mail address or name, or the name of a group. It may begin with a prefix that
+   most submissions share, such as the assignment's name in GitHub Classroom.
 2. It contains IDs, e-mail addresses or names among other words.
 3. It consists of words of a student's name. If some are missing, this is a guess, which the user is asked to check.
 """
@@ -17,6 +18,7 @@ from __future__ import annotations
 import itertools
 import re
 import unicodedata
+from collections import Counter
 from collections.abc import Container, Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -76,7 +78,7 @@ class Lookup:
             return 2
         return 1 if is_user or named else 0
 
-    def clues(self, s: Submission) -> list[Clue]:
+    def clues(self, s: Submission, prefixes: Sequence[str] = ()) -> list[Clue]:
         """The clues in the name of a submission's file. A clue without students contradicts the others."""
         if s.decisions.assigned:
             return self._assigned_clues(s)
@@ -85,7 +87,11 @@ class Lookup:
         stem = without_suffix(s.path.name)
         # A folder such as "ada.bos" has no suffix, so its whole name comes first
         text = stem if names_a_person(stem, s.piece) else s.path.parent.name
-        clues = self._whole(s.path.name) or self._in_text(text, general_names(s.piece))
+        clues = (
+            self._whole(s.path.name)
+            or self._after_prefix(text, prefixes)
+            or self._in_text(text, general_names(s.piece))
+        )
         if s.release and not clues:  # the score stays with the student whom that release has found, with a question
             cells = self._index.by_name_cell
             clues = [Clue(" ".join(part), cells[part], is_guess=True) for part in _longest_parts(text, cells)]
@@ -179,6 +185,11 @@ class Lookup:
         found = [*self.called(text), *members]
         return [Clue(text, found, is_personal=not members)] if found else []
 
+    def _after_prefix(self, text: str, prefixes: Sequence[str]) -> list[Clue]:
+        """The student or team that a text names after a prefix. A bare number may count something else."""
+        rests = [text, *(text.removeprefix(prefix) for prefix in prefixes)]
+        return next((clues for rest in rests if not rest.isdigit() and (clues := self._whole(rest))), [])
+
     def _among_other_words(self, text: str, general: set[str]) -> list[Clue]:
         all_words = words(text)
         longest = _longest_parts(text, self._index.by_words)
@@ -203,6 +214,12 @@ class Lookup:
         found = self._index.with_words_in_name(part)
         is_guess = any(part != set(words(student.name)) for student in found)
         return [Clue(text, _with_same_accents(found, text), is_guess=is_guess)] if found else []
+
+
+def shared_prefixes(names: Sequence[str]) -> list[str]:
+    """The beginnings up to a hyphen that most of several names have, the shortest first."""
+    counts = Counter(name[: hyphen.end()] for name in names for hyphen in re.finditer("-", name))
+    return sorted((prefix for prefix, count in counts.items() if count > max(1, len(names) / 2)), key=len)
 
 
 def _longest_parts(text: str, keys: Container[tuple[str, ...]]) -> list[tuple[str, ...]]:

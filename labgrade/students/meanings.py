@@ -33,7 +33,10 @@ class Meanings:
         )
 
     def __or__(self, newer: Meanings) -> Meanings:
-        return Meanings(self.columns | newer.columns, self.statuses | newer.statuses)
+        columns = self.columns
+        if "grade" in newer.columns.values():  # only one column takes the scores
+            columns = {title: kind for title, kind in columns.items() if kind != "grade"}
+        return Meanings(columns | newer.columns, self.statuses | newer.statuses)
 
 
 NO_MEANINGS = Meanings()

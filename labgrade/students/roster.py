@@ -14,7 +14,7 @@ import itertools
 import re
 from collections import Counter
 from collections.abc import Mapping
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 
 from labgrade.base.course_files import read_course_file
@@ -25,7 +25,7 @@ from labgrade.platforms.common import NO_PLATFORM, Status
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, UNDERSTOOD, find_header
-from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after, is_late_by, means_no_date
+from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after, is_late_by, means_no_date, misses
 from labgrade.students.student import Student
 from labgrade.students.student_index import StudentIndex
 from labrpc.harness.wording import listed, shown
@@ -247,6 +247,8 @@ class Roster:
                 deadlines = [self._dates.read(cell, END_OF_DAY) for cell in due]
             except ValueError as e:
                 raise GradingError(f"{self.file}, row {row + 1}: {e}") from None
+            if time.tzinfo == UTC:  # as a server writes it, so the deadline may be in any zone
+                return misses(time, deadlines)
             return all(is_after(time, deadline) for deadline in deadlines)
         if delay := self._date_cells(row, "lateness"):
             return is_late_by(delay[0])

@@ -10,7 +10,8 @@ from datetime import datetime, timedelta, timezone
 from labgrade.base.spelling import letters
 
 DATE = re.compile(
-    r"(\d+)([-./])(\d+)\2(\d+)(?:[ T,]+(\d+):(\d\d)(?::\d\d(?:\.\d+)?)?(?: ?([AP])M)?"
+    r"(\d+)([-./])(\d+)\2(\d+)"
+    r"(?:[ T,]+(?P<hour>\d+):(?P<minute>\d\d)(?::\d\d(?:\.\d+)?)?(?: ?(?P<meridiem>[AP])M)?"
     r"(?P<zone> ?(?:GMT|UTC|Z|(?=[-+]))(?:(?P<sign>[-+])(?P<hours>\d\d?):?(?P<minutes>\d\d)?)?)?)?",
     re.IGNORECASE,
 )
@@ -38,8 +39,7 @@ class Dates:
         """
         if found := DATE.fullmatch(text):
             first, second, third = (int(found[number]) for number in (1, 3, 4))
-            hour, minute = (int(found[5]), int(found[6])) if found[5] else default
-            hour = hour % 12 + 12 * (found[7] in "Pp") if found[7] else hour
+            hour, minute = _time_of_day(found) if found["hour"] else default
             month_first = self._month_first if found[2] == "/" else False
             with contextlib.suppress(ValueError, OverflowError):
                 if first > 31:
@@ -53,6 +53,15 @@ class Dates:
 def means_no_date(cell: str) -> bool:
     """Whether a cell is empty, a dash, "none" or the like. A tick or a question mark says something else."""
     return not cell.strip("-\u2013\u2014./_ ") or bool(NO_DATE.fullmatch(letters(cell)))
+
+
+def _time_of_day(date: re.Match[str]) -> tuple[int, int]:
+    hour = int(date["hour"])
+    if date["meridiem"]:
+        hour %= 12  # 12:05 AM is 00:05
+        if date["meridiem"].upper() == "P":
+            hour += 12
+    return hour, int(date["minute"])
 
 
 def _zone(date: re.Match[str]) -> timezone | None:

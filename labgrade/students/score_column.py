@@ -8,11 +8,12 @@ import re
 
 from labgrade.base.errors import GradingError
 from labgrade.students.roster import Roster
+from labgrade.students.roster_columns import title_key
 from labgrade.students.student import Student
 
 
 class ScoreColumn:
-    """The column that is called `assignment`, or else the only one for scores. A plain table may get a new one.
+    """The column that is called `assignment`, or that --column names, or else the only one for scores, or a new one.
 
     Raises GradingError if the scores could belong into several columns, or a platform's list has no column for them.
     """
@@ -25,6 +26,14 @@ class ScoreColumn:
 
     def is_excused(self, student: Student) -> bool:
         return self._roster.cell(student.row, self.index).upper() in ("EX", "EXCUSED", "N/A")
+
+    def replaced_grade(self, student: Student, cell: str) -> str:
+        """The grade in the class list that an upload of `cell` would change; "" if there is none."""
+        old = self._roster.cell(student.row, self.index)
+        with contextlib.suppress(ValueError):
+            if float(self._without_thousands(old).replace(",", ".")) == float(cell.replace(",", ".")):
+                return ""
+        return old if old.strip("-") else ""
 
     def is_locked(self, student: Student) -> bool:
         """Whether the platform's import will skip the student's score."""
@@ -82,8 +91,9 @@ def _find_column(roster: Roster, assignment: str) -> int:
     if assignment and assignment in titles:
         return titles.index(assignment)
     columns, choices = roster.platform.score_columns(roster, assignment)
+    explained = [c for c, title in enumerate(titles) if roster.meanings.columns.get(title_key(title)) == "grade"]
+    columns = explained or columns
     if len(columns) > 1 or (not columns and roster.platform.needs_score_column(roster)):
         names = ", ".join(repr(titles[c]) for c in choices or range(len(titles)))
-        also = "" if choices else "add --column 'TITLE=Score', or "
-        raise GradingError(f"{roster.file}: {also}set `assignment` in the policy to the column for the scores: {names}")
+        raise GradingError(f"{roster.file}: add --column 'TITLE=Score' with the column for the scores: {names}")
     return columns[0] if columns else max(map(len, roster.rows))

@@ -9,6 +9,7 @@ from datetime import datetime
 
 from labgrade.base.spelling import words
 from labgrade.platforms.common import Status
+from labgrade.students.roster_dates import DATE
 
 
 @dataclass(frozen=True)
@@ -38,6 +39,11 @@ class Student:
     def who(self) -> object:
         """Identify the student. A class list may have a row for each group that the student is in."""
         return self.name, self.ids or self.email
+
+    @property
+    def needs_zone(self) -> bool:
+        """Whether the row has a time and a deadline, and the lateness depends on the deadline's time zone."""
+        return self.late is None and bool(self.deadlines) and DATE.fullmatch(self.time) is not None
 
     @property
     def label(self) -> str:

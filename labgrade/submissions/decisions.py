@@ -21,5 +21,6 @@ class Decisions:
     chosen: tuple[tuple[str, str], ...] = ()  # `regrade --file`, `accept`: main files, each with Submission.digest
     overruled: tuple[str, ...] = ()  # `regrade --file`: Submission.content of the attempts that it has replaced
     replaced_upload: int = 0  # `regrade --file`: Canvas's number for the newest file that was replaced
+    late_mark: tuple[int, bool] | None = None  # Canvas's number for a corrected upload, and whether it says LATE
     removed: bool = False  # `remove`; until its files change
     answered_status: Status = ""  # the platform's status that `accept` or `remove` has answered; until its files change

@@ -1,4 +1,4 @@
-"""Tell that the files of a submission are unchanged, without reading or unpacking them."""
+"""Learn from the times of files whether they are unchanged, without reading or unpacking them."""
 
 from __future__ import annotations
 
@@ -27,3 +27,9 @@ def stamp_of(paths: Iterable[Path]) -> str:
             if stat.S_ISDIR(status.st_mode):
                 names += [f"{name}/{entry}" for entry in sorted(os.listdir(name)) if not is_ignored(entry)]
     return stamp.hexdigest()
+
+
+def has_original_time(file: Path) -> bool:
+    """Whether a file's time was set after it was written, as by `unzip`. An editor and `cp` leave the current time."""
+    status = file.lstat()
+    return abs(status.st_ctime - status.st_mtime) > 2  # s; a zip rounds times to this

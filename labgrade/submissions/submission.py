@@ -100,6 +100,7 @@ class Submission:
     own_tests: tuple[str, ...] = ()  # the course's own tests when its trials ran (labgrade.store.outdated_results)
     known_timing: Timing | None = None  # of these files, whatever later class lists say about later attempts
     is_newer_than_list: bool = False  # whether it came after the class list, which tells who was late
+    has_newer_rival: bool = False  # whether another solution has come into its folder after the graded one
     replaced_by: str = ""  # a submission of the same student or team that was there when this one's file was gone
     decisions: Decisions = field(default_factory=Decisions)
 
@@ -132,6 +133,12 @@ class Submission:
     def upload(self) -> int:
         """Canvas's number for the student's newest file, even if the staff has replaced it; 0 for other files."""
         return max(self.export_name.upload, self.decisions.replaced_upload) if self.platform.numbers_uploads else 0
+
+    @property
+    def late_mark(self) -> tuple[int, bool]:
+        """Canvas's number for the graded attempt, and whether it says LATE. A corrected file's name may not tell."""
+        name, kept = self.export_name, self.decisions.late_mark
+        return kept if kept and (self.has_substitute or kept[0] == name.upload) else (name.upload, name.late)
 
     @property
     def handed_in(self) -> list[HandedInFile]:
@@ -177,8 +184,6 @@ class Submission:
 
     def came_after(self, other: Submission) -> bool:
         """Whether the platform's numbers or times show that these files are from a later attempt than the other's."""
-        if self.receipt and other.receipt and self.receipt.time and other.receipt.time:
-            return self.receipt.time > other.receipt.time
         if self.has_substitute or other.has_substitute or self.platform is not other.platform:
             return False  # the time of a mailed file says nothing
         if self.platform.numbers_uploads:

@@ -126,6 +126,9 @@ def load_error(solution: Solution, e: BaseException) -> SolutionError:
     name = type(e).__name__
     found = re.search(rf"^\S*{name}: (.+)", lines, re.MULTILINE)
     reason = found[1] if found else ""
+    if isinstance(e, ModuleNotFoundError) and (e.name or "").startswith(f"{solution.name}.") and solution.is_from_path:
+        missing = str(e.name).removeprefix(f"{solution.name}.").replace(".", "/")
+        reason = f"it imports {missing}.py, which is not among its files"
     if isinstance(e, SyntaxError) and e.filename:
         reason += f" ({os.path.basename(e.filename)}, line {e.lineno})"
     cause = traceback.TracebackException.from_exception(e).__cause__  # logging.config gives the reason only there

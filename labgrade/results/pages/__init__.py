@@ -5,8 +5,8 @@ nothing else. This module computes the values for the templates (labgrade.result
 class page sorts and searches; the page is readable without it.
 
 `NAME/feedback.html` is for the student: points, failures with their messages, likely causes, a command that repeats
-them, one trial's log and picture, and failing scenarios of hunts. `index.html` is for staff: questions and remarks, the
-distribution of scores, the results of each test, the kinds of failure, and all submissions with links. `anonymous/` has
+them, one trial's log and picture, and failing scenarios of hunts. `index.html` is for staff: the questions, the
+scores with links, the students to contact, remarks, the kinds of failure, and the folded notes. `anonymous/` has
 both without names (labgrade.results.pages.anonymous), logs and pictures.
 
 All points are on the scale of the class list, if it has one, as they are in the upload.
@@ -28,7 +28,7 @@ from labgrade.platforms import platform_called
 from labgrade.results.grades import Grade, has_score, on_class_scale
 from labgrade.results.pages.anonymous import anonymize
 from labgrade.results.pages.rendering import STATES, render, state
-from labgrade.results.texts import Agenda, describe_submission, how_to_get_facts, repeat_on_windows, unchecked_rules
+from labgrade.results.texts import Agenda, describe_submission, how_to_get_facts, repeat_on_windows
 from labrpc.harness.wording import counted, cut
 from labrun.record import without_numbers
 
@@ -124,8 +124,8 @@ def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None
         histogram=_histogram(scores, max_score or 1.0),
         states=_count_states(grades),
         failures=_kinds_of_failure(grades),
-        remarks=[Remark(g, text) for g in grades for text in g.look],
-        unchecked=[Remark(g, rules) for g in grades if (rules := unchecked_rules(g))],
+        remarks=[Remark(g, text) for g in grades for text in (agenda.remarks_on(g) if agenda else g.look)],
+        notes=[Remark(g, text) for g in grades for text in agenda.notes_on(g)] if agenda else [],
     )
 
 
