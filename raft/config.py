@@ -1,11 +1,11 @@
 """The lab's test harness: a cluster of Rafts on a simulated network, and the methods with which a test controls it.
 
-The functions of Go's config.go are in these files. A name in parentheses is the function's name here.
+The functions of Go's config.go are in these files.
 
     raft/config.py                make_config, checkOneLeader, checkTerms, checkNoLeader, nCommitted, wait, one
-    raft/_harness/services.py     applier (run), applierSnap (run), checkLogs (_apply), ingestSnap (_install_snapshot)
+    raft/_harness/services.py     applier, applierSnap, checkLogs, ingestSnap
     raft/_harness/raft_group.py   LogSize
-    labrpc/harness/group.py       start1, crash1, connect, disconnect, rpcCount
+    labrpc/harness/group.py       start1 (which calls _make_server below), crash1, connect, disconnect, rpcCount
     labrpc/harness/cluster.py     begin, end, cleanup, checkTimeout, checkFinished, setunreliable, setlongreordering,
                                   rpcTotal, bytesTotal, randstring
 
@@ -72,48 +72,6 @@ SnapShotInterval = 10
 """In part 2D, services make a snapshot at indices 9, 19, 29 and so on."""
 
 
-class Trial(shared.Trial):
-    """One run of one lab test. `make` is the solution's Make, which has the role "raft"."""
-
-    make: MakeRaft = maker_attribute("raft")
-
-    def __init__(
-        self,
-        make: MakeRaft,
-        seed: str,
-        out: Callable[[str], None],
-        observer: Observer | None = None,
-        host: Host | None = None,
-    ) -> None:
-        super().__init__({"raft": make}, seed, out, observer, host)
-        self.wrap_raft: Callable[[Raft], Raft] = lambda rf: rf  # applied to each Raft that the test may call
-
-    @classmethod
-    def of(
-        cls,
-        makers: Makers,
-        seed: str,
-        out: Callable[[str], None],
-        observer: Observer | None = None,
-        *,
-        virtual: bool = False,
-        host: Host | None = None,
-    ) -> Self:
-        trial = cls(makers["raft"], seed, out, observer, host)
-        trial._in_virtual_time = virtual
-        return trial
-
-    def make_config(self, n: int, *, unreliable: bool = False, snapshot: bool = False) -> Config:
-        """Return a cluster of n connected servers. With `snapshot`, their services make snapshots (part 2D)."""
-        return Config(self, n, unreliable, snapshot)
-
-    def service(self, rf: Raft) -> labrpc.Service:  # with the released name of its parameter, as in `crash`
-        return super().service(rf)
-
-    def crash(self, rf: Raft) -> bool:
-        return super().crash(rf)
-
-
 class Config(shared.Config, RaftGroup):
     """A cluster of Rafts. Its methods have the lab's names, and each can raise LabFailure.
 
@@ -149,6 +107,41 @@ class Config(shared.Config, RaftGroup):
 
     def _time_limit(self) -> float:
         return TIME_LIMIT  # of this module, where a course may change it
+
+    # --- starting Rafts ---
+
+    def _make_server(
+        self, i: int, instance: Instance, ends: list[labrpc.ClientEnd], persister: Persister
+    ) -> list[labrpc.Service]:
+        """The part of `start1` that knows Raft: call Make, and start the applier. Return the Raft's RPC handlers."""
+        applied, error = self._services.restart(i, persister.ReadSnapshot())
+        if error:
+            self.fail(error)
+        applyCh = ApplyCh()
+        self._channels.append(applyCh)
+        made = self._trial.make_instance("Make", "raft", instance, ends, i, persister, applyCh)
+        service = self._trial.host.service(made)
+        check_methods(made)
+        if not has_kill(made) and isinstance(service, labrpc.Service):  # and not a proxy for another process
+            self._without_kill.append(crasher := Crasher(made, ends, persister, applyCh))
+            made = RaftWithoutKill(made, crasher, applyCh)
+        rf = self._keep_raft(i, instance, made)
+        threading.Thread(
+            target=self._services.applier if self._snapshot_interval is None else self._services.applierSnap,
+            args=(i, instance.incarnation, applied, applyCh, rf),
+            name=f"applier of server {i}",
+            daemon=True,
+        ).start()
+        return [service]
+
+    def _apply_failed(self, error: str, facts: str) -> None:
+        self._fail_later(LabFailure(error, facts or f"at {self.seconds():.2f} s", kind="wrong result"))
+
+    def _release_threads(self) -> None:
+        super()._release_threads()
+        self.delays.close()
+        for channel in self._channels:
+            channel.close()
 
     # --- checks ---
 
@@ -310,41 +303,6 @@ class Config(shared.Config, RaftGroup):
     def _applied_facts(self, index: int) -> str:
         return f"servers that applied index {index}: {describe_commands(self._services.applied(index))}"
 
-    # --- making and calling Rafts ---
-
-    def _make_server(
-        self, i: int, instance: Instance, ends: list[labrpc.ClientEnd], persister: Persister
-    ) -> list[labrpc.Service]:
-        """Let the solution make server i, and start the service that uses it. Return its RPC handlers."""
-        applied, error = self._services.restart(i, persister.ReadSnapshot())
-        if error:
-            self.fail(error)
-        applyCh = ApplyCh()
-        self._channels.append(applyCh)
-        made = self._trial.make_instance("Make", "raft", instance, ends, i, persister, applyCh)
-        service = self._trial.host.service(made)
-        check_methods(made)
-        if not has_kill(made) and isinstance(service, labrpc.Service):  # and not a proxy for another process
-            self._without_kill.append(crasher := Crasher(made, ends, persister, applyCh))
-            made = RaftWithoutKill(made, crasher, applyCh)
-        rf = self._keep_raft(i, instance, made)
-        threading.Thread(
-            target=self._services.run,
-            args=(i, instance.incarnation, applied, applyCh, rf),
-            name=f"applier of server {i}",
-            daemon=True,
-        ).start()
-        return [service]
-
-    def _apply_failed(self, error: str, facts: str) -> None:
-        self._fail_later(LabFailure(error, facts or f"at {self.seconds():.2f} s", kind="wrong result"))
-
-    def _release_threads(self) -> None:
-        super()._release_threads()
-        self.delays.close()
-        for channel in self._channels:
-            channel.close()
-
     # --- counting ---
 
     @property
@@ -356,6 +314,48 @@ class Config(shared.Config, RaftGroup):
         return self.maxIndex
 
 
+class Trial(shared.Trial):
+    """One run of one lab test. `make` is the solution's Make, which has the role "raft"."""
+
+    make: MakeRaft = maker_attribute("raft")
+
+    def __init__(
+        self,
+        make: MakeRaft,
+        seed: str,
+        out: Callable[[str], None],
+        observer: Observer | None = None,
+        host: Host | None = None,
+    ) -> None:
+        super().__init__({"raft": make}, seed, out, observer, host)
+        self.wrap_raft: Callable[[Raft], Raft] = lambda rf: rf  # applied to each Raft that the test may call
+
+    @classmethod
+    def of(
+        cls,
+        makers: Makers,
+        seed: str,
+        out: Callable[[str], None],
+        observer: Observer | None = None,
+        *,
+        virtual: bool = False,
+        host: Host | None = None,
+    ) -> Self:
+        trial = cls(makers["raft"], seed, out, observer, host)
+        trial._in_virtual_time = virtual
+        return trial
+
+    def make_config(self, n: int, *, unreliable: bool = False, snapshot: bool = False) -> Config:
+        """Return a cluster of n connected servers. With `snapshot`, their services make snapshots (part 2D)."""
+        return Config(self, n, unreliable, snapshot)
+
+    def service(self, rf: Raft) -> labrpc.Service:  # with the released name of its parameter, as in `crash`
+        return super().service(rf)
+
+    def crash(self, rf: Raft) -> bool:
+        return super().crash(rf)
+
+
 # --- names of earlier releases ---
 
 MAX_NOTE = MAX_TEXT
@@ -363,4 +363,5 @@ MAX_NOTE = MAX_TEXT
 
 def serves_killed_raft(frame: FrameType) -> bool:
     """Whether a frame is the service of a Raft that the harness has killed."""
-    return frame.f_code is Services.run.__code__ and frame.f_locals["rf"]._instance.is_killed
+    appliers = Services.applier.__code__, Services.applierSnap.__code__
+    return any(frame.f_code is code for code in appliers) and frame.f_locals["rf"]._instance.is_killed

@@ -75,8 +75,21 @@ class Group:
     def start1(self, i: int) -> None:
         """Start server i with its saved state, without connecting it. If it runs, crash it first."""
         self.crash1(i)
-        self._start_server(i)
-        self._cluster._note(f"start {self._numbers[i]}", "start", self._numbers[i])
+        number = self._numbers[i]
+        ends = self._new_ends(i)
+        self._incarnations[i] += 1
+        instance = Instance(number, self._incarnations[i])
+        self._observer.started(number, instance.incarnation, self._endnames[i])
+        persister = self._new_persister(i, instance)
+
+        # For a Raft, this is Config._make_server in raft/config.py, which calls Make and starts the applier.
+        services = self._make_server(i, instance, ends, persister)
+
+        server = labrpc.MakeServer()
+        for service in services:
+            server.AddService(service)
+        self._cluster.net.AddServer(number, server)
+        self._cluster._note(f"start {number}", "start", number)
 
     def crash1(self, i: int) -> None:
         """Crash server i. Its saved state survives."""
@@ -107,33 +120,29 @@ class Group:
         for i in range(self.n):
             self.connect(i)
 
-    def _start_server(self, i: int) -> None:
-        """Make a new instance of server i, with new ends and a copy of its saved state."""
-        cluster, number = self._cluster, self._numbers[i]
-        # With new names, an old instance of server i can never send again: only the new ends are enabled from now on.
+    def _new_ends(self, i: int) -> list[labrpc.ClientEnd]:
+        """Make an end from server i to each server. The names are new, so an old instance can never send again."""
+        cluster = self._cluster
         for endname in self._endnames[i]:
             del self._routes[endname]
         self._endnames[i] = [cluster.randstring(20) for _ in range(self.n)]
         ends = []
         for receiver, endname in zip(self._numbers, self._endnames[i], strict=True):
-            ends.append(cluster.net.MakeEnd(endname))
+            end = cluster.net.MakeEnd(endname)
+            end._server_number = self._numbers[i]
             cluster.net.Connect(endname, receiver)
-            self._routes[endname] = number, receiver
+            self._routes[endname] = self._numbers[i], receiver
+            ends.append(end)
+        return ends
 
-        self._incarnations[i] += 1
-        instance = Instance(number, self._incarnations[i])
-        self._observer.started(number, instance.incarnation, self._endnames[i])
-        saves = functools.partial(self._observer.saved, number, instance.incarnation)
+    def _new_persister(self, i: int, instance: Instance) -> Persister:
+        """Copy the saved state of server i, so that an old instance cannot overwrite it."""
+        saves = functools.partial(self._observer.saved, instance.number, instance.incarnation)
         with self._mu:
             saved = self._saved[i]
             persister = self._saved[i] = saved.Copy(saves) if saved else Persister(saves)
-        for given in (persister, *ends):
-            given._server_number = number  # type: ignore[attr-defined]
-
-        server = labrpc.MakeServer()
-        for service in self._make_server(i, instance, ends, persister):
-            server.AddService(service)
-        cluster.net.AddServer(number, server)
+        persister._server_number = instance.number
+        return persister
 
     def _make_server(
         self, i: int, instance: Instance, ends: list[labrpc.ClientEnd], persister: Persister

@@ -9,7 +9,6 @@ from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance, OpenCalls, is_method
 from labrpc.harness.observer import Observer
 from raft._harness.received_values import whole_number
-from raft.api import ApplyMsg
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -62,6 +61,17 @@ class ObservedRaft:
         return answer
 
 
+def checked_state(state: Any, server: int) -> tuple[int, bool]:
+    """Return an answer of GetState. Raises LabFailure if it has the wrong types."""
+    if isinstance(state, tuple) and len(state) == 2 and type(state[0]) is int and isinstance(state[1], bool):
+        return state
+    raise LabFailure(
+        "GetState must return (currentTerm, isLeader), an int and a bool",
+        f"server {server}: {state!r}",
+        kind="wrong result",
+    )
+
+
 def last_accepted(rf: object) -> tuple[int, int]:
     """Return the index and the term of the last command that an ObservedRaft has accepted, or (0, 0)."""
     accepted: tuple[int, int] = vars(rf)["_accepted"]
@@ -96,15 +106,3 @@ def check_methods(rf: object) -> None:
             raise LabFailure(
                 f"Make must return a Raft with a method {method}", f"it returned {rf!r}", kind="wrong result"
             )
-
-
-def as_apply_msg(message: Any) -> ApplyMsg:
-    """Return a message on applyCh as an ApplyMsg, from which observers can read without running code of the solution.
-
-    The solution may use a class of its own, with properties. Call this also if there is no observer.
-    """
-    if type(message) is ApplyMsg:
-        return message
-    copy = ApplyMsg()
-    vars(copy).update({name: getattr(message, name, default) for name, default in vars(copy).items()})
-    return copy

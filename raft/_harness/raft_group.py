@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol, cast
 
-from labrpc.harness.failures import LabFailure
 from labrpc.harness.group import Group
 from labrpc.harness.instance import Instance
-from raft._harness.observed_raft import ObservedRaft
+from raft._harness.observed_raft import ObservedRaft, checked_state
 from raft.api import Raft
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -38,14 +37,7 @@ class RaftGroup(Group):
         """Return (currentTerm, isLeader) of server i."""
         rf = self.rafts[i]
         assert rf is not None, f"server {i} is down"
-        state = rf.GetState()
-        if isinstance(state, tuple) and len(state) == 2 and type(state[0]) is int and isinstance(state[1], bool):
-            return state
-        raise LabFailure(
-            "GetState must return (currentTerm, isLeader), an int and a bool",
-            f"server {self._numbers[i]}: {state!r}",
-            kind="wrong result",
-        )
+        return checked_state(rf.GetState(), self._numbers[i])
 
     def LogSize(self) -> int:
         """Return the size of the largest saved Raft state, in bytes. Crashed servers count, too."""

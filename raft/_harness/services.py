@@ -77,30 +77,32 @@ class Services:
         """
         with self._mu:
             service = self._current[i] = Service(self._current[i].log)
-            return service, self._install_snapshot(i, service, snapshot, None) if snapshot else ""
+            return service, self.ingestSnap(i, service, snapshot, None) if snapshot else ""
 
-    def run(self, i: int, incarnation: int, service: Service, applyCh: ApplyCh, rf: Raft) -> None:
-        """Receive and check the messages of an instance of server i, until applyCh is closed.
+    def applier(self, i: int, incarnation: int, service: Service, applyCh: ApplyCh, rf: Raft) -> None:
+        """Receive and check the commands of an instance of server i, until applyCh is closed."""
+        while (m := self._receive(i, incarnation, applyCh, rf)) is not None:
+            self.pause(i, service.last_applied + 1)
+            if m.CommandValid and (error := self.checkLogs(i, service, m)):
+                self._fail(error, "")
 
-        In part 2D, also make snapshots, and install those that the Raft delivers.
-        """
+    def applierSnap(self, i: int, incarnation: int, service: Service, applyCh: ApplyCh, rf: Raft) -> None:
+        """The applier of part 2D, which also makes snapshots, and installs those that the Raft delivers."""
         interval = self._snapshot_interval
+        assert interval is not None
         while (m := self._receive(i, incarnation, applyCh, rf)) is not None:
             self.pause(i, service.last_applied + 1)
             error = ""
-            if interval is None:
-                if m.CommandValid:
-                    error = self._apply(i, service, m)
-            elif m.SnapshotValid:
+            if m.SnapshotValid:
                 # Until 2022 the lab called CondInstallSnapshot first. Rafts of later editions do not have it.
                 may_install = getattr(rf, "CondInstallSnapshot", None)
                 if may_install is None or may_install(m.SnapshotTerm, m.SnapshotIndex, m.Snapshot):
                     with self._mu:
-                        error = self._install_snapshot(i, service, m.Snapshot, m.SnapshotIndex)
+                        error = self.ingestSnap(i, service, m.Snapshot, m.SnapshotIndex)
             elif m.CommandValid:
                 expected = service.last_applied + 1
                 if m.CommandIndex == expected:
-                    error = self._apply(i, service, m)
+                    error = self.checkLogs(i, service, m)
                 else:
                     error = (
                         f"apply error: server {i} apply out of order, expected index {expected}, got {m.CommandIndex}"
@@ -130,8 +132,8 @@ class Services:
         self._observer.applied(i, incarnation, message)
         return message
 
-    def _apply(self, i: int, service: Service, m: ApplyMsg) -> str:
-        """Record a command that server i applied. Return an error, or ""."""
+    def checkLogs(self, i: int, service: Service, m: ApplyMsg) -> str:
+        """Record a command of server i, and compare it with those of the others. Return an error, or ""."""
         error, differing, other_log = "", None, {}
         with self._mu:
             for j, log in enumerate(other.log for other in self._current):
@@ -160,7 +162,7 @@ class Services:
             e.Encode([service.log.get(j) for j in range(index + 1)])
         return w.getvalue()
 
-    def _install_snapshot(self, i: int, service: Service, snapshot: bytes | None, index: int | None) -> str:
+    def ingestSnap(self, i: int, service: Service, snapshot: bytes | None, index: int | None) -> str:
         """Replace the log of a service by a snapshot, which must end at `index` if that is given. Needs the lock.
 
         Return an error, or "".

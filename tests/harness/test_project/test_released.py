@@ -94,7 +94,7 @@ def test_frame_of_a_service_says_whether_its_raft_is_killed() -> None:
         has_frame.wait()
         assert not any(map(serves_killed_raft, frames))
         cfg.crash1(0)
-        assert {frame.f_code.co_qualname for frame in frames if serves_killed_raft(frame)} == {"Services.run"}
+        assert {frame.f_code.co_qualname for frame in frames if serves_killed_raft(frame)} == {"Services.applier"}
 
 
 def test_repeat_command_takes_a_node_id(lab: Lab) -> None:
