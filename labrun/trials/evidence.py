@@ -46,7 +46,7 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
         return Explanation()
     try:
         trial = examined_trial(run, seen, error)
-        explanation = present(trial, run.tools.detectors())
+        explanation = present(trial, run.tools.diagnostics().detectors)
     except Exception as e:
         return Explanation(causes=(shown(no_cause(e)),))
     if error is not None and cause_of(error) == "died":  # one line's exception is one mistake, whatever led to it
@@ -78,7 +78,7 @@ def shown_facts(facts: Iterable[str], journal: Journal) -> tuple[str, ...]:
 
 def shows(run: TrialRun, kind: str) -> bool:
     """Whether a detector of the lab finds something of this kind in the trial's journal."""
-    detectors = [detector for detector in run.tools.detectors() if detector.kind == kind]
+    detectors = [detector for detector in run.tools.diagnostics().detectors if detector.kind == kind]
     if run.journal is None or not detectors:
         return False
     trial = examined_trial(run)
@@ -90,7 +90,7 @@ def examined_trial(
 ) -> Any:
     """Return the lab's model of a trial that has a journal."""
     assert run.journal is not None
-    return run.tools.examine(_evidence(run, run.journal, seen, error))
+    return run.tools.diagnostics().examine(_evidence(run, run.journal, seen, error))
 
 
 def _evidence(

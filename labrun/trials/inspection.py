@@ -40,7 +40,7 @@ def inspect_trial(run: TrialRun, test: LabTest, error: Exception | None = None) 
     found: dict[object, WordedFinding] = {}
     try:
         trial = examined_trial(run, error=error)
-        for finding in (finding for detector in run.tools.inspections() for finding in detector(trial)):
+        for finding in (finding for detector in run.tools.diagnostics().inspections for finding in detector(trial)):
             key = finding.kind, finding.blamed
             if finding.certainty != "suspected" and key not in found and len(found) < MAX_FINDINGS:
                 found[key] = _worded(finding, trial)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import functools
 import pkgutil
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from labrun.catalog.record import Lab
 
@@ -16,6 +16,16 @@ if TYPE_CHECKING:
     from labwatch.findings.finding import Detector
     from labwatch.state.recorder import BeforeMake
     from labwatch.views.narrator import Narrator
+
+Model = TypeVar("Model")
+
+
+class Diagnostics(NamedTuple, Generic[Model]):
+    """A lab's model of a trial, and the detectors that read it."""
+
+    examine: Callable[[Evidence], Model]
+    detectors: Sequence[Detector[Model]]  # for a failed trial, with causes before their effects
+    inspections: Sequence[Detector[Model]]  # also for a trial that has passed
 
 
 class Tools:
@@ -29,23 +39,11 @@ class Tools:
         """Return the rules for the messages of every trial, if the protocol has any."""
         return None
 
-    def examine(self, evidence: Evidence) -> Any:
-        """Return the model of a trial that the lab's detectors read."""
+    def diagnostics(self) -> Diagnostics[Any]:
+        from labwatch.detectors import DETECTORS, INSPECTIONS
         from labwatch.findings.examined_trial import PlainTrial
 
-        return PlainTrial(evidence)
-
-    def detectors(self) -> Sequence[Detector[Any]]:
-        """Return the detectors for a failed trial, with causes before their effects."""
-        from labwatch.detectors import DETECTORS
-
-        return DETECTORS
-
-    def inspections(self) -> Sequence[Detector[Any]]:
-        """Return the detectors for a trial that has passed."""
-        from labwatch.detectors import INSPECTIONS
-
-        return INSPECTIONS
+        return Diagnostics[PlainTrial](PlainTrial, DETECTORS, INSPECTIONS)
 
     def before_make(self, role: str) -> BeforeMake | None:
         """Return a function that the recorder calls with the arguments of the solution's function for a role."""

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from labrun.trials.tools import Tools
+from labrun.trials.tools import Diagnostics, Tools
 from labrun.watchers.rule_check import RuleSet
 
 if TYPE_CHECKING:
     from labrun.hunt.plan import Plan
     from labrun.isolated.judge.judge import Judge
-    from labwatch.findings.evidence import Evidence
-    from labwatch.findings.finding import Detector
     from labwatch.state.recorder import BeforeMake
     from labwatch.views.narrator import Narrator
 
@@ -23,20 +21,11 @@ class RaftTools(Tools):
 
         return RuleSet(Monitor, EXTENDED_RULES, NEWEST_RULES, UNSCORED_WARNINGS, JOINT_RULES)
 
-    def examine(self, evidence: Evidence) -> Any:
+    def diagnostics(self) -> Diagnostics[Any]:
+        from labrun.labs.lab2.diagnoses import DETECTORS, INSPECTIONS
         from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 
-        return TrialIndex(evidence)
-
-    def detectors(self) -> Sequence[Detector[Any]]:
-        from labrun.labs.lab2.diagnoses import DETECTORS
-
-        return DETECTORS
-
-    def inspections(self) -> Sequence[Detector[Any]]:
-        from labrun.labs.lab2.diagnoses import INSPECTIONS
-
-        return INSPECTIONS
+        return Diagnostics[TrialIndex](TrialIndex, DETECTORS, INSPECTIONS)
 
     def before_make(self, role: str) -> BeforeMake | None:
         from labrun.labs.lab2.apply_messages import follow_channel

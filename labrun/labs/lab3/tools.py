@@ -2,33 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from labrun.labs.lab2.tools import RaftTools
+from labrun.trials.tools import Diagnostics
 
 if TYPE_CHECKING:
     from labrun.hunt.plan import Plan
     from labrun.isolated.judge.judge import Judge
-    from labwatch.findings.evidence import Evidence
-    from labwatch.findings.finding import Detector
 
 
 class ServiceTools(RaftTools):
-    def examine(self, evidence: Evidence) -> Any:
+    def diagnostics(self) -> Diagnostics[Any]:
+        from labrun.labs.lab3.diagnoses import DETECTORS, INSPECTIONS
         from labrun.labs.lab3.service_index import ServiceTrial
 
-        return ServiceTrial(evidence)
-
-    def detectors(self) -> Sequence[Detector[Any]]:
-        from labrun.labs.lab3.diagnoses import DETECTORS
-
-        return DETECTORS
-
-    def inspections(self) -> Sequence[Detector[Any]]:
-        from labrun.labs.lab3.diagnoses import INSPECTIONS
-
-        return INSPECTIONS
+        return Diagnostics[ServiceTrial](ServiceTrial, DETECTORS, INSPECTIONS)
 
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab3.hunt import PLANS

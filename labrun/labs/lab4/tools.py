@@ -2,36 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from labrun.labs.lab2.tools import RaftTools
+from labrun.trials.tools import Diagnostics
 
 if TYPE_CHECKING:
     from labrun.hunt.plan import Plan
     from labrun.isolated.judge.judge import Judge
     from labwatch import Journal
-    from labwatch.findings.evidence import Evidence
-    from labwatch.findings.finding import Detector
 
 
 class ControllerTools(RaftTools):
     """The tools of part 4A."""
 
-    def examine(self, evidence: Evidence) -> Any:
+    def diagnostics(self) -> Diagnostics[Any]:
+        from labrun.labs.lab4.diagnoses import DETECTORS, INSPECTIONS
         from labrun.labs.lab4.diagnoses.sharded_trial import ShardedTrial
 
-        return ShardedTrial(evidence)
-
-    def detectors(self) -> Sequence[Detector[Any]]:
-        from labrun.labs.lab4.diagnoses import DETECTORS
-
-        return DETECTORS
-
-    def inspections(self) -> Sequence[Detector[Any]]:
-        from labrun.labs.lab4.diagnoses import INSPECTIONS
-
-        return INSPECTIONS
+        return Diagnostics[ShardedTrial](ShardedTrial, DETECTORS, INSPECTIONS)
 
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab4.hunt.parts import PLANS

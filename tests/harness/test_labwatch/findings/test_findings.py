@@ -108,7 +108,7 @@ def test_question_is_shown_beside_facts(lab):
 def test_every_kind_that_is_referred_to_exists():
     """A misspelt kind in `explains` or in a `Cause:` line would have no effect."""
     code = "".join(file.read_text() for file in (REPOSITORY / "labrun/labs").rglob("*.py"))
-    everything = [detector for lab in LABS for detector in tools_of(lab).detectors()]
+    everything = [detector for lab in LABS for detector in tools_of(lab).diagnostics().detectors]
     named = {kind for detector in everything for kind in detector.explains if isinstance(kind, str)}
     named |= {kind for file in SOLUTIONS.rglob("*.py") for kind in read(file).expected}
     without_references = re.sub(r"explains=\(.*?\)", "", code)
