@@ -1,4 +1,4 @@
-# Runs the README's commands. `.ci/run` checks much more, and decides whether a change lands.
+# Runs the README's commands, the linter and the type checker. `.ci/run` checks much more.
 name: README
 
 on:
@@ -10,6 +10,19 @@ permissions:
   contents: read
 
 jobs:
+  lint:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - run: python -m pip install -c .ci/constraints.txt -e ".[dev]"
+      - run: ruff check .
+      - run: ruff format --check .
+      - run: mypy
+
   linux:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
