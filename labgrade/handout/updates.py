@@ -7,6 +7,9 @@ belong to the student.
 
 The student controls the folder and its manifest, and the staff may run the update. So an update follows no link and no
 path of the manifest to change something outside the folder.
+
+An update replaces a link to a file, and not the link's target. If it would have to write into a linked folder
+elsewhere, it stops before the first change.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""Canvas. Paths in this module are those of its source."""
+"""Canvas. Paths in this module are those of its source.
+
+Canvas joins a name, the user's number, the upload's number and the student's name for the file with underscores, so a
+name can have several readings (labgrade.students.readings). Without a class list, the grader also asks about a file
+whose own name begins with a number, such as `2026_raft.py`. A name without a letter, as in `7_3456_7890_raft.py`, may
+be a date. It counts as a Canvas name only if it contains LATE, or if the class list supports this reading.
+
+If a student uploads `messages.py` again, Canvas calls it `messages-1.py`, and after `-7` it appends a UUID. The grader
+removes both suffixes, so that the student's files can import each other.
+"""
 
 from __future__ import annotations
 

@@ -25,6 +25,10 @@ Python's own module, and packages in the user's home are ignored. Only a process
 
 Not limited: the number of files in `writable`, and memory in unnamed files (memfd), which `Process.usage` reports. The
 caller must open files in `writable` without following links, because the submission may have put links there.
+
+With a setuid bubblewrap, Landlock (Linux 5.13) separates the forked processes, too. With that bit, or before version
+0.7, bubblewrap cannot limit the size of its temporary folders. These cases and Ubuntu's were tested only with
+imitations of bubblewrap.
 """
 
 # The names of the released module that had this package's path

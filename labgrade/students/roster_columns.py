@@ -2,6 +2,9 @@
 
 Columns are found by their names in several languages. E-mail addresses and Moodle's identifiers are also found by their
 content.
+
+If the list has Name and only one of First name and Last name, Name may hold the other part or the full name. Names
+appear everywhere as the class list has them.
 """
 
 from __future__ import annotations

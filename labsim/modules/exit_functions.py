@@ -1,6 +1,9 @@
 """`atexit` and `weakref.finalize` in a world.
 
 Their functions run when the process ends, as with real threads. Their world is over by then.
+
+So `join` returns at once, and any other wait ends the function. Hidden runs and isolated servers never call their
+`atexit` functions.
 """
 
 from __future__ import annotations

@@ -18,6 +18,9 @@ import what they always did. An import looks for a module in this order:
 
 Modules of kinds 4 and 5 are in `sys.modules` while the world is open, because pickle, dataclasses and typing look
 there. Closing the world restores the previous entries. A module that fails to execute leaves nothing behind.
+
+A builtin that a library adds, as `gettext.install` does, exists only once the program's module has been imported. On
+real threads, in contrast, changes to `builtins` apply at once, and last for all later trials.
 """
 
 from __future__ import annotations
