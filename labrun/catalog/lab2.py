@@ -45,6 +45,7 @@ LAB = Lab(
     pages=(
         "assignment.md",
         "students.md",
+        "api.md",
         "debugging.md",
         "check.md",
         "from-go.md",

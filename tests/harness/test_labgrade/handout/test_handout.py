@@ -131,7 +131,7 @@ def test_handout_pages_omit_staff_commands(tree: Path) -> None:
     assert {page.name for page in (tree / "docs").iterdir()} == {*DEFAULT_LAB.pages}
     for page in (tree / "README.md", *tree.glob("docs/*.md")):
         text = page.read_text()
-        for word in ("python -m labgrade", "policy.toml", "myraft", "skeleton.py", "<!--"):
+        for word in ("python -m labgrade", "policy.toml", "myraft", "skeleton.py", "<!--", "lab of your own"):
             assert word not in text, page
         assert not re.search(r"\$\w", text), page  # a placeholder
         for link in re.findall(r"\]\(([^)#]+)", text):
@@ -202,6 +202,9 @@ def test_handout_mentions_only_its_own_parts(last: str) -> None:
     for name, page in pages.items():
         page = re.sub(r".*MIT's current pages.*", "", page)  # MIT calls part 2A 3A
         assert not [line for line in page.splitlines() if any(x in line for x in [*others, "<!--"])], name
+        for target, anchor in re.findall(r"\]\(([\w.-]*)#([^)]*)\)", page):
+            headings = re.findall(r"(?m)^#+ (.*)", pages[target or name])
+            assert anchor in [re.sub(r"[^\w -]", "", h).lower().replace(" ", "-") for h in headings], (name, anchor)
 
 
 @pytest.mark.slow
