@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import importlib
 import io
+import os
 import re
 import runpy
 import shlex
+import subprocess
 import sys
 from pathlib import Path
 from typing import Any
@@ -15,6 +17,7 @@ import pytest
 
 import labgob
 from conftest import REPOSITORY, needs_fork
+from kvraft.config import Config as ServiceConfig
 from labgrade.__main__ import _parser
 from labgrade.base import policy
 from labgrade.base.paths import GALLERY
@@ -24,17 +27,22 @@ from labrpc.harness.cluster import KILL_PATIENCE
 from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS
+from raft.config import Config as RaftConfig
 from raft.persister import Persister
 from raft.raft import LogEntry
+from shardkv.config import Config as ShardConfig
+from support import browser
 from support.changes import REFERENCE, changed, write_raft, write_service
 from support.course.own_lab_example import write_example
 from support.fork_server import run_module
+from tools import options_page
 
 PAGES = {
     page.name: page.read_text() for page in (REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").glob("*.md")))
 }
 ALL = "\n".join(PAGES.values())
 FLAT = " ".join(ALL.split())
+TUTORIAL = "grading-tutorial.md"
 
 WRONG, RIGHT = re.search(r"```diff\n-(.*)\n\+(.*)", PAGES["students.md"]).groups()
 ONE_WRONG_LINE = changed(REFERENCE, {RIGHT: WRONG})
@@ -67,6 +75,7 @@ def examples() -> list[Any]:
     return [
         pytest.param(page, number, *example.partition("\n")[::2], id=f"{page}-{number}")
         for page in PAGES
+        if page != TUTORIAL  # its commands depend on each other
         for number, example in enumerate(blocks(page, "console"))
     ]
 
@@ -85,16 +94,59 @@ def test_console_example_prints_the_documented_output(
         write_example(tmp_path)
     monkeypatch.setenv("COLUMNS", "80")
     run = run_module(*shlex.split(command.removeprefix("$ ").removeprefix("python -m ")), cwd=tmp_path)
-    printed = run.stdout + run.stderr
+    assert_output_matches(page, output, run.stdout + run.stderr)
+
+
+def assert_output_matches(page: str, output: str, printed: str) -> None:
     rest = plain(printed)
     for part in filter(None, map(plain, re.split(r"\.\.\.$", output, flags=re.MULTILINE))):
         assert part in rest, f"{page} shows {part!r}, but the command printed:\n{printed}"
         rest = rest.partition(part)[2]
 
 
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="the tutorial needs Linux")
+def test_grading_tutorial_prints_the_documented_output(tmp_path: Path) -> None:
+    """The screenshot is written to docs/class-page.png if the environment variable PICTURE is set."""
+    clone = tmp_path / "clone"
+    clone.mkdir()
+    (clone / "tests").symlink_to(REPOSITORY / "tests")
+    script = [f'python() {{ {shlex.quote(sys.executable)} "$@"; }}']
+    outputs = []
+    for language, block in re.findall(r"(?sm)^```(sh|console)\n(.*?)^```", PAGES[TUTORIAL]):
+        if language == "sh":
+            script.append(block)
+        else:
+            command, _, output = block.removeprefix("$ ").partition("\n")
+            script += [f"{command} > ../output{len(outputs)}", f"cp grades/index.html ../index{len(outputs)}.html"]
+            outputs.append(output)
+    subprocess.run(["sh", "-ec", "\n".join(script)], cwd=clone, check=True)
+
+    assert outputs
+    for number, output in enumerate(outputs):
+        assert_output_matches(TUTORIAL, output, (tmp_path / f"output{number}").read_text())
+    for name in re.findall(r"`(grades/[\w./]+)`", PAGES[TUTORIAL]):
+        assert (tmp_path / "sample-course" / name).exists()
+    if os.environ.get("PICTURE"):
+        with browser.Browser.start() as chromium:
+            chromium.open(tmp_path / "index0.html", 1100, 710, says=False).picture(REPOSITORY / "docs/class-page.png")
+
+
+def test_page_of_options_is_up_to_date() -> None:
+    assert PAGES["options.md"] == options_page.render(), f"run {options_page.COMMAND}"
+
+
+def test_documented_methods_exist() -> None:
+    owners = {"cfg": [RaftConfig, ServiceConfig, ShardConfig], "persister": [Persister], "labgob": [labgob]}
+    for owner, method in re.findall(r"`(cfg|persister|labgob)\.(\w+)\(", PAGES["api.md"]):
+        assert any(hasattr(candidate, method) for candidate in owners[owner]), f"{owner}.{method}"
+
+
 @pytest.mark.parametrize("vote", [None, -1, 0])
 def test_examples_of_the_guide_can_be_pasted(tmp_path, vote):
-    pasted = runpy.run_path(write_raft(tmp_path, "\n".join(blocks("students.md", "python"))))
+    pasted = runpy.run_path(
+        write_raft(tmp_path, "\n".join(blocks("students.md", "python") + blocks("api.md", "python")))
+    )
     state = {"currentTerm": 3, "votedFor": vote, "log": [pasted["LogEntry"](), pasted["LogEntry"](3, "x")]}
     server = pasted["Raft"]()
     vars(server).update(state, persister=Persister())
@@ -196,7 +248,7 @@ def test_documented_size_of_saved_log_is_correct() -> None:
             e.Encode(value)
         return len(w.getvalue())
 
-    assert f"takes {size(0)} bytes, and {size(1) - size(0)} for each entry" in FLAT
+    assert f"takes {size(0)} bytes plus {size(1) - size(0)} per entry" in FLAT
 
 
 def test_mistakes_compared_with_go_are_in_the_gallery() -> None:
