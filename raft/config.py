@@ -5,11 +5,12 @@ The functions of Go's config.go are in these files.
     raft/config.py                make_config, checkOneLeader, checkTerms, checkNoLeader, nCommitted, wait, one
     raft/_harness/services.py     applier, applierSnap, checkLogs, ingestSnap
     raft/_harness/raft_group.py   LogSize
-    labrpc/harness/group.py       start1 (which calls _make_server below), crash1, connect, disconnect, rpcCount
+    labrpc/harness/group.py       start1, crash1, connect, disconnect, rpcCount
     labrpc/harness/cluster.py     begin, end, cleanup, checkTimeout, checkFinished, setunreliable, setlongreordering,
                                   rpcTotal, bytesTotal, randstring
 
-Config inherits the methods of the last three files. A lab test uses one Config:
+Config inherits the methods of the last three files; start1 leaves the call of Make to `_make_server` below.
+A lab test uses one Config:
 
     with make_config(3) as cfg:                  # starts and connects three servers
         cfg.begin("Test (2A): initial election")

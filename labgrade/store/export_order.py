@@ -108,7 +108,9 @@ def _is_newer(export: Export, rival: Export) -> bool | None:
     """Whether an export was made after another one; None if nothing tells."""
     if export.last_submission > rival.last_submission:
         return True
-    if export.file_time > rival.file_time and (export.is_dated or export.folder == rival.folder):
+    if export.folder == rival.folder and export.file_time >= rival.file_time:  # unpacked over it
+        return True
+    if export.file_time > rival.file_time and export.is_dated:
         return True
     if export.file_time < rival.file_time and rival.is_dated:
         return False

@@ -320,7 +320,7 @@ class Trial:
             failed = self.failed
             if failed is None:  # the failure is not from a check of the test
                 failed = min((alarm.time for alarm in found), default=self.end)
-            short = clipped(head.title or " ".join(head.message.split("\n")), MAX_TITLE)
+            short = clipped(head.title or head.message.partition("\n")[0], MAX_TITLE)
             found.append(Alarm("failure", failed, short, detail="" if self._facts == short else self._facts))
         return sorted(found, key=lambda alarm: alarm.time)
 

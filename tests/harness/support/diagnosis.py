@@ -15,6 +15,7 @@ from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import HOME
 from labrun.catalog import LABS
 from labrun.catalog.record import Lab
+from labrun.layout.shortening import short_ids
 from labrun.record import COSTLY, cause_of, message_of
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
@@ -105,7 +106,7 @@ def diagnose_as_student(path: Path, test: str, seed: int) -> Diagnosed:
         output = run_module("pytest", f"{file}::{test}", *options, *plugins, cwd=Path(folder)).stdout
         found = Diagnosed(*json.loads(Path(folder, "record.json").read_text()))
     for cause in found.causes:
-        assert "".join(cause.split())[:40] in "".join(output.split()), output
+        assert "".join(short_ids(cause).split())[:40] in "".join(output.split()), output
     _assert_single_sentences(found.causes)
     return found
 

@@ -35,7 +35,7 @@ def unwritten_part(service: ServiceIndex) -> Iterator[Finding]:
             "operation has come out of applyCh",
             places=service.places.handler(next(iter(requests))),
         )
-    has_received = any(known.messages for known in trial.servers.values())
+    has_received = any(known.messages[1:] for known in trial.servers.values())  # the first one may still wait in `put`
     if trial.accepted and not has_received and not service.places.applying():
         yield Finding(
             "no line reads a command from applyCh yet: next, start a thread that takes each message from applyCh, "

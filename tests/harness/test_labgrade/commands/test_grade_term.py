@@ -82,9 +82,7 @@ class Term(RuleBasedStateMachine):
     # -- the students and the platform
 
     def hand_in(self, student, rng):
-        # No attempt is worse than an earlier one, whose files may remain in a download and then count
-        least = self.attempts[student].points if student in self.attempts else 1
-        attempt = Attempt(next(self.numbers), rng.randint(least, ALL_POINTS), rng.choice([*LAYOUTS]), rng.choice(FORMS))
+        attempt = Attempt(next(self.numbers), rng.randint(1, ALL_POINTS), rng.choice([*LAYOUTS]), rng.choice(FORMS))
         self.attempts[student] = attempt
         uploads = pack(attempt.form, attempt.files)
         self.exports[student] = {self.exported(student, name): content for name, content in uploads.items()}

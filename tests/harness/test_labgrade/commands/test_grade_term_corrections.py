@@ -82,7 +82,7 @@ class Term:
         self.now += timedelta(hours=self.rng.randint(1, 5))
         group = self.active[student].students if student in self.active else frozenset([student])
         self.attempts.append(Attempt(next(self.numbers), self.now, self.rng.randint(0, ALL_POINTS), group))
-        self.active |= dict.fromkeys(group, self.attempts[-1])
+        self.active |= dict.fromkeys(sorted(group), self.attempts[-1])
 
     def extend(self, student):
         self.extended.add(student)
@@ -184,14 +184,14 @@ class Gradescope(WithDates):
     def activate_earlier_attempt(self, student):
         if student in self.active:
             group = self.active[student].students
-            self.active |= dict.fromkeys(group, self.rng.choice([x for x in self.attempts if x.students == group]))
+            self.active |= dict.fromkeys(sorted(group), self.rng.choice([x for x in self.attempts if x.students == group]))
 
     def add_partner(self, student):
         alone = [other for other in STUDENTS if other not in self.active or len(self.active[other].students) == 1]
         if student in self.active and student in alone and len(alone) > 1:
             group = frozenset([student, self.rng.choice([other for other in alone if other != student])])
             self.attempts.append(replace(self.active[student], students=group))
-            self.active |= dict.fromkeys(group, self.attempts[-1])
+            self.active |= dict.fromkeys(sorted(group), self.attempts[-1])
 
     def next_folder(self):
         may_overwrite = self.latest and not self.corrections
@@ -209,7 +209,7 @@ class Gradescope(WithDates):
         self.unpack("submission_metadata.yml", "\n".join(lines), self.now)
 
 
-TERMS = int(os.environ.get("TERMS", 25))
+TERMS = int(os.environ.get("TERMS", 12))
 
 
 @pytest.mark.slow

@@ -218,22 +218,31 @@ def test_assign_outlasts_a_new_address(export, number, points):
     assert export.upload() == {"Ben Eng": points}
 
 
-@pytest.mark.parametrize("folder", ["in", "b"])
-@pytest.mark.parametrize(("removed", "points"), [("Cý_Fox", "10"), ("{}-Cý_Fox", "0")])
-def test_staff_chooses_the_attempt_if_an_export_may_be_old(export, folder, removed, points):
+@pytest.mark.parametrize(("newest", "points"), [("b", "10"), ("in", "0")])
+def test_one_question_decides_between_exports_of_unknown_age(export, newest, points):
     export.grade("--roster=class.csv")
-    export.write(f"{folder}/submission_7/raft.py", PASSES)
-    export.write(f"{folder}/submission_metadata.yml", entry(7, CY, EARLY))
-    assert "on Gradescope, `remove` it (Cý_Fox is submission 102" in export.grade(files=f"{folder}/*")
-    assert "Cý Fox" not in export.upload()
-    export.run("remove", "out", removed.format(folder))
-    export.grade(files=f"{folder}/*")
-    assert export.upload()["Cý Fox"] == points
+    assert grade_earlier_attempt(export, entry(2001, ADA)).count("nothing tells which is newer") == 1
+    assert "nothing tells which is newer" in export.run("return", "out")
+    assert export.upload()["Cý Fox"] == "0"
+    assert "nothing tells" not in export.grade("--newest", files=f"{newest}/*")
+    for folder in ("in", "b"):
+        export.grade(files=f"{folder}/*")
+        assert export.upload()["Cý Fox"] == points
 
-    export.write(f"{folder}/submission_3000/raft.py", PASSES + "# a third attempt")
-    export.write(f"{folder}/submission_metadata.yml", entry(3000, CY, LATER))
-    export.grade(files=f"{folder}/*")
+
+def test_fresh_copy_of_a_replaced_export_changes_no_score(export):
+    export.grade("--roster=class.csv")
+    grade_earlier_attempt(export, entry(2002, ADA + BEN, LATER))
+    shutil.copytree("in", "b", copy_function=shutil.copyfile, dirs_exist_ok=True)
+    export.grade(files="b/*")
     assert export.upload()["Cý Fox"] == "10"
+
+
+def test_exports_of_different_sections_need_no_order(export):
+    export.write(METADATA, entry(2001, ADA + BEN))
+    export.grade("--roster=class.csv")
+    assert "nothing tells" not in grade_earlier_attempt(export)
+    assert len(export.upload()) == 3
 
 
 def test_students_with_the_same_placeholder_id_keep_their_own_submissions(export):
@@ -264,8 +273,8 @@ def grade_earlier_attempt(export, other_entries=""):
 def test_old_export_does_not_win_because_the_graded_files_are_gone(export):
     export.grade("--roster=class.csv")
     shutil.rmtree("in")
-    assert "not the active attempt" in grade_earlier_attempt(export)
-    assert "Cý Fox" not in export.upload()
+    assert "nothing tells which is newer" in grade_earlier_attempt(export)
+    assert export.upload()["Cý Fox"] == "0"
 
 
 def test_old_export_does_not_undo_remove(export):
@@ -279,20 +288,8 @@ def test_decisions_about_the_student_hold_for_both_attempts(export):
     export.grade("--roster=class.csv", "--late=fox", files="in/*102")
     export.run("assign", "out", "fox", "0101")
     grade_earlier_attempt(export)
-    assert export.upload() == {}
-    export.run("remove", "out", "Cý_Fox")
+    export.grade("--newest", files="b/*")
     assert export.upload() == {"Ada Bos": "5"}
-
-
-def test_only_a_certainly_later_export_overrules_the_choice_of_an_attempt(export):
-    export.grade("--roster=class.csv")
-    grade_earlier_attempt(export)
-    export.run("remove", "out", "b-Cý_Fox")
-    grade_earlier_attempt(export, entry(2001, ADA + BEN))
-    assert export.upload()["Cý Fox"] == "0"
-    for _ in range(2):
-        grade_earlier_attempt(export, entry(2002, ADA + BEN, LATER))
-        assert export.upload()["Cý Fox"] == "10"
 
 
 def test_namesake_with_another_id_and_address_is_asked_about(export):
@@ -307,7 +304,7 @@ def test_earlier_attempt_counts_again_if_a_later_export_lists_it(export, folder)
     export.write(f"{folder}/submission_7/raft.py", PASSES)
     export.write(f"{folder}/submission_2002/raft.py", PASSES)
     export.write(f"{folder}/submission_metadata.yml", entry(7, CY, EARLY) + entry(2002, ADA + BEN, LATER))
-    assert "a different attempt of Cý_Fox counts now" in export.grade(files=f"{folder}/*")
+    assert "Cý Fox: 0 before, 10 now" in export.grade(files=f"{folder}/*")
     assert export.upload()["Cý Fox"] == "10"
     export.grade()
     assert export.upload()["Cý Fox"] == "10"

@@ -147,19 +147,19 @@ def test_raft_that_cannot_be_imported_has_no_score(course: SmallCourse) -> None:
     assert not Path("out/canvas.csv").exists()
 
 
-def test_unchecked_rules_take_one_line_below_the_rest(tmp_path: Path) -> None:
+def test_notes_that_need_no_action_are_folded_below_the_rest(tmp_path: Path) -> None:
     unchecked = [f"not checked: no field like {field}" for field in ("Term", "LeaderId", "Entries")]
     tests = [TestGrade(f"Test{k}2A", 1, 1, 1.0, 1.0, [], unchecked=unchecked) for k in range(12)]
     grades = [Grade("ada", "ada.py", 12.0, 12.0, tests=tests, look=[*_remarks(tests), "a doubt"])]
     agenda = Agenda(questions=["whose is it?"])
     assert list(filter(None, agenda_lines(agenda, grades))) == [
         *("questions:", "  whose is it?", "look at:", "  ada: a doubt"),
-        *("rules of the paper that were not checked:", "  ada: no field like Term (and 2 more)"),
+        "index.html also has 1 note on files and rules, for which you need not act",
     ]
     (tmp_path / "ada").mkdir()
     write_pages(tmp_path, grades, Grading(), agenda)
-    found = re.findall("whose is it|a doubt|<h2>Submissions|no field like", (tmp_path / "index.html").read_text())
-    assert found == ["whose is it", "a doubt", "<h2>Submissions", "no field like"]
+    found = re.findall("whose is it|a doubt|<h2>Submissions|<summary>Notes|no field like", (tmp_path / "index.html").read_text())
+    assert found == ["whose is it", "<h2>Submissions", "a doubt", "<summary>Notes", "no field like"]
 
 
 def test_remark_on_many_tests_names_some_of_them() -> None:

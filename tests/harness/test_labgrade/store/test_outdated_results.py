@@ -160,7 +160,10 @@ def test_regrade_runs_one_submission_again(graded: SmallCourse) -> None:
 
 @pytest.mark.parametrize("comes_back_by", ["regrade", "change"])
 def test_removed_submission_stays_out(graded: SmallCourse, comes_back_by: str) -> None:
-    assert "1 student without a submission:\n  Ben Eng" in graded.run("remove", "out", "1002")
+    printed = graded.run("remove", "out", "1002")
+    assert "Ben Eng: 10 before, no score now" in printed
+    assert "without a submission" not in printed  # an answer prints only its changes
+    assert "1 student without a submission:\n  Ben Eng" in graded.run("return", "out")
     assert "left out, because of `remove`: ben_eng" in graded.grade()
     assert (graded.upload(), list(graded.scores())) == ({"Ada Bos": "5"}, ["ada_bos"])
     assert "1 of 1 submissions" in graded.run("status", "out")

@@ -115,6 +115,7 @@ def test_later_piece_is_asked_about_and_named_only_if_it_is_graded(course, monke
     assert "controller" not in course.grade()
     monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A", "TestBasic": "4A"})
     assert "its controller may be in a/server.py, b/server.py" in course.grade()
-    assert "left out: a/server.py" in course.run("regrade", "out", "ada", "--file", "in/ada/b")
+    course.run("regrade", "out", "ada", "--file", "in/ada/b")
+    assert "left out: a/server.py" in Path("out/index.html").read_text()
     graded = "graded: raft.py in the folder ada, with log.py; the controller: b/server.py, b/client.py"
     assert graded in Path("out/ada/feedback.txt").read_text()

@@ -27,7 +27,8 @@ TEAM = "Name,ID,Group\nAda Bos,101,Team 1\nBen Eng,102,Team 1\n"
 def test_newer_file_is_graded_and_named(course: SmallCourse, old: str, new: str) -> None:
     course.write(old, FAILS, hours_ago=5)
     course.write(new, PASSES)
-    assert " counts, because it came after " in course.grade(files="in*/*")
+    course.grade(files="in*/*")
+    assert " counts, because it came after " in Path("out/index.html").read_text()
     (grade,) = course.grades().values()
     assert (grade["score"], grade["withheld"]) == (5 if "LATE" in new else 10, "")
 

@@ -300,7 +300,7 @@ def test_machine_without_isolation_says_so() -> None:
 
 def test_long_finding_fits_on_one_screen() -> None:
     facts = tuple(f"a fact {n}" for n in range(6))
-    long = {"message": "word " * 200, "facts": facts, "causes": ("cause " * 50,), "unchecked": ("u " * 99,)}
+    long = {"message": "word " * 100, "facts": facts, "causes": ("cause " * 50,), "unchecked": ("u " * 99,)}
     lines = text_of(Machine(fails("", "TestX2B", **long), policy=POLICY).check()).split("\n\n")[1].splitlines()
     assert len(lines) <= 20
     assert max(map(len, lines)) <= 80

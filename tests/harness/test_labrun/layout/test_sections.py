@@ -1,7 +1,8 @@
-"""A report fits into its rows, and keeps its cause and its weightiest line."""
+"""A report fits into its rows, and keeps its message and its cause whole."""
 
 import pytest
 
+from labrpc.harness import LabFailure
 from labrun.excerpt import Excerpt, Note, ShownCode, Statement
 from labrun.layout.sections import fit_failure, rows_of
 from labrun.layout.wrapping import count_rows, wrap
@@ -15,13 +16,12 @@ def failure(**fields: object) -> Record:
 
 
 @pytest.mark.parametrize("fact_words", [3, 15, 60])
-@pytest.mark.parametrize("message_lines", [1, 40])
-def test_long_failure_keeps_its_most_telling_facts_whole(fact_words: int, message_lines: int) -> None:
+def test_long_failure_keeps_its_most_telling_facts_whole(fact_words: int) -> None:
     facts = tuple(f"{n}.000 s {'change ' * fact_words}(raft.py:{n})" for n in range(6))
     repeat = f"pytest --raft {'folder/' * 12}raft.py"
-    record = failure(facts=facts, fact_ranks=(3, 5, 0, 4, 1, 2), causes=(WORDS, WORDS * 3), repeat=repeat)
-    screen = fit_failure(record, "\n".join([WORDS] * message_lines), 80, 20)
-    assert count_rows(["title", *screen.message, *rows_of(screen.sections, 80)], 80) <= 20
+    record = failure(facts=facts, fact_ranks=(3, 5, 0, 4, 1, 2), causes=(WORDS, WORDS * 6), repeat=repeat)
+    screen = fit_failure(record, WORDS, 80, 19)
+    assert count_rows(["title", *screen.message, *rows_of(screen.sections, 80)], 80) <= 19
     assert screen.message[0].startswith("word0 word1")
     causes, kept, command = (text.split("\n") for _, text in screen.sections)
     by_rank = [facts[n] for n in (2, 4, 5, 0, 3, 1)]
@@ -30,9 +30,10 @@ def test_long_failure_keeps_its_most_telling_facts_whole(fact_words: int, messag
     assert sorted([*causes, *kept, *omitted]) == sorted([*record.causes, *facts])
 
 
-def test_tiny_terminal_keeps_the_cause_and_the_most_telling_fact() -> None:
+def test_tiny_terminal_keeps_the_whole_message_and_cause() -> None:
     record = failure(facts=("filler", "the line"), fact_ranks=(1, 0), causes=(WORDS,))
-    assert fit_failure(record, WORDS, 80, 3).sections == [("likely causes", WORDS), ("facts", "the line")]
+    screen = fit_failure(record, f"{WORDS}\na thread", 80, 3)
+    assert (" ".join(screen.message).split(), screen.sections) == (WORDS.split(), [("likely causes", WORDS)])
 
 
 @pytest.mark.parametrize(("advice", "shown"), [("", []), ("; see f (raft.py:7)", ["see f (raft.py:7)"])])
@@ -41,12 +42,23 @@ def test_broken_rule_is_not_repeated_as_a_likely_cause(advice: str, shown: list[
     assert fit_failure(record, record.message, 80, 20).sections == [("likely causes", "\n".join([*shown, "other"]))]
 
 
-def test_message_with_line_breaks_keeps_both_values() -> None:
-    message = "get wrong value, wanted:\nx 0\n, got\nx 1\n"
-    record = failure(message=message, facts=(WORDS,) * 6)
-    assert fit_failure(record, f"{message}: at 5 s", 80, 20).message == [
-        "get wrong value, wanted: x 0 , got x 1 : at 5 s"
-    ]
+@pytest.mark.parametrize(
+    ("message", "shown"),
+    [
+        ("get wrong value, wanted:\nx 0\n, got\n\n", "get wrong value, wanted: x 0, got ''"),
+        ("Get(1): expected:\n15\nreceived:\n", "Get(1): expected: 15 received: ''"),
+        (f"'{'x' * 500}' is wrong: write y", f"'{'x' * 24} ... {'x' * 24}' is wrong: write y"),
+        ("died in /a/long/path/raft.py:7", "died in raft.py:7"),
+    ],
+)
+def test_message_loses_only_the_middle_of_long_values(message, shown):
+    whole = str(LabFailure(message, "the test failed at 0.04 s"))
+    assert fit_failure(failure(message=message), whole, 80, 20).message == [shown]
+
+
+def test_long_ids_are_shortened_and_seeds_are_not():
+    record = failure(causes=("Clerk=4611686018427387904 with seed 2072078425",))
+    assert fit_failure(record, "", 80, 20).sections == [("likely causes", "Clerk=46..7904 with seed 2072078425")]
 
 
 def test_wrap_keeps_words_units_and_commands_whole() -> None:
@@ -65,17 +77,17 @@ CONDITION = ["    9 | if free:", "      |    ^ false: free = False"]
 @pytest.mark.parametrize(
     ("height", "rows"),
     [
-        (3, CONDITION),
+        (7, CONDITION),
         (9, ["    7 | free = vote is None", "  ... |", *CONDITION]),
         (10, ["    7 | free = vote is None", "  ... |", *CONDITION, "   10 |     grant()"]),
     ],
 )
-def test_excerpt_grows_from_its_weightiest_line(height, rows):
+def test_excerpt_grows_from_its_main_line(height, rows):
     statements = (
-        Statement(7, ("    free = vote is None",), 0.9),
-        Statement(8, ("    x = 1",), 0.0),
-        Statement(9, ("    if free:",), 1.5, column=7, notes=(Note("false: free = False", 1.0),)),
-        Statement(10, ("        grant()",), 0.5),
+        Statement(7, ("    free = vote is None",), 2),
+        Statement(8, ("    x = " + "1 + " * 30,), 4),
+        Statement(9, ("    if free:",), 0, column=7, notes=(Note("false: free = False"),)),
+        Statement(10, ("        grant()",), 3),
     )
     record = failure(causes=("a cause",), shown_code=ShownCode((Excerpt("my.py:9 in vote", statements),)))
     sections = fit_failure(record, "it broke", 80, height).sections
