@@ -115,7 +115,7 @@ class Config(shared.Config, RaftGroup):
         self, i: int, instance: Instance, ends: list[labrpc.ClientEnd], persister: Persister
     ) -> list[labrpc.Service]:
         """The part of `start1` that knows Raft: call Make, and start the applier. Return the Raft's RPC handlers."""
-        applied, error = self._services.restart(i, persister.ReadSnapshot())
+        applier_state, error = self._services.restart(i, persister.ReadSnapshot())
         if error:
             self.fail(error)
         applyCh = ApplyCh()
@@ -129,7 +129,7 @@ class Config(shared.Config, RaftGroup):
         rf = self._keep_raft(i, instance, made)
         threading.Thread(
             target=self._services.applier if self._snapshot_interval is None else self._services.applierSnap,
-            args=(i, instance.incarnation, applied, applyCh, rf),
+            args=(i, instance.incarnation, applier_state, applyCh, rf),
             name=f"applier of server {i}",
             daemon=True,
         ).start()

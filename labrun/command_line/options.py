@@ -177,8 +177,9 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "metavar": "T",
         "nargs": "?",
         "const": DEFAULT_AMOUNT,
-        "help": "instead of the lab's tests, run fixed and random scenarios in virtual time and shrink the first that fails. T "
-        f"is a number of seconds, or of scenarios as in 500x (default: {DEFAULT_AMOUNT}). Implies --paper",
+        "help": "instead of the lab's tests, run fixed and random scenarios in virtual time and shrink the first "
+        f"that fails. T is a number of seconds, or of scenarios as in 500x (default: {DEFAULT_AMOUNT}). "
+        "Implies --paper",
     },
     "--picture": {
         **FLAG,
