@@ -131,7 +131,7 @@ class Cluster:
         self.checkTimeout()
         self._passed = True
         figures = self._take_figures()
-        self._note(f"end {figures}")
+        self._note("end of this part of the test")
         self.print(self._result_line(figures))
 
     def _result_line(self, figures: Figures) -> str:

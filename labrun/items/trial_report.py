@@ -44,7 +44,7 @@ MAX_COLUMNS_LINES = 60  # the last lines of --columns
 MAX_COMPARED = 10  # lines of a log
 HANGS: frozenset[Cause] = frozenset({"deadlock", "spin", "timeout"})
 ONLY_HARNESS = "All traceback entries are hidden"  # as pytest says
-PICTURE_WIDTH = 80  # characters of an excerpt
+PICTURE_WIDTH = 72  # characters of an excerpt
 COLUMN_WIDTH = 40  # characters for each server in a text file
 
 

@@ -873,3 +873,22 @@ def test_vars_of_a_received_dataclass_are_those_of_its_constructor() -> None:
 
     sent = Unusual(Sent=1)
     assert list(vars(roundtrip(sent)).items()) == list(vars(sent).items())
+
+
+def test_error_in_a_command_names_the_class_of_the_command():
+    @dataclass
+    class Write:
+        Value: str = ""
+
+    @dataclass
+    class Carrier:
+        Command: Any = None
+
+    class Pair(NamedTuple):
+        Key: str
+
+    labgob.Register(Write)
+    with pytest.raises(labgob.LabgobError, match=r"cannot decode \S*Write: .*`\$.Value`"):
+        labgob.decode(labgob.encode(Carrier(Write(None))), Carrier)
+    with pytest.raises(labgob.LabgobError, match=r"make it a dataclass, and call labgob.Register\(Pair\)"):
+        labgob.encode(Carrier(Pair("k")))

@@ -283,7 +283,8 @@ def _guards_of_stores(state: State) -> dict[tuple[str, int], set[bool]]:
     needed_outcomes: dict[tuple[str, int], set[bool]] = {}
     for line in storing_lines:
         for guard_line, outcome in state.code.guards(line):
-            needed_outcomes.setdefault(guard_line.location, set()).add(outcome)
+            if not state.code.is_loop(guard_line):
+                needed_outcomes.setdefault(guard_line.location, set()).add(outcome)
     return needed_outcomes
 
 

@@ -184,7 +184,9 @@ class Gradescope(WithDates):
     def activate_earlier_attempt(self, student):
         if student in self.active:
             group = self.active[student].students
-            self.active |= dict.fromkeys(sorted(group), self.rng.choice([x for x in self.attempts if x.students == group]))
+            self.active |= dict.fromkeys(
+                sorted(group), self.rng.choice([x for x in self.attempts if x.students == group])
+            )
 
     def add_partner(self, student):
         alone = [other for other in STUDENTS if other not in self.active or len(self.active[other].students) == 1]

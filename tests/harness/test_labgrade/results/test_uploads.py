@@ -158,7 +158,9 @@ def test_notes_that_need_no_action_are_folded_below_the_rest(tmp_path: Path) -> 
     ]
     (tmp_path / "ada").mkdir()
     write_pages(tmp_path, grades, Grading(), agenda)
-    found = re.findall("whose is it|a doubt|<h2>Submissions|<summary>Notes|no field like", (tmp_path / "index.html").read_text())
+    found = re.findall(
+        "whose is it|a doubt|<h2>Submissions|<summary>Notes|no field like", (tmp_path / "index.html").read_text()
+    )
     assert found == ["whose is it", "<h2>Submissions", "a doubt", "<summary>Notes", "no field like"]
 
 

@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -14,6 +15,7 @@ from conftest import Lab, needs_fork
 from labrun.layout.wrapping import count_rows
 from support.changes import INHERITED, changed
 from support.course.unfinished_raft import without
+from tools.correct_rafts import plain_raft
 
 WORDS = " ".join(f"word{n}" for n in range(30))
 FAILING_TESTS = f"""
@@ -156,3 +158,21 @@ def test_code_and_values_have_colours_in_a_terminal(lab):
     output = lab.run("--raft", raft.name, "--sim", "--seed=1", "-m2B", "-kBasicAgree", "--color=yes").stdout.str()
     assert re.search(r"\d \| .*\x1b\[\d+mif\x1b", output)
     assert re.search(r"\| \x1b\[31m\x1b\[1m +\^ false", output)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("old", "new", "test", "expected"),
+    [
+        ("Entries: list[Entry]", "Entries: list", "TestBasicAgree2B", "write `list[Entry]`, not `list`"),
+        ("Command: Any", "Command: any", "TestInitialElection2A", "field Command has `any`"),
+        ("CommandValid=True, ", "", "TestBasicAgree2B", "neither CommandValid nor SnapshotValid"),
+        ("HEARTBEAT = 0.1", "HEARTBEAT = 100", "TestInitialElection2A", "HEARTBEAT: | ^ false"),
+    ],
+)
+def test_output_ends_with_the_remedy(lab, old, new, test, expected):
+    source = Path(plain_raft.__file__).read_text()
+    assert old in source
+    raft = lab.solution(source.replace(old, new))
+    lines = lab.run_as_given(f"-k{test}", f"--raft={raft.name}", "--sim", "--seed=1").outlines
+    assert expected in " ".join(visible(lines).split())
