@@ -12,7 +12,8 @@ from labgrade.submissions.old_choices import with_old_choice
 from labgrade.submissions.submission import Submission, examine
 
 BACK = "{} counts again: it was removed while it was not handed in, and the class list says that it is now"
-KEPT = ("late", "known_timing", "is_newer_than_list", "packages", "own_tests", "replaced_by")  # if a name is read anew
+# If a name is read anew
+KEPT = ("late", "known_timing", "is_newer_than_list", "packages", "own_tests", "replaced_by", "has_newer_rival")
 
 
 def is_handed_in_now(s: Submission, roster: Roster | None) -> bool:
@@ -26,7 +27,7 @@ def marked_if_newer(s: Submission, before: Submission | None, roster: Roster) ->
 
     A new submission is marked only if the list describes each student's last attempt.
     """
-    is_newer = not s.has_same_files(before) if before else roster.platform.lists_status
+    is_newer = not (s.has_same_files(before) or s.is_repair_of(before)) if before else roster.platform.lists_status
     if s.receipt or not is_newer:  # a receipt has its own time
         return s
     timing = s.known_timing if s.known_timing and s.known_timing.is_decided else None

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labgrade.platforms.gradescope import METADATA, Receipt
-from labgrade.submissions.file_stamps import has_original_time
+from labgrade.submissions.file_stamps import have_original_times
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import one_line, shown_path
 
@@ -69,9 +69,7 @@ class ExportOrder:
         elif not copies:
             is_newer = rival is None or _is_newer(export, rival)
         elif rival and rival in self.exports[max(copies) :] and export.file_time > rival.file_time:
-            # Either the students have undone their changes, or this is a fresh copy of a replaced export
-            is_again = any(known.file_time == export.file_time for known in copies.values())
-            is_newer = True if export.is_dated and rival.is_dated and not is_again else None
+            is_newer = None  # a fresh copy of a replaced export, unless the students have undone their changes
         else:
             return max(copies)
         if rival and is_newer is None:
@@ -122,7 +120,7 @@ def _read_export(folder: Path, receipts: Iterable[Receipt], out: Path) -> Export
     with file.open("rb") as opened:
         digest = hashlib.file_digest(opened, "sha256").hexdigest()
     return Export(
-        digest, os.path.relpath(folder, out), file.stat().st_mtime, has_original_time(file), _last_time(receipts)
+        digest, os.path.relpath(folder, out), file.stat().st_mtime, have_original_times([file]), _last_time(receipts)
     )
 
 

@@ -31,7 +31,7 @@ from labgrade.submissions.export_names import (
     readings,
     result_names,
 )
-from labgrade.submissions.file_stamps import stamp_of
+from labgrade.submissions.file_stamps import have_original_times, stamp_of
 from labgrade.submissions.find_solution import Work, describe_choice, find_work
 from labgrade.submissions.installed_packages import foreign_imports, packages_for
 from labgrade.submissions.last_attempt import Attempt, last_attempt, newest_upload, split_downloads
@@ -79,6 +79,7 @@ class Submission:
     only_file: str = ""  # a digest of the copy's only file, whatever its name and folder; "" if there are several
     content: str = ""  # `only_file`, or else `digest`; of today's copy, even if an earlier release's copy is graded
     stamp: str = ""  # of its files on the disk (labgrade.submissions.file_stamps); earlier releases stored none
+    may_be_edited: bool = False  # whether a file lacked the time from a download's zip when it was first graded
     imports: tuple[str, ...] = ()  # the modules that it needs from installed packages
     packages: tuple[str, ...] | None = None  # installed ones that it imports; None if an earlier release examined it
     skipped: tuple[str, ...] = ()  # files that the copy lacks, or that could not be unpacked
@@ -191,6 +192,10 @@ class Submission:
         mine, others = ([file for file in s.handed_in if file.path.exists()] for s in (self, other))
         return bool(mine and others) and self.platform.came_after(newest_upload(mine), newest_upload(others))
 
+    def is_repair_of(self, other: Submission) -> bool:
+        """Whether the files' times show that somebody has edited a platform's download in its place."""
+        return bool(self.platform) and self.paths == other.paths and self.may_be_edited and not other.may_be_edited
+
     def has_same_files(self, other: Submission) -> bool:
         """Whether the student has handed in the same files for another submission."""
         if self.content and self.content == other.content:
@@ -249,6 +254,7 @@ def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions, piec
     """Copy the files of a submission. Return it with the facts found in the copy, or with a `reason`."""
     s = replace(unexamined(name, files), decisions=decisions, piece=piece)
     s = replace(s, stamp=stamp_of(s.paths))  # before the files are read, in case they change meanwhile
+    s = replace(s, may_be_edited=not have_original_times(s.paths))
     with scratch_folder() as scratch:
         copy = Copy(scratch, piece)
         try:

@@ -126,9 +126,10 @@ def load_error(solution: Solution, e: BaseException) -> SolutionError:
     name = type(e).__name__
     found = re.search(rf"^\S*{name}: (.+)", lines, re.MULTILINE)
     reason = found[1] if found else ""
-    if isinstance(e, ModuleNotFoundError) and (e.name or "").startswith(f"{solution.name}.") and solution.is_from_path:
-        missing = str(e.name).removeprefix(f"{solution.name}.").replace(".", "/")
-        reason = f"it imports {missing}.py, which is not among its files"
+    package = re.escape(solution.name)  # the student does not know the name under which a folder is loaded
+    missing = re.match(rf"No module named '{package}\.(\w+)'|cannot import name '(\w+)' from '{package}'", reason)
+    if missing and solution.is_from_path:
+        reason = f"it imports {missing[1] or missing[2]}, but its folder has no such module"
     if isinstance(e, SyntaxError) and e.filename:
         reason += f" ({os.path.basename(e.filename)}, line {e.lineno})"
     cause = traceback.TracebackException.from_exception(e).__cause__  # logging.config gives the reason only there

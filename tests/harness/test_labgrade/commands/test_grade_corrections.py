@@ -101,3 +101,22 @@ def test_warning_of_the_labs_test_is_shown_and_costs_nothing(canvas):
     for name in ("index.html", "*/feedback.html", "*/feedback.txt", "*/results.json"):
         assert "term changed" in next(Path("out").glob(name)).read_text()
     assert canvas.upload() == {"Bos, Ada": "10"}
+
+
+def test_repair_before_the_first_grading_lasts(canvas):
+    Path(UPLOAD).write_text(PASSES)
+    canvas.grade("--roster=class.csv")
+    canvas.write(UPLOAD.replace("in/", "second/"), FAILS)
+    assert "graded with a repair" in canvas.grade(files="second/*")
+    assert canvas.upload() == {"Bos, Ada": "10"}
+
+
+def test_repair_on_moodle_keeps_its_time_and_is_not_overwritten_unasked(course):
+    file = "in/Ada Bos_11_assignsubmission_file/raft.py"
+    course.write("class.csv", "Name,Due,Submitted\nAda Bos,2026-12-20,2026-12-19\n")
+    course.write(file, FAILS)
+    course.grade("--roster=class.csv")
+    Path(file).write_text(PASSES)
+    assert "questions" not in course.grade()
+    course.write(file, FAILS)
+    assert "If that undid a repair" in course.grade()

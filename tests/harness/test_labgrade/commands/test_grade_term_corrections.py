@@ -50,6 +50,7 @@ class Term:
         self.attempts = []
         self.extended = set()
         self.downloads = {}  # by folder: `active` when it was made
+        self.history = []  # the same for all downloads, also for overwritten ones
         self.latest = ""
         self.corrections = {}  # by the number of an active attempt: the attempt that counts in its place
 
@@ -101,7 +102,10 @@ class Term:
         for attempt in self.active.values():
             self.unpack(self.file_of(attempt), raft(attempt.points, attempt.number), attempt.time)
         self.write_lists()
-        assert "--newest" not in self.course.grade("--roster=class.csv", files=f"{self.latest}/*")
+        if "nothing tells" in self.course.grade("--roster=class.csv", files=f"{self.latest}/*"):
+            assert self.active in self.history, "only an export that equals a replaced one may cause a question"
+            self.course.grade("--newest", files=f"{self.latest}/*")
+        self.history.append(dict(self.active))
 
     def next_folder(self):
         return f"download{len(self.downloads)}"
