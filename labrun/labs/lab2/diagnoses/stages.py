@@ -71,9 +71,10 @@ def untrimmed_log(trial: TrialIndex) -> Iterator[Finding]:
     facts = recorded(LastPhase(trial), StageFacts.not_trimmed, saved)
     for made in trial.servers[saved.server].made_snapshots[-1:]:
         yield Finding(
-            f"server {saved.server} got a snapshot up to index {made.index} at {time_of(made)}, and its saved state "
-            f"has {saved.state} bytes",
-            "does Snapshot discard the log up to its index, and save?",
+            f"the service of server {saved.server} called Snapshot with index {made.index} at {time_of(made)}, and the "
+            f"saved state has {saved.state} bytes",
+            ("" if trial.serves_the_test else "is that the last index that the service has applied, and ")
+            + "does Snapshot discard the log up to its index, and save?",
             places=[trial.source.head("Snapshot")],
             facts=facts,
         )

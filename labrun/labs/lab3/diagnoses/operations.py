@@ -121,7 +121,7 @@ def changes_of_service(state: StateIndex[Any], server: int, key: str, until: flo
     """The changes that may concern a key. A constructor begins with an empty table, also if it then restores data."""
     changes = [c for c in state.recording.changes_until(until) if c.owner.identity == ("service", server)]
     changes = [c for c in changes if Key(key) in c.path or {type(c.old), type(c.new)} & {dict, Object, tuple}]
-    if tables := {c.field for c in state.recording.changes if c.owner.part == "service" and _is_store(c)}:
+    if tables := {c.field for c in state.recording.changes if c.owner.part == "service" and is_store(c)}:
         changes = [change for change in changes if change.field in tables]  # not the copies in commands and results
     restored = {(c.owner, c.field): c for c in changes if c.is_initial}
     restored |= {(c.owner, c.field): c for c in changes if c.is_initial and values_for(c, key)}
@@ -228,7 +228,7 @@ def _handling(state: State, server: int, index: int) -> tuple[list[Change], list
 def _not_remembered(state: State, server: int, index: int) -> Iterator[Fact]:
     """If a service has executed an entry: why the fields that let the entry pass have remained as they were."""
     changes, decisions = _handling(state, server, index)
-    store = next(filter(_is_store, changes), None)
+    store = next(filter(is_store, changes), None)
     if store is None or not decisions:
         return
     for guard in state.guards_passed(store.owner, store.origin, state.position[store]):
@@ -243,7 +243,7 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
     `numbers` are those of the request. One of them is the client's key in the table of executed operations.
     """
     changes, decisions = _handling(state, server, index)
-    stores = [change for change in changes if _is_store(change)]
+    stores = [change for change in changes if is_store(change)]
     if decision := _decisive_guard(state, decisions, stores):
         yield state.decided(decision, f"received entry {index}; ")
         if last_input := _last_input(state, decision, numbers):
@@ -278,7 +278,7 @@ def _guards_of_stores(state: State) -> dict[tuple[str, int], set[bool]]:
     """
     storing_lines: set[Line] = set()
     for change in state.recording.changes:
-        if change.owner.part == "service" and _is_store(change):
+        if change.owner.part == "service" and is_store(change):
             storing_lines.update(change.origin.stack[:2])
     needed_outcomes: dict[tuple[str, int], set[bool]] = {}
     for line in storing_lines:
@@ -300,7 +300,7 @@ def _last_input(state: State, decision: Decision, numbers: set[int]) -> Change |
     return None
 
 
-def _is_store(change: Change) -> bool:
+def is_store(change: Change) -> bool:
     return isinstance(change.new, str) and any(isinstance(step, Key) for step in change.path)
 
 

@@ -36,6 +36,8 @@ def _reused_identity(service: ServiceIndex, operation: Operation) -> Iterator[Fi
         if "Get" in (other.kind, operation.kind) and not numbers_gets:
             continue
         if call.clerk != answer.clerk:
+            if other.client == operation.client:
+                said += ", and the test had given this client a new clerk"
             yield Finding(f"two clerks have the same id, so new operations look like repeated ones: {said}")
         yield Finding(
             f"two operations of one clerk had the same number, so the second looks like a repeated one: {said}",

@@ -27,7 +27,7 @@ def answered_in_minority(service: ServiceIndex) -> Iterator[Finding]:
         answer = service.answer(operation)
         if answer is None or operation.returned == math.inf or service.applied_entries(operation):
             continue
-        yield from _clerk_gave_up(service, operation)
+        yield from clerk_gave_up(service, operation)
         if answer.reply is not None and service.trial.servers[answer.server].was_cut_off(answer.sent, answer.ended):
             advice = "answer only when the operation has come out of applyCh"
             if operation.kind == "Get" and not service.entries(operation):
@@ -183,7 +183,7 @@ def write_returned_early(service: ServiceIndex) -> Iterator[Finding]:
 
 
 def _explain_early_return(service: ServiceIndex, write: Operation) -> Iterator[Finding]:
-    yield from _clerk_gave_up(service, write)
+    yield from clerk_gave_up(service, write)
     entries, answer = service.applied_entries(write), service.answer(write)
     said = f"{write} returned, but no applied entry contains it"
     if entries:
@@ -226,7 +226,7 @@ def _instead_of_waiting(service: ServiceIndex, entry: Entry, answered: float) ->
     )
 
 
-def _clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[Finding]:
+def clerk_gave_up(service: ServiceIndex, operation: Operation) -> Iterator[Finding]:
     """An operation returned after no reply, after a reply like those that clerks retry, or after an unusual one."""
     answer = service.answer(operation)
     if answer is None:
@@ -278,7 +278,7 @@ def _get_answered_early(service: ServiceIndex, contradiction: Contradiction) -> 
     if answer is None:
         return
     server, reached = answer.server, _last_applied(service, answer.server, answer.ended)
-    yield from _clerk_gave_up(service, get)
+    yield from clerk_gave_up(service, get)
     if any(entry.index <= reached for entry in service.applied_entries(get)):
         return
     if started := [entry for entry in service.entries(get) if entry.took.server == server]:

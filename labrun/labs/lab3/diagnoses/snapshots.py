@@ -15,7 +15,7 @@ from labrpc.harness.wording import counted
 from labrun.labs.lab2.apply_messages import Put, receipts_in
 from labrun.labs.lab3.service_index import ServiceIndex
 from labwatch.findings.finding import Finding
-from labwatch.findings.state_index import StateIndex
+from labwatch.findings.state_index import MAX_STEP, StateIndex
 from labwatch.source.code import Variable
 from labwatch.state.recording import Owner, fields_after
 from labwatch.state.values import Object, Path, Value, parts_of, path_text, value_text, values_at
@@ -27,7 +27,7 @@ class _Checkpoint(NamedTuple):
     """The fields of a service when it had reached an index."""
 
     time: float
-    server: int
+    owner: Owner
     log_index: int
     fields: Object
     restored: str  # how the server has got a snapshot; "" if it has executed the entry
@@ -50,8 +50,8 @@ def lost_in_snapshot(service: ServiceIndex, until: float = math.inf) -> Finding 
         if not checkpoint.restored:
             executed.setdefault(checkpoint.log_index, checkpoint)
         elif checkpoint.time <= until and (original := executed.get(checkpoint.log_index)):
-            for loss in _losses(original, checkpoint, variables):
-                return _describe_loss(service, checkpoint, loss)
+            for variable, loss in _losses(original, checkpoint, variables):
+                return _describe_loss(service, state, checkpoint, variable, loss)
     return None
 
 
@@ -72,12 +72,12 @@ def _checkpoints(
         while changes and changes[0].time < receipt.origin.time:
             fields = fields_after([changes.popleft()], fields)
         if receipt.index == index + 1 and not receipt.is_snapshot:
-            yield _Checkpoint(time, owner.server, index, Object("", fields), restored)
+            yield _Checkpoint(time, owner, index, Object("", fields), restored)
         time, index = receipt.origin.time, receipt.index
         restored = "received" if receipt.is_snapshot else ""
     is_settled = service.trial.live.get(owner.server) == owner.incarnation and time < state.end - 0.1
     if is_settled or not restored:
-        yield _Checkpoint(time, owner.server, index, Object("", fields_after(changes, fields)), restored)
+        yield _Checkpoint(time, owner, index, Object("", fields_after(changes, fields)), restored)
 
 
 def _replicated_variables(state: StateIndex[Any], receipts: dict[Owner, list[Put]]) -> list[Variable]:
@@ -88,12 +88,14 @@ def _replicated_variables(state: StateIndex[Any], receipts: dict[Owner, list[Put
     return [own for own in variables if not any(own[: len(other)] == other[: len(own)] for other in of_others)]
 
 
-def _losses(original: _Checkpoint, restored: _Checkpoint, variables: Sequence[Variable]) -> Iterator[str]:
+def _losses(
+    original: _Checkpoint, restored: _Checkpoint, variables: Sequence[Variable]
+) -> Iterator[tuple[Variable, str]]:
     """Describe the tables that differ. A service may rightly forget a counter, or results that it keeps by index."""
     for variable in variables:
         before, after = values_at(original.fields, variable), values_at(restored.fields, variable)
         if parts_of(before) and not (isinstance(before, dict) and original.log_index in before):
-            yield from _differences(variable, before, after)
+            yield from ((variable, loss) for loss in _differences(variable, before, after))
 
 
 def _differences(path: Path, before: Value, after: Value) -> Iterator[str]:
@@ -113,12 +115,16 @@ def _is_empty(value: Value) -> bool:
     return isinstance(value, dict | tuple) and all(map(_is_empty, parts_of(value).values()))
 
 
-def _describe_loss(service: ServiceIndex, restored: _Checkpoint, loss: str) -> Finding:
-    encodes = service.source.first(service.places.first_readers("Encode", "dumps"))
-    decodes = service.source.first(service.places.first_readers("Decode", "loads"))
+def _describe_loss(
+    service: ServiceIndex, state: StateIndex[Any], restored: _Checkpoint, variable: Variable, loss: str
+) -> Finding:
+    changes = state.between(restored.owner, [variable], restored.time, restored.time + MAX_STEP)
+    assignments = [change for change in changes if len(change.path) <= len(variable)]
     return Finding(
-        f"server {restored.server} {restored.restored} the snapshot of index {restored.log_index} at "
+        f"server {restored.owner.server} {restored.restored} the snapshot of index {restored.log_index} at "
         f"{restored.time:.3f} s, and then {loss}",
-        f"does {encodes or 'the snapshot'} save this field as of that index, and {decodes or 'the server'} restore it?",
+        "does the snapshot have this field as of that index, and does the server restore it, and then keep it?",
         kind="lost in a snapshot",
+        places=service.places.first_readers("Encode", "dumps", "Decode", "loads"),
+        facts=list(state.facts(assignments[-1:])),
     )

@@ -133,7 +133,7 @@ def _waiting_line(service: ServiceIndex, call: ClerkCall) -> Line | None:
 @detects("clerk misses the leader", STALL)
 def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
     if hang.operation and hang.phase.leader and not hang.to_leader:
-        asked = f" to {named_servers({call.server for call in hang.calls})}" if hang.calls else ""
+        asked = f" to {named_servers({call.server for call in hang.calls})}" if hang.calls else " to these servers"
         yield Finding(
             f"in the last {LONG:g} s, the clerk sent {counted(len(hang.calls), 'request')} for {hang}{asked}, while "
             f"{hang.phase.leader} led",

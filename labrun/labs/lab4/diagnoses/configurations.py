@@ -119,5 +119,6 @@ def _with_code(finding: Finding, violation: Violation, made: _MadeConfigurations
         return any("move" in text.lower().replace("remove", "") for text in (line.function, *conditions))
 
     writers = code.writers(("Groups" if violation.subject == "groups" else "Shards",))
-    writers.sort(key=lambda line: is_for_move(line) != (violation.subject == "move"))
-    return replace(finding, places=writers[:1] or service.places.applying())
+    writers = [line for line in writers if is_for_move(line) == (violation.subject == "move")] or writers
+    last_in_function = {line.function: line for line in writers}
+    return replace(finding, places=[*last_in_function.values()] or service.places.applying())
