@@ -27,7 +27,7 @@ def marked_if_newer(s: Submission, before: Submission | None, roster: Roster) ->
 
     A new submission is marked only if the list describes each student's last attempt.
     """
-    is_newer = not (s.has_same_files(before) or s.is_repair_of(before)) if before else roster.platform.lists_status
+    is_newer = not s.has_same_files(before) if before else roster.platform.lists_status
     if s.receipt or not is_newer:  # a receipt has its own time
         return s
     timing = s.known_timing if s.known_timing and s.known_timing.is_decided else None

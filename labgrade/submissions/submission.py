@@ -192,10 +192,6 @@ class Submission:
         mine, others = ([file for file in s.handed_in if file.path.exists()] for s in (self, other))
         return bool(mine and others) and self.platform.came_after(newest_upload(mine), newest_upload(others))
 
-    def is_repair_of(self, other: Submission) -> bool:
-        """Whether the files' times show that somebody has edited a platform's download in its place."""
-        return bool(self.platform) and self.paths == other.paths and self.may_be_edited and not other.may_be_edited
-
     def has_same_files(self, other: Submission) -> bool:
         """Whether the student has handed in the same files for another submission."""
         if self.content and self.content == other.content:

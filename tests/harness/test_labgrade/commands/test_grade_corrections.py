@@ -107,16 +107,24 @@ def test_repair_before_the_first_grading_lasts(canvas):
     Path(UPLOAD).write_text(PASSES)
     canvas.grade("--roster=class.csv")
     canvas.write(UPLOAD.replace("in/", "second/"), FAILS)
-    assert "graded with a repair" in canvas.grade(files="second/*")
+    assert "looks like a repair" in canvas.grade(files="second/*")
     assert canvas.upload() == {"Bos, Ada": "10"}
 
 
-def test_repair_on_moodle_keeps_its_time_and_is_not_overwritten_unasked(course):
+def test_repair_in_a_second_download_counts(canvas):
+    for folder, text in (("in", FAILS), ("second", PASSES)):
+        canvas.write(file := UPLOAD.replace("in/", f"{folder}/"), "")
+        Path(file).write_text(text)
+        canvas.grade("--roster=class.csv", files=file)
+    assert canvas.upload() == {"Bos, Ada": "10"}
+
+
+def test_repair_on_moodle_is_not_overwritten_unasked(course):
     file = "in/Ada Bos_11_assignsubmission_file/raft.py"
     course.write("class.csv", "Name,Due,Submitted\nAda Bos,2026-12-20,2026-12-19\n")
     course.write(file, FAILS)
     course.grade("--roster=class.csv")
     Path(file).write_text(PASSES)
-    assert "questions" not in course.grade()
+    course.grade()
     course.write(file, FAILS)
     assert "If that undid a repair" in course.grade()
