@@ -51,13 +51,16 @@ class ServicePlaces(CallGraph):
 
     def polling(self) -> list[Line]:
         """The line at which a server of a sharded service asks the controller."""
-        return self._outside_clerk(self.readers("Query"))[:1]
+        return self._read_by_server("Query")[:1]
 
     def calls_of_server(self) -> list[Line]:
         """The lines at which a server of a sharded service makes an end, to call another group."""
-        return self._outside_clerk(self.readers("make_end"))
+        return self._read_by_server("make_end")
 
-    def _outside_clerk(self, lines: list[Line]) -> list[Line]:
+    def _read_by_server(self, attribute: str) -> list[Line]:
+        """The lines outside the clerk that read an attribute, also those that have not run."""
+        nodes = (node for node in self.source.attributes(attribute) if isinstance(node.ctx, ast.Load))
+        lines = (self.enclosed(self.source.lines[node]) for node in nodes)
         return [line for line in lines if self._of_clerk.isdisjoint(self.source.functions_at(line))]
 
     def first_readers(self, *attributes: str) -> list[Line]:

@@ -17,8 +17,8 @@ from labrun.labs.lab3.service_index import ServiceIndex
 from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import MAX_STEP, StateIndex
 from labwatch.source.code import Variable
-from labwatch.state.recording import Owner, fields_after
-from labwatch.state.values import Object, Path, Value, parts_of, path_text, value_text, values_at
+from labwatch.state.recording import Change, Owner, fields_after
+from labwatch.state.values import Key, Object, Path, Value, parts_of, path_text, value_text, values_at
 
 MAX_VALUE = 24  # characters
 
@@ -81,11 +81,19 @@ def _checkpoints(
 
 
 def _replicated_variables(state: StateIndex[Any], receipts: dict[Owner, list[Put]]) -> list[Variable]:
+    """Return those that hold the clerks' data, or decide a condition. Others may be caches."""
     readers = {receipt.origin.ident for own in receipts.values() for receipt in own}
     changes = [change for change in state.in_order if change.owner.part == "service" and not change.is_initial]
     of_others = {change.variable for change in changes if change.origin.ident not in readers}
-    variables = dict.fromkeys(change.variable for change in changes)
+    branches = {d.line for d in (*state.recording.decisions, *state.recording.loops) if d.owner.part == "service"}
+    tested = {name for line in branches for variable in state.code.variables_read(line) for name in variable}
+    variables = dict.fromkeys(c.variable for c in changes if c.variable[-1] in tested or _has_clerks_key(c))
     return [own for own in variables if not any(own[: len(other)] == other[: len(own)] for other in of_others)]
+
+
+def _has_clerks_key(change: Change) -> bool:
+    steps = (*change.path, *parts_of(change.new))
+    return any(isinstance(step, Key) and isinstance(step.value, str) for step in steps)
 
 
 def _losses(

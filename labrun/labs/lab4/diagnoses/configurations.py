@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
+from labrpc.harness.wording import listed
 from labrun.labs.lab4.diagnoses.sharded_trial import ShardedTrial, configurations_in
 from labwatch.findings.finding import DEFECT, Finding, detects
 from labwatch.source import Line
@@ -68,6 +69,7 @@ class _MadeConfigurations:
         self.stored: dict[int, Change] = {}  # by number: the first change that stored each
         self.overwritten: dict[int, Change] = {}  # by number: its first change after a newer one was begun
         self.configs: list[Config] = []
+        self.storing: Line | None = None  # the line that adds a configuration
         state = trial.state
         if state is None:
             return
@@ -76,12 +78,14 @@ class _MadeConfigurations:
             for length in range(1, len(change.path)):
                 if known := places.get((change.owner, change.path[:length])):
                     number, stored = known
-                    if change.origin.event > stored.origin.event and number:
+                    if change.origin.event > stored.origin.event:
                         self.overwritten.setdefault(number, change)
             for path, config in configurations_in(change.path, change.new, change.start or 0):
                 number = cast(int, config.fields["Num"])
                 places[change.owner, path] = number, change
                 self.stored.setdefault(number, change)
+                if change.start:
+                    self.storing = change.origin.line
         if self.stored:
             newest = self.stored[max(self.stored)]
             values = state.value(newest.owner, newest.variable, state.position_at(state.end))
@@ -96,16 +100,15 @@ def _with_code(finding: Finding, violation: Violation, made: _MadeConfigurations
     """Add the code that has made the wrong part of a configuration."""
     service = next(iter(trial.of_groups.values())).service
     state = trial.state
+    numbers = [config.Num for config in made.configs]
+    if made.storing and len(set(numbers)) < len(numbers):
+        observation = (
+            f"{finding.observation}; the stored configurations have the numbers {listed(list(map(str, numbers)))}"
+        )
+        return Finding(observation, "does each change make a copy with the next Num?", quoted=made.storing)
     if violation.subject == "disagreement" and state and (change := made.overwritten.get(violation.number)):
         question = f"{change.origin.line} changed it later; does each new configuration copy Shards and Groups?"
-        stack = change.origin.stack
-        return replace(
-            finding,
-            question=question,
-            facts=[state.fact(change)],
-            caller=stack[1] if stack[1:] else None,
-            quoted=stack[0],
-        )
+        return replace(finding, question=question, facts=[state.fact(change)], quoted=made.storing)
     if violation.subject == "surplus" and state and (change := made.stored.get(violation.number)):
         return replace(finding, facts=list(itertools.islice(state.with_reason(change), 2)))
     if violation.subject in ("number", "surplus", "stale"):

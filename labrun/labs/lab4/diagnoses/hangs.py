@@ -20,12 +20,14 @@ from labrun.labs.lab2.diagnoses.log_stages import has_entry_of_its_term
 from labrun.labs.lab3.diagnoses import stages
 from labrun.labs.lab3.diagnoses.operations import effects_of
 from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
+from labrun.labs.lab3.service_index import fields_of
 from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay, Transfer
 from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STALL, Finding, detects, first_missing
 from labwatch.findings.state_index import StateIndex, quote_request, quote_sent
 from labwatch.groups import in_group
+from labwatch.messages import plainly
 from labwatch.state.recording import Owner
 from labwatch.trial_model import Call
 from labwatch.views.narrator import fields_of_reply
@@ -74,12 +76,10 @@ def _shard_has_stopped(
     trial: ShardedTrial, way: ShardWay, of_owner: stages.Hang, owner: GroupTrial
 ) -> Iterator[Finding]:
     """Follow the shard from the group that last served it, and say where it has stopped."""
-    if not way.fetched(owner):
-        yield Finding(
-            f"{owner.name} owns shard {way.shard}, and never got a configuration from the controller",
-            "does a thread of its leader ask for the next configuration, and pass it through the log?",
-            places=owner.service.places.polling(),
-        )
+    if not way.knows_replies:
+        return
+    ownership = f"{owner.name} owns shard {way.shard}"
+    yield from way.wrong_polling(owner)
     history = trial.evidence.harness.history
     finished = [each for each in history if key2shard(each.key) == way.shard and each.returned < math.inf]
     writes = [each for each in finished if each.kind != "Get" and each.value]
@@ -93,7 +93,7 @@ def _shard_has_stopped(
 
     for group in trial.shard_groups:
         if loss := lost_in_snapshot(group.service):
-            place = moves[-1] if moves else f"{owner.name} owns shard {way.shard}"
+            place = moves[-1] if moves else ownership
             yield replace(loss, observation=f"{place}; in {group.name}, {loss.observation}")
 
     arrival = None
@@ -110,17 +110,23 @@ def _shard_has_stopped(
             "does the group install the shard through its log, and then serve it?",
             facts=[*_after_arrival(state, owner, writes[-1], arrival), *of_owner.facts] if state else (),
         )
+    if any("wronggroup" in plainly(str(fields_of(call.reply))) for call in of_owner.to_leader):
+        yield Finding(
+            f"{ownership}, has fetched configuration {max(way.fetched(owner))}, and still refuses the key",
+            "does the group store each configuration when it applies it, and serve a shard that had no owner at once?",
+            places=owner.taking_configurations(),
+        )
 
 
 def _configuration_is_missing(trial: ShardedTrial, way: ShardWay, move: Move) -> Iterator[Finding]:
     """One of the two groups has skipped a configuration, or has stopped at an earlier one."""
     for group in sorted((move.old, move.new), key=lambda group: max(way.fetched(group), default=0)):
-        fetched = way.fetched(group)
-        newest = max(fetched, default=0)
+        newest = max(way.fetched(group), default=0)
         places = group.service.places.polling()
-        if skipped := set(range(1, newest)) - fetched:
-            observation = f"{move}, and {group.name} fetched number {newest}, but never number {min(skipped)}"
-            yield Finding(observation, "does a group take the configurations one at a time?", places=places)
+        if newest:
+            yield from (
+                replace(found, observation=f"{move}, and {found.observation}") for found in way.wrong_polling(group)
+            )
         if newest >= move.number or group.leader is None:
             continue
         observation = f"{move}, but {group.name} fetched " + (f"none after number {newest}" if newest else "none")
@@ -145,6 +151,8 @@ def _not_sent(trial: ShardedTrial, way: ShardWay, move: Move) -> Finding:
     sites = move.new.service.places.calls_of_server()
     if not sites and not way.calls_of():
         return Finding(f"{move}, and no group has called another: next, write an RPC that moves the data of a shard")
+    if sites and (reason := move.new.service.places.why_uncalled(sites)):
+        return Finding(f"{move}, but {reason}")
     since = calls[-1].sent.time if calls else move.time
     facts: list[Fact] = []
     for group in (move.new, move.old):

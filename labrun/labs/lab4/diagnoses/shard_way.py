@@ -7,11 +7,13 @@ two groups carries the shard if its request or its reply contains that value.
 from __future__ import annotations
 
 import math
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from kvraft._harness.operation import Operation
 from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
 from labrun.labs.lab4.ownership import configs_in_replies, configurations
+from labwatch.findings.finding import Finding
 from labwatch.trial_model import Call
 from shardkv.api import key2shard
 
@@ -24,8 +26,11 @@ class Move(NamedTuple):
     time: float  # s at which the configuration is first known to exist
     old: GroupTrial
     new: GroupTrial
+    is_certain: bool  # otherwise nobody has asked for the configuration before it
 
     def __str__(self) -> str:
+        if not self.is_certain:
+            return f"shard {self.shard} has gone from {self.old.name} to {self.new.name} by configuration {self.number}"
         return f"configuration {self.number} moves shard {self.shard} from {self.old.name} to {self.new.name}"
 
 
@@ -50,6 +55,8 @@ class ShardWay:
         self._groups = {server: group for group in trial.shard_groups for server in group.numbers}
         self.shard = key2shard(key)
         self.moves = self._find_moves()
+        # A student's controller may send its configurations in a form that the lab cannot read
+        self.knows_replies = any(configs_in_replies(trial.evidence.events, self._controller))
 
     def _find_moves(self) -> list[Move]:
         evidence = self._trial.evidence
@@ -57,11 +64,13 @@ class ShardWay:
         replies = configs_in_replies(evidence.events, self._controller)
         moves = []
         old = None
+        last_known = 0
         for time, number, gids in configurations(evidence.harness.controller_history, replies):
             new = by_name.get(f"group {gids[self.shard]}") if gids else None
             if old and new and new is not old:
-                moves.append(Move(self.shard, number, time, old, new))
+                moves.append(Move(self.shard, number, time, old, new, is_certain=number == last_known + 1))
             old = new or old
+            last_known = number if gids else last_known
         return moves
 
     def group_of(self, server: int) -> GroupTrial:
@@ -72,6 +81,20 @@ class ShardWay:
         calls = (call for call in self._trial.calls.values() if call.sent.server in group.numbers)
         replies = [call.ended for call in calls if call.ended]
         return {number for _, number, _ in configs_in_replies(replies, self._controller)}
+
+    def wrong_polling(self, group: GroupTrial) -> Iterator[Finding]:
+        """Yield a finding if a group has fetched no configuration, or has skipped one."""
+        fetched = self.fetched(group)
+        places = group.service.places.polling()
+        if self.knows_replies and not fetched:
+            yield Finding(
+                f"{group.name} never got a configuration from the controller",
+                "does a thread of its leader ask for the next configuration, and pass it through the log?",
+                places=places,
+            )
+        elif skipped := set(range(1, max(fetched, default=0))) - fetched:
+            observation = f"{group.name} fetched configuration {max(fetched)}, but never number {min(skipped)}"
+            yield Finding(observation, "does a group take the configurations one at a time?", places=places)
 
     def calls_of(self, *groups: GroupTrial, since: float = 0.0) -> list[Call]:
         """The Calls from one group to another in which all of `groups` take part."""

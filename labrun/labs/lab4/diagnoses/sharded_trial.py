@@ -9,7 +9,7 @@ from labrun.labs.lab3.diagnoses.stages import LONG
 from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
 from labwatch.findings.evidence import Evidence
 from labwatch.grouped_trial import GroupedTrial
-from labwatch.source import Source
+from labwatch.source import Line, Source
 from labwatch.state.values import Object, Path, Value, parts_of
 
 
@@ -35,6 +35,14 @@ class GroupTrial(ServiceTrial):
         lately = (each for each in self.leaderships() if each.last > self.end - LONG and each.server in self.live)
         newest = max(lately, key=lambda leadership: leadership.term, default=None)
         return newest.server if newest else None
+
+    def taking_configurations(self) -> list[Line]:
+        """The line at which the group has last stored a configuration, or else the one that asks for it."""
+        for change in reversed(self.state.in_order if self.state else ()):
+            is_configuration = change.path[-1] == "Num" or "Groups" in parts_of(change.new)
+            if change.owner.part == "service" and is_configuration and change.path == change.variable:
+                return list(change.origin.stack[:1])
+        return self.service.places.polling()
 
     def has_saved_too_much(self) -> bool:
         """Whether the test has failed because of the size of this group's log or snapshot."""
