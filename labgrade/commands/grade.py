@@ -81,7 +81,7 @@ def grade_class(
     results = _publish(graded_class, folder)
     shown_rows = {graded.name for graded in (batch.graded if folder.anew else graded_class)}
     table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
-    print(*news, *table, *return_grades(out, results, scores, is_answer=folder.anew), sep="\n")
+    print(*news, *table, *return_grades(out, results, scores, shown_rows if folder.anew else ()), sep="\n")
     print(f"in {shown_path(out)}: index.html, grades.csv, grades.json, and a folder for each submission")
 
 
@@ -157,10 +157,10 @@ def return_class(
     graded_class = open_class(folder, grading, tests, roster)
     if is_current:
         _trust_class_list(graded_class)
-    is_answer = bool(changed) and not is_current
-    about_list = [] if is_answer else _notes_on_class_list(graded_class)
+    answered = [] if is_current else [s.name for s in changed]
+    about_list = [] if answered else _notes_on_class_list(graded_class)
     notes = [*graded_class.news, *about_list, *_follow_class_list(graded_class)]
-    print(*notes, *return_grades(out, _publish(graded_class, folder), scores, is_answer=is_answer), sep="\n")
+    print(*notes, *return_grades(out, _publish(graded_class, folder), scores, answered), sep="\n")
 
 
 def _results_of_first_release(out: Path, roster: Roster | None) -> ClassResults:

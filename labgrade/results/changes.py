@@ -63,6 +63,12 @@ def describe_changes(before: WrittenScores | None, now: WrittenScores | None) ->
     return _differences(old, new)
 
 
+def with_new_scores(before: WrittenScores | None, now: WrittenScores | None) -> set[str]:
+    """The labels of the students who have got a score, or another one."""
+    old, new = ((scores.of_students or {}) if scores else {} for scores in (before, now))
+    return {entry.label for student, entry in new.items() if old.get(student) != entry}
+
+
 def _differences(old: Mapping[Hashable, Entry], new: Mapping[Hashable, Entry]) -> list[str]:
     lines = [
         f"{label}: {score} before, {new[key].score} now"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -12,7 +12,7 @@ from labgrade.base.policy import Grading
 from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import Platform
 from labgrade.results import gradebooks
-from labgrade.results.changes import WrittenScores, describe_changes, read_scores
+from labgrade.results.changes import WrittenScores, describe_changes, read_scores, with_new_scores
 from labgrade.results.feedback_files import write_feedback
 from labgrade.results.file_questions import question_after_trials
 from labgrade.results.grades import Grade, has_score, is_finished, pieces_in_question
@@ -59,12 +59,12 @@ class ClassResults:
 
 
 def return_grades(
-    out: Path, results: ClassResults, before: WrittenScores | None = None, *, is_answer: bool = False
+    out: Path, results: ClassResults, before: WrittenScores | None = None, answered: Collection[str] = ()
 ) -> list[str]:
     """Write the files for students and platforms. Return the lines for the terminal. Raises GradingError.
 
-    `before` are the scores that the folder had when the command began. After an answer, the lines have only the
-    changes, the open questions and the uploads.
+    `before` are the scores that the folder had when the command began. `answered` are the submissions that the
+    command was about; the lines then leave out all other submissions whose scores have stayed the same.
     """
     out = Path(shown_path(out))
     matches, grades = results.matches, list(results.grades.values())
@@ -95,13 +95,29 @@ def return_grades(
         uploads.insert(0, f"`{command}` confirms the graded files of all {len(about_files)} submissions in question")
     if agenda.questions:
         uploads.insert(0, f"answer {counted(len(agenda.questions), 'question')} above before you upload")
-    changes = [f"  {line}" for line in describe_changes(before, read_scores(out, results.roster))]
-    lines = agenda_lines(Agenda(agenda.questions), []) if is_answer else agenda_lines(agenda, grades)
+    now = read_scores(out, results.roster)
+    changes = [f"  {line}" for line in describe_changes(before, now)]
+    if answered:
+        students = with_new_scores(before, now)
+        grades = [g for g in grades if g.name in answered or any(x.label in students for x in matches.partners(g.name))]
+        agenda = _agenda_about(grades, agenda, matches)
+    lines = agenda_lines(agenda, grades)
     if changes:
         lines += ["", "changed scores:", *changes]
-    elif is_answer:
+    elif answered:
         lines += ["", "no score has changed"]
     return [*lines, "", *uploads]
+
+
+def _agenda_about(grades: list[Grade], agenda: Agenda, matches: Matches) -> Agenda:
+    """Keep all open questions, and of the rest only what concerns some submissions."""
+    return replace(
+        agenda,
+        to_contact=ungraded_submissions(grades, matches),
+        missing=(),
+        similar=[group for group in agenda.similar if any(g.name in group for g in grades)],
+        from_partners=scores_from_partners([g.name for g in grades if has_score(g)], matches),
+    )
 
 
 def _why_deleted(file: Path, results: ClassResults) -> str:

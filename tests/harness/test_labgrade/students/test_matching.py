@@ -64,12 +64,17 @@ def test_each_student_gets_the_right_score_or_a_question(
         assert sorted(pages) == sorted((work.sender.number, work.upload) for work in truth.works)
 
 
+PARTNERS = "scores from a partner or a group"
+
+
 def answer_all(truth: RandomCourse, printed: str, course: SmallCourse, files: str) -> None:
     """Answer the questions one by one. After the last one, each student has the right score."""
     for _ in range(3 + 2 * len(truth.works)):
         if not (command := answer(truth, printed, course)):
             break
+        listed = section(printed, PARTNERS)  # an answer lists only the partners whom it concerns
         printed = course.grade(files=files) if command == ["grade"] else course.run(*command)
+        printed = f"\n{PARTNERS}:\n{listed} {section(printed, PARTNERS)}\n\n{printed}"
         assert_right_or_asked(truth, printed, course)
     assert uploaded(truth) == truth.scores(), printed
 
@@ -104,7 +109,7 @@ def work_of(truth: RandomCourse, course: SmallCourse) -> dict[str, Work]:
 def assert_right_or_asked(truth: RandomCourse, printed: str, course: SmallCourse) -> None:
     right, scores = truth.scores(), uploaded(truth)
     assert scores.items() <= right.items(), printed
-    asked, shared = section(printed, "questions"), section(printed, "scores from a partner or a group")
+    asked, shared = section(printed, "questions"), section(printed, PARTNERS)
     for name, work in work_of(truth, course).items():
         for person in (x for x in work.people if x.id not in scores):
             assert name in asked or truth.listed_name(person) in asked or "no submission has a score yet" in asked, (
