@@ -33,6 +33,8 @@ def exception(trial: AnyTrial) -> Iterator[Finding]:
     if error is None or trial.evidence.failure == "no return" or not (line or died or raised):
         return
     starts = _starts_of_thread(source, died) if died else []
+    if died and line is None:  # isolated servers send no traceback
+        line = _line_in(died.where, source)
     facts = list(_state_at(state, raised, error.text)) if state and raised else []
     found = Finding(facts=facts, quoted=line or source.first(starts), caller=error.caller, explains=(STALL,))
     if starts and line is None and "argument after * must be an iterable" in error.text:
@@ -40,6 +42,13 @@ def exception(trial: AnyTrial) -> Iterator[Finding]:
         observation = f"the thread was started at {joined(starts[:MAX_LINES], 'or')}"
         found = replace(found, observation=observation, question=question)
     yield found
+
+
+def _line_in(place: str, source: Source) -> Line | None:
+    """The solution's line in a text that ends with PATH:NUMBER. A sandbox has the file in another folder."""
+    parts = place.split("/")
+    tails = ("/".join(parts[start:]) for start in range(len(parts)))
+    return next((line for tail in tails for line in source.lines_named_in(tail)), None)
 
 
 def _starts_of_thread(source: Source, died: j.Died) -> list[Line]:

@@ -22,11 +22,9 @@ class ServicePlaces(CallGraph):
         head = next((head for function, head in self.source.functions(kind) if function in self._of_clerk), None)
         if head is None:
             return []
-        ways = [way for call in self.readers("Call") if (way := self.way_from(head, call)) and call.file == head.file]
-        if not ways:
-            return [head]
-        call = min(ways, key=len)[-1]
-        return [self.source.lines[self.source.functions_at(call)[-1]]]
+        ways = filter(None, (self.way_from(head, call) for call in self.readers("Call")))
+        way = min(ways, key=len, default=[head])
+        return [self.source.lines[self.source.functions_at(way[-1])[-1]]]
 
     def handler(self, method: str) -> list[Line]:
         """The handler of a method such as "KVServer.Get", and the functions that pass operations to Start."""

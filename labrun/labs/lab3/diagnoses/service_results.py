@@ -112,7 +112,13 @@ def executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Itera
 def _repetition_has_passed(service: ServiceIndex, contradiction: Contradiction, observation: str) -> Finding:
     answer = service.answer(contradiction.get)
     server = answer.server if answer and answer.server in service.trial.numbers else service.trial.numbers[0]
-    facts = decision_to_execute(service, contradiction.write, server)
+    state = service.trial.state
+    effects = (
+        [fact for fact, _ in effects_of(state, server, contradiction.write, contradiction.get.returned)]
+        if state
+        else []
+    )
+    facts = [*effects[-1:], *decision_to_execute(service, contradiction.write, server)]
     return Finding(
         observation,
         "does every server recognise a repeated operation when it comes out of applyCh, even an old one?",

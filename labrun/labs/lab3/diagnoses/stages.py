@@ -139,6 +139,7 @@ def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
             f"{hang.phase.leader} led",
             "does it try every server, also after a timeout?",
             places=[*hang.clerk, *(helper for line in hang.clerk for helper in hang.service.places.helpers(line))],
+            facts=[fact for fact in hang.facts if fact.owner == f"client {hang.operation.client}"],
         )
 
 

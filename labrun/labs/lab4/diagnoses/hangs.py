@@ -103,6 +103,8 @@ def _shard_has_stopped(
         arrival = next((each for each in transfers if each.receiver is move.new and each.time >= since), None)
         if arrival is None and (writes or move is moves[-1]):
             yield _not_sent(trial, way, move)
+    if arrival and (calls := way.calls_of(moves[-1].old, moves[-1].new, since=trial.end - LATELY)):
+        yield _still_calling(trial, str(moves[-1]), calls)
     if arrival:
         state = trial.state
         yield Finding(

@@ -91,8 +91,8 @@ def test_exception_in_an_isolated_server_is_recorded_with_its_line(lab, folder):
         changed(FILES["backup.py"], {"if args.Version > self.version": "if args.Version > self.vresion"}), "mine.py"
     )
     run(lab, "--solution=mine.py", "-k", "crash", "--sim", "--isolate", "--report=report").assert_outcomes(failed=1)
-    (cause,) = from_line((folder / "report/records.jsonl").read_bytes()).causes
-    assert re.fullmatch(r"the exception was raised in Store, .*mine\.py:40", cause)
+    code = from_line((folder / "report/records.jsonl").read_bytes()).code
+    assert re.match(r"mine\.py:40 \| if args.Version > self.vresion", code)
 
 
 @pytest.mark.slow

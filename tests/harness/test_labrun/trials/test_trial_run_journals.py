@@ -254,6 +254,9 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     assert header.pop("causes") == list(records[1].causes)
     assert header.pop("recorded_facts") == list(records[1].facts)
     assert header.pop("unsent")["Raft.RequestVote"][1] == {"Term": 0, "VoteGranted": False}
+    assert header.pop("title") == header["message"]
+    assert header.pop("excerpts")
+    del header["cause_period"]
     assert header == {
         "schema": 1,
         "events": said,

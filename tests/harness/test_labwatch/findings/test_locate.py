@@ -91,7 +91,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "if majority > self.commitIndex and self.term(majority) == self.currentTerm:",
         f"if majority > self.commitIndex and self.term(majority) < self.currentTerm:{MARK}",
         "TestBasicAgree2B",
-        r"was false each time since .* in advanceCommitIndex \(@\)",
+        r"was false repeatedly.* in advanceCommitIndex \(@\)",
     ),
     "an entry applied twice": (
         "                    self.lastApplied = self.commitIndex\n",
@@ -256,7 +256,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
     def unused(self) -> None:
 """,
         "TestInitialElection2A",
-        r"`mode == 'candidate' and .*` was false each time since .*, with mode = 'follower'.*  in ticker \(@\)",
+        r"`mode == 'candidate' and .*` was false repeatedly, with mode = 'follower'.*  in ticker \(@\)",
     ),
     "a wrong answer of GetState": (
         "return self.currentTerm, self.role == LEADER",
@@ -376,7 +376,7 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
             "TestManyElections2A",
             r"reads `peer` when it runs",
         ),
-        ("d.Decode(int | None)", "d.Decode(int)", "TestPersist22C", r"was saved as None: write `Decode\(int \| None\)`"),
+        ("d.Decode(int | None)", "d.Decode(int)", "TestPersist22C", r"order of Encode, .* `Decode\(int \| None\)`"),
         (
             "        self.electionDue = time.monotonic() + random.uniform(*ELECTION_TIMEOUT)\n\n",
             "        self.electionDue = time.monotonic() + 1\n        threading.Timer(random.uniform(0.3, 0.6), self.expire).start()\n\n"

@@ -531,7 +531,7 @@ def test_term_change_warning_is_explained_and_counted(lab: Lab) -> None:
     arguments = ("-m", "2A", "-k", "Initial", "--raft", raft, "--sim")
     warning = "warning: term changed even though there were no failures"
     lab.run(*arguments).stdout.fnmatch_lines(
-        [warning, "*likely cause: server ? led term ? until *, and started an election at *"]
+        [warning, "*likely cause: server ? sent as leader of term ? at *, and started an election at *"]
     )
     lab.run(*arguments, "--trials", "3").stdout.fnmatch_lines([f"{warning}: 3 of 3 trials of TestInitialElection2A, *"])
 

@@ -75,7 +75,7 @@ MISTAKES = {
 """
         },
         SNAPSHOTS,
-        r"was executed twice: .* in between, server \d received a snapshot from the leader",
+        r"was executed twice; server \d received the snapshot of index .* and then done",
     ),
     "ignores the error in a reply": (
         {'args, reply) and reply.Err != ErrWrongLeader:\n                return\n': "args, reply):\n                return\n"},

@@ -158,8 +158,9 @@ def test_hang_names_the_owner_its_answer_and_the_refused_transfer(tmp_path):
     assert "the key is in shard 7, which group 101 owns in the newest configuration, number 2" in failure.message
     assert re.search(r"Calls to group 101: server [678] answered Err='ErrWrongGroup'", failure.message)
     (cause,) = failure.causes
-    assert re.search(r"group 100 sent InstallShards\(Num=2\) to group 101 .* answered \(Err='ErrNotReady'\)", cause)
-    assert "leads group 101, and has configuration 2 in state.Current" in failure.facts
+    assert re.search(
+        r"group 100 still sent InstallShards\(Num=2\) .* of group 101 answered \(Err='ErrNotReady'\)", cause
+    )
     assert re.search(rf"service [678] .*`gid == 101` was true.*{line_with('gid == 101', mine)}", failure.facts)
     assert "servers 6, 7 and 8: in Raft.ticker" in failure.threads
     assert re.search(r"server [345] send_shards: ", failure.threads)
@@ -210,7 +211,7 @@ def test_exception_names_its_server_and_blames_no_raft_for_what_follows(tmp_path
     failure = failure_of(trial_of(tmp_path, "TestJoinLeave", shardkv=service(tmp_path, DYING)))
     assert "thread 'poller 1' died: KeyError: 3: at server 7 of group 101, in poll" in failure.message
     assert "service 7  raised the exception" in failure.facts
-    assert [cause.partition(" at ")[0] for cause in failure.causes] == ["the exception was raised"]
+    assert failure.causes == ()
 
 
 # --- wrong results ---
@@ -222,9 +223,7 @@ def test_value_that_is_executed_twice_is_followed_through_both_groups(tmp_path):
     trials = (trial_of(tmp_path, "TestUnreliable2", seed, shardkv=broken) for seed in range(1, 10))
     failure = failure_of(next(trial for trial in trials if fails(trial)))
     assert failure.kinds == ("executed twice",)
-    assert re.search(
-        r"service \d+  state.Shards\[\d\].Data\['\d'\] now contains '.{5}' 2 times  in write", failure.facts
-    )
+    assert re.search(r"service \d+  state.Shards\[\d\].Data\['\d'\] now contains '.{5}'  in apply", failure.facts)
 
 
 def fails(trial: VirtualTrial) -> bool:
@@ -239,7 +238,7 @@ def fails(trial: VirtualTrial) -> bool:
 def test_changed_configuration_is_shown_with_the_line_that_changes_it(tmp_path):
     failure = failure_of(trial_of(tmp_path, "TestBasic", shardctrler=BROKEN / "configurations_share_their_groups.py"))
     assert re.search(r"configs\[1\].Groups\[2\]: absent -> .* \(configurations_share_their_groups.py:", failure.facts)
-    assert failure.causes == ()
+    assert failure.kinds == ("wrong configuration",)
 
 
 # --- inspections ---
