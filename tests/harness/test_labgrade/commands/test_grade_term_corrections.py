@@ -45,7 +45,7 @@ class Term:
         self.course = course
         self.rng = rng
         self.numbers = itertools.count(5000)
-        self.now = DUE - timedelta(hours=14)
+        self.now = DUE - timedelta(hours=rng.choice([4, 14]))
         self.active = {}  # each student's attempt on the platform
         self.attempts = []
         self.extended = set()
@@ -86,7 +86,9 @@ class Term:
         self.active |= dict.fromkeys(sorted(group), self.attempts[-1])
 
     def extend(self, student):
-        self.extended.add(student)
+        """A student who needed a correction is the likeliest one to get an extension."""
+        corrected = [other for other, attempt in self.active.items() if attempt.number in self.corrections]
+        self.extended.add(self.rng.choice(corrected or [student]))
 
     def is_late(self, time, students):
         return time > DUE and not students <= self.extended
@@ -215,7 +217,7 @@ class Gradescope(WithDates):
         self.unpack("submission_metadata.yml", "\n".join(lines), self.now)
 
 
-TERMS = int(os.environ.get("TERMS", 12))
+TERMS = int(os.environ.get("TERMS", 25))
 
 
 @pytest.mark.slow
