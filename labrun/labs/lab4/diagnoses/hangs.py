@@ -84,12 +84,7 @@ def _shard_has_stopped(
     finished = [each for each in history if key2shard(each.key) == way.shard and each.returned < math.inf]
     writes = [each for each in finished if each.kind != "Get" and each.value]
     transfers = way.transfers(writes[-1]) if writes else []
-    answer = owner.service.answer(finished[-1]) if finished else None
-    moves = way.moves
-    if answer:  # leave out the moves that had brought the shard to this group
-        earlier = (m.number for m in moves if m.new is way.group_of(answer.server) and m.time < answer.ended)
-        last_arrival = max(earlier, default=0)
-        moves = [move for move in moves if move.number > last_arrival]
+    moves = _moves_after(finished[-1], way, owner) if finished else way.moves
 
     for group in trial.shard_groups:
         if loss := lost_in_snapshot(group.service):
@@ -118,6 +113,17 @@ def _shard_has_stopped(
             "does the group store each configuration when it applies it, and serve a shard that had no owner at once?",
             places=owner.taking_configurations(),
         )
+
+
+def _moves_after(operation: Operation, way: ShardWay, owner: GroupTrial) -> list[Move]:
+    """The shard's moves, without those that had brought it to the group that served an operation."""
+    answer = owner.service.answer(operation)
+    if not answer:
+        return way.moves
+    group = way.group_of(answer.server)
+    arrivals = (move.number for move in way.moves if move.new is group and move.time < answer.ended)
+    last_arrival = max(arrivals, default=0)
+    return [move for move in way.moves if move.number > last_arrival]
 
 
 def _configuration_is_missing(trial: ShardedTrial, way: ShardWay, move: Move) -> Iterator[Finding]:
