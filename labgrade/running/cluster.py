@@ -17,6 +17,7 @@ therefore begin on a cluster and continue without one.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import functools
 import hashlib
@@ -116,7 +117,6 @@ class Cluster:
         except (OSError, ValueError, TimeoutError) as e:
             raise self._error(f"no scheduler answers ({e})") from None
         self._lost_worker: type[Exception] = distributed.scheduler.KilledWorker
-        self._executor = self._client.get_executor(pure=False)
         self._last_answer = time.monotonic()
         self._stop = threading.Event()
 
@@ -135,14 +135,16 @@ class Cluster:
         with block.graded.errors_as_trouble():
             self._store(block, self._submit(self._job(block)))
 
-    def _submit(self, job: bytes) -> Future[Any]:
+    def _submit(self, job: bytes) -> Future[bytes]:
+        """Send a job to the scheduler. A future of Dask's executor would never end if fetching its result failed."""
         try:
-            future: Future[Any] = self._executor.submit(eval, RUN_BLOCK, {"job": job})
+            task = self._client.submit(eval, RUN_BLOCK, {"job": job}, pure=False)
+            result = self._client.gather(task, asynchronous=True)
+            return asyncio.run_coroutine_threadsafe(result, self._client.loop.asyncio_loop)
         except Exception:  # a client that has closed itself raises no particular class
             if self._client.status == "running":
                 raise
             raise self._gone(self._client.status) from None
-        return future
 
     def _job(self, block: Block) -> bytes:
         """Return an encoded Job. Raises Refused if the submission can no longer be copied."""
@@ -158,7 +160,7 @@ class Cluster:
         job = Job(version(), grading, fields, files, block.stage, block.left, dict(block.parts), block.graded.costly)
         return msgspec.msgpack.encode(job)
 
-    def _store(self, block: Block, future: Future[Any]) -> None:
+    def _store(self, block: Block, future: Future[bytes]) -> None:
         """Wait for a worker's result, and store it like those of this machine."""
         while not wait([future], POLL).done:
             if self._stop.is_set():
@@ -171,8 +173,8 @@ class Cluster:
             found = msgspec.msgpack.decode(future.result(), type=Done)
         except self._lost_worker:
             return
-        except (CancelledError, OSError) as e:
-            raise self._gone(str(e) or type(e).__name__) from None
+        except (CancelledError, asyncio.CancelledError, OSError):
+            raise self._gone("the connection is lost") from None
         except ModuleNotFoundError as e:
             raise self._error(f"a worker cannot import the lab ({e}): install the same lab there") from None
         except msgspec.ValidationError:

@@ -7,6 +7,8 @@ import logging
 import socket
 import sys
 from collections.abc import Iterator
+from concurrent.futures import CancelledError
+from contextlib import closing
 from pathlib import Path
 
 import msgspec
@@ -106,33 +108,65 @@ def test_missing_dask_is_reported_with_the_command_of_the_manual(
     assert f"\n{command} " in (REPOSITORY / "docs/platforms.md").read_text()
 
 
-@pytest.mark.slow
-def test_worker_with_another_lab_version_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture
+def engine(tmp_path: Path) -> Iterator[cluster.Cluster]:
+    """A cluster whose scheduler and worker are threads of this process."""
     import distributed  # not above: it takes long, also when these tests are deselected
 
+    runner = Runner(Processes(Grading(mode="sim", sandbox="none", trusted=True), tmp_path))
+    with (
+        distributed.LocalCluster(n_workers=1, processes=False, dashboard_address="127.0.0.1:0") as here,
+        closing(cluster.Cluster(here.scheduler_address, runner)) as engine,
+    ):
+        yield engine
+
+
+@pytest.fixture
+def block(tmp_path: Path) -> Block:
     (tmp_path / "ann.py").write_text(GOOD)
-    grading = Grading(mode="sim", sandbox="none", trusted=True)
-    runner = Runner(Processes(grading, tmp_path))
     graded = Graded(Submission(tmp_path / "ann.py", "ann", solution="ann.py"), tmp_path)
-    block = Block(graded, "trials", [Key("TestReElection2A", 0)])
-    with distributed.LocalCluster(n_workers=1, processes=False, dashboard_address=None) as here:
-        engine = cluster.Cluster(here.scheduler_address, runner)
-        job = engine._job(block)
-        monkeypatch.setattr(cluster, "version", lambda: "another")
-        done = engine._executor.submit(cluster.run_block, job)
-        done.result()
-        monkeypatch.setattr(cluster, "version", lambda: "1.1.0+0123456789ab")
-        with pytest.raises(
-            cluster.GradingError, match=r"has lab another, and here it is 1\.1\.0\+0123456789ab: install"
-        ):
-            engine._store(block, done)
-        with pytest.raises(cluster.GradingError, match="a worker has another version of the lab"):
-            engine._store(block, engine._executor.submit(msgspec.msgpack.encode, {"answer": "of an older release"}))
-        engine.close()
-        assert not logging.getLogger("distributed.client").isEnabledFor(logging.ERROR)
-        with pytest.raises(cluster.GradingError, match="the scheduler does not answer any more"):
-            engine.run(block)
-    assert not (tmp_path / "runs").exists()
+    return Block(graded, "trials", [Key("TestReElection2A", 0)])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("answer", "complaint"),
+    [
+        (cluster.Done("w1", "another"), r"the worker w1 has lab another, and here it is \d.*: install"),
+        ({"answer": "of an older release"}, "a worker has another version of the lab"),
+    ],
+)
+def test_worker_with_another_lab_version_is_rejected(engine, block, monkeypatch, answer, complaint):
+    monkeypatch.setattr(cluster, "RUN_BLOCK", repr(msgspec.msgpack.encode(answer)))
+    with pytest.raises(cluster.GradingError, match=complaint):
+        engine.run(block)
+    assert not block.graded.runs.exists()
+
+
+def test_worker_runs_no_job_of_another_version():
+    answer = cluster.run_block(msgspec.msgpack.encode({"version": "another"}))
+    done = msgspec.msgpack.decode(answer, type=cluster.Done)
+    assert (done.version, done.error, done.runs) == (cluster.version(), "", [])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("error", [CancelledError, ConnectionResetError])
+def test_scheduler_that_is_lost_while_it_sends_a_result_is_reported(engine, block, monkeypatch, error):
+    async def lose_connection(*args, **kwargs):
+        raise error
+
+    monkeypatch.setattr(cluster, "RUN_BLOCK", "job")
+    monkeypatch.setattr(engine._client, "_gather_remote", lose_connection)
+    with pytest.raises(cluster.GradingError, match="the scheduler does not answer any more"):
+        engine.run(block)
+
+
+@pytest.mark.slow
+def test_closed_client_is_reported_as_a_lost_scheduler(engine, block):
+    engine.close()
+    assert not logging.getLogger("distributed.client").isEnabledFor(logging.ERROR)
+    with pytest.raises(cluster.GradingError, match="the scheduler does not answer any more"):
+        engine.run(block)
 
 
 @pytest.mark.slow
