@@ -125,7 +125,8 @@ def save_seeds(
         else:
             trials.add(record.trial)
     known_failures(config).set_last_run({test: sorted(trials) for test, trials in failed.items() if trials})
-    if not seeds.failed:  # repeated trials have their own seeds
+    only_repeats = seeds.failed and all(_name_of(trial) in seeds.failed for trial in selected)
+    if not only_repeats:  # otherwise no trial has used this seed
         cache.set(SAVED_SEED, seeds.first)
     by_key = {record.key: record.seed for record in records if not record.passed}
     by_name = {_name_of(trial): by_key[trial.key] for trial in selected if trial.key in by_key}

@@ -131,7 +131,7 @@ class Settings:
         if self.seeds.only is not None:
             trials = f", {sum(map(len, self.seeds.only.values()))} trials that failed in the previous run"
         elif self.seeds.failed:
-            trials += ", failed trials with their own seeds"
+            trials += " (a trial that has failed keeps its own seed)"
         file = solution.file
         has_usual_name = file.name in (piece.usual_files[0], "__init__.py")
         is_obvious = has_usual_name or file.stem in re.split(r"[./\\]", solution.what)

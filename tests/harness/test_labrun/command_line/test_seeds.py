@@ -33,3 +33,10 @@ def test_last_failed_repeats_the_seeds_of_several_runs(lab, option):
     assert seeds_of(lab, "--seed=failed") == [7, 8, FAR, FAR + 1]
     assert seeds_of(lab, "--seed=last", "--trials=2") == [7, 7, 8, 8]
     assert seeds_of(lab, "--lf", "--seed=50") == [50, 50, 51, 51]
+
+
+@pytest.mark.slow
+def test_seed_last_repeats_a_run_in_which_last_failed_had_nothing_to_repeat(lab):
+    seeds_of(lab, "-ktest_one", "--seed=7")
+    new_seeds = seeds_of(lab, "-ktest_two", "--lf")
+    assert new_seeds == seeds_of(lab, "-ktest_two", "--seed=last") != [7]
