@@ -77,6 +77,23 @@ def test_extension_without_a_time_of_submission_is_asked_about(course: SmallCour
     assert "questions" not in course.run("return", "out", "--on-time", "ada")
 
 
+@pytest.mark.parametrize("is_corrected", [False, True])
+def test_ignored_late_mark_is_named(course: SmallCourse, is_corrected: bool) -> None:
+    course.write("in/bosada_12_9001_raft.py", PASSES)
+    course.write("class.csv", "Name\nAda Bos\n")
+    course.grade("--roster", "class.csv")
+    if is_corrected:
+        course.write("mail/sent.py", f"{PASSES}# corrected\n")
+        course.run("regrade", "out", "ada", "--file=mail/sent.py")
+    course.write("other/bosada_LATE_12_9001_raft.py", PASSES)
+    printed = course.grade(files="other/*")
+    assert "LATE is ignored, because the same upload was graded without it: bosada_12" in printed
+    assert "a later attempt" not in printed
+    assert course.upload() == {"Ada Bos": "10"}
+    course.run("return", "out", "--late", "ada")
+    assert course.upload() == {"Ada Bos": "5"}
+
+
 def test_corrected_class_list_moves_a_score(course: SmallCourse) -> None:
     course.write("in/1001.py", PASSES)
     course.write("class.csv", "Name,ID\nAda Bos,1001\nBen Eng,1002\n")
