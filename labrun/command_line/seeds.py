@@ -107,7 +107,7 @@ def known_failures(config: pytest.Config) -> KnownFailures:
 
 
 def save_seeds(
-    config: pytest.Config, seeds: Seeds, selected: Sequence[TrialId] = (), records: Sequence[Record] = ()
+    config: pytest.Config, seeds: Seeds, selected: Sequence[TrialId], records: Sequence[Record] = ()
 ) -> None:
     """Save the seed for `--seed last`, and for `--seed failed` the failed trials by the addresses of their tests.
 

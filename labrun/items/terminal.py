@@ -137,7 +137,7 @@ class Terminal:
             return
         self._has_begun = True
         self._seen_failures = SeenFailures(known_failures(self.config), s, self.config.rootpath, self._selected.trials)
-        save_seeds(self.config, s.seeds)
+        save_seeds(self.config, s.seeds, self._selected.trials)
         if trial := self._selected.by_nodeid.get(nodeid):
             self._write_note(note_for_other_part(self.config, trial))
 

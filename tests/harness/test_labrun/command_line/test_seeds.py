@@ -40,3 +40,12 @@ def test_seed_last_repeats_a_run_in_which_last_failed_had_nothing_to_repeat(lab)
     seeds_of(lab, "-ktest_one", "--seed=7")
     new_seeds = seeds_of(lab, "-ktest_two", "--lf")
     assert new_seeds == seeds_of(lab, "-ktest_two", "--seed=last") != [7]
+
+
+@pytest.mark.slow
+def test_seed_of_last_failed_survives_an_interrupted_run(lab):
+    seeds_of(lab, "-ktest_one", "--seed=7")
+    interrupted = f"{TESTS}\ndef setup_function():\n    raise KeyboardInterrupt\n"
+    output = lab.run_quick("test_quick.py", "--sim", "-ktest_two", "--lf", source=interrupted).stdout.str()
+    (seed,) = seeds_of(lab, "-ktest_two", "--seed=last")
+    assert f"--seed {seed} " in output
