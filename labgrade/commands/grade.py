@@ -48,7 +48,7 @@ from labgrade.students.score_column import ScoreColumn
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import outlines_of_solution
 from labgrade.submissions.submission import Submission, unexamined
-from labrpc.harness.wording import one_line, shown_path
+from labrpc.harness.wording import shown_path, whole_path
 
 
 def grade_class(
@@ -104,7 +104,7 @@ def prepare_regrade(stored: Submission, read: NameReader, roster: Roster | None,
     elif file:
         s = stored
     else:
-        raise GradingError(f"{one_line(str(stored.path))} is gone: name the file of {stored.name} with --file")
+        raise GradingError(f"{whole_path(str(stored.path))} is gone: name the file of {stored.name} with --file")
     if roster:
         s = marked_if_newer(s, stored, roster)
     if file:

@@ -33,7 +33,7 @@ from labgrade.students.score_column import scaled
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
-from labrpc.harness.wording import counted, listed, one_line, shown, shown_path
+from labrpc.harness.wording import counted, listed, shown, shown_path, whole_path
 from labrun.catalog import part_in_name
 from labrun.catalog.record import Piece
 from labrun.record import Cause, Record, without_numbers
@@ -231,10 +231,10 @@ def why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     s, out = graded.submission, shown_path(graded_class.out)
     if graded.outdated == CHANGED and s.is_from_staff:
         command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
-        return f"{one_line(shown_path(s.path))} has changed since you chose it. Name the right file with `{command}`"
+        return f"{whole_path(shown_path(s.path))} has changed since you chose it. Name the right file with `{command}`"
     if graded.outdated == CHANGED and before_repair(s, graded_class.out):
         command = f"regrade {shlex.quote(out)} {s.name}"
-        return f"{one_line(shown_path(s.path))} has changed again. If that undid a repair, repeat it. Run `{command}`"
+        return f"{whole_path(shown_path(s.path))} has changed again. If that undid a repair, repeat it. Run `{command}`"
     if graded.outdated:
         return f"{graded.outdated} since it was graded. Run `grade` again"
     if question := graded_class.question_about_list or open_question(s, graded_class.matches, shlex.quote(out)):

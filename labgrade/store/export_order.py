@@ -18,7 +18,7 @@ from pathlib import Path
 from labgrade.platforms.gradescope import METADATA, Receipt
 from labgrade.submissions.file_stamps import have_original_times
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import one_line, shown_path
+from labrpc.harness.wording import shown_path, whole_path
 
 OLDER = -1  # the rank of an export that replaces nothing. The receipts of earlier releases have the rank 0
 
@@ -95,7 +95,7 @@ class ExportOrder:
         """The question about an export of unknown age; "" if there is none."""
         if not self.undecided:
             return ""
-        new, graded = (one_line(shown_path(Path(os.path.abspath(out / folder)))) for folder in self.undecided)
+        new, graded = (whole_path(shown_path(Path(os.path.abspath(out / folder)))) for folder in self.undecided)
         return (
             f"the export in {new} differs from the one that was graded in {graded}, and nothing tells which is newer, "
             "so the graded one still counts. `grade` the newer one with --newest"

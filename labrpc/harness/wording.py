@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Protocol
 
 MAX_TEXT = 2000  # characters
+MAX_PATH = 4096  # characters; Linux allows no longer path
 MAX_NAME = 100  # characters of a name, such as a file's
 MAX_VALUE = 60  # characters of a value that is shown whole
 MAX_LISTED = 10  # names in a list; the others are only counted
@@ -32,6 +33,11 @@ def shown(text: str, limit: int = MAX_TEXT) -> str:
 def one_line(text: str, limit: int = MAX_NAME) -> str:
     """Return the text as `shown` does, with newlines escaped, too."""
     return shown(text[: limit + 1].replace("\n", "\\n"), limit)
+
+
+def whole_path(path: str) -> str:
+    """Return a path as `one_line` does, but with its end, which the user needs to find or to type it."""
+    return one_line(path, MAX_PATH)
 
 
 def clipped(text: str, limit: int) -> str:

@@ -94,7 +94,7 @@ def test_unopened_class_export_is_rejected_with_the_right_path(tmp_path: Path, n
         below + name + ("" if name.endswith(".py") else "/raft.py"): MAKE for name in names
     }
     export = zipped(tmp_path / "export.zip", files)
-    unpacked = folder(tmp_path / "in", files | {".DS_Store": ""})
+    unpacked = folder(tmp_path / ("long-name" * 12), files | {".DS_Store": ""})
     with pytest.raises(GradingError) as error:
         read_class([str(export)], GradesFolder(tmp_path / "out"))
     assert str(error.value) == (
