@@ -169,7 +169,8 @@ def test_class_is_graded_without_a_word_about_raft(course, capsys):
     assert main(command) == 0
     assert main(["explain", "out", "ben"]) == main(["status", "out"]) == main(["return", "out"]) == 0
     output = capsys.readouterr().out
-    assert re.search(r"^ann +15/15.*\nben +0/15.*assert \[server\.total.*\ncy .*counter\.py", output, re.MULTILINE)
+    assert re.search(r"^ann +15/15.*\nben +0/15.*assert \[server\.total.*\ncy .*Error", output, re.MULTILINE)
+    assert re.search(r"cy: .*counters/counter\.py", output)  # the table may shorten this path
     assert re.search(r"repeat with: pytest .*--solution counter\.py", output)
     pages = [NOT_SHOWN.sub("", page.read_text()) for page in course.glob("out/**/*.html")]
     text = "\n".join([output, *pages, (course / "out/grades.csv").read_text()])
