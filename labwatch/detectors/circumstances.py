@@ -9,7 +9,7 @@ from typing import Any
 
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import CONTEXT, HINT, STALL, SYMPTOM, WARNING, Family, Finding, detects
+from labwatch.findings.finding import CONTEXT, HINT, STAGE, SYMPTOM, WARNING, Family, Finding, detects
 from labwatch.findings.state_index import StateIndex
 
 LONG_STANDSTILL = 0.3  # s
@@ -29,7 +29,7 @@ def standstill(trial: AnyTrial) -> Iterator[Finding]:
         yield Finding()
 
 
-@detects("endless loop", CONTEXT, explains=(WARNING, SYMPTOM, STALL, HINT))
+@detects("endless loop", CONTEXT, explains=(WARNING, SYMPTOM, STAGE, HINT))
 def endless_loop(trial: AnyTrial) -> Iterator[Finding]:
     """A thread has computed for seconds without waiting, so the simulator has stopped the trial.
 

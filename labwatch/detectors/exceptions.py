@@ -12,7 +12,7 @@ from labrpc.harness.wording import joined
 from labwatch import journal as j
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact, describe_place
-from labwatch.findings.finding import CONTEXT, STALL, Finding, detects
+from labwatch.findings.finding import CONTEXT, STAGE, Finding, detects
 from labwatch.findings.state_index import MAX_VALUES, StateIndex, is_constant, is_opaque
 from labwatch.source import Line, Source
 from labwatch.source.code import Variable
@@ -36,7 +36,7 @@ def exception(trial: AnyTrial) -> Iterator[Finding]:
     if died and line is None:  # isolated servers send no traceback
         line = _line_in(died.where, source)
     facts = list(_state_at(state, raised, error.text)) if state and raised else []
-    found = Finding(facts=facts, quoted=line or source.first(starts), caller=error.caller, explains=(STALL,))
+    found = Finding(facts=facts, quoted=line or source.first(starts), caller=error.caller, explains=(STAGE,))
     if starts and line is None and "argument after * must be an iterable" in error.text:
         question = "is `args` a tuple, which with one argument needs a comma, as in `args=(peer,)`?"
         observation = f"the thread was started at {joined(starts[:MAX_LINES], 'or')}"

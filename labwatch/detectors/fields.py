@@ -8,7 +8,7 @@ from typing import Any
 
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import MAX_FACTS, Fact
-from labwatch.findings.finding import CONTEXT, STALL, Finding, detects
+from labwatch.findings.finding import CONTEXT, STAGE, Finding, detects
 from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
 from labwatch.state.recording import Alias, Change
 from labwatch.state.values import Path, path_text
@@ -45,7 +45,7 @@ def _replaces(change: Change, path: Path) -> bool:
     return change.path == path and change.start is None
 
 
-@detects("last changes", STALL)
+@detects("last changes", STAGE)
 def last_changes(trial: AnyTrial) -> Iterator[Finding]:
     """Nothing tells which fields matter, so show the ones that changed last before the failure, each once."""
     state = trial.state

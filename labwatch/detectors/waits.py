@@ -9,7 +9,7 @@ from typing import Any
 
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import CONTEXT, STALL, SYMPTOM, WARNING, Finding, detects
+from labwatch.findings.finding import CONTEXT, STAGE, SYMPTOM, WARNING, Finding, detects
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
 from labwatch.source.call_graph import CallGraph
@@ -23,7 +23,7 @@ MAX_SAMPLE_AGE = 0.1  # s
 STALLS = ("", "no election", "no agreement", "no return", "no progress", "duty", "too slow")
 """The kinds of failures that a wait can cause."""
 SIGNALS = {"Event": "set()", "Condition": "notify", "Queue": "put", "SimpleQueue": "put"}  # that end a wait
-ALL_DELAYS = (WARNING, SYMPTOM, STALL)  # while threads wait for each other, nothing else can work
+ALL_DELAYS = (WARNING, SYMPTOM, STAGE)  # while threads wait for each other, nothing else can work
 
 
 def has_stalled(trial: AnyTrial) -> bool:

@@ -35,19 +35,19 @@ class Family(Enum):
     WRONG_STEP = auto()  # a step that no correct server takes, such as a broken rule
     WARNING = auto()  # safe behaviour with which the servers disturb each other
     SYMPTOM = auto()  # something that should have happened, and did not
-    STALL = auto()  # the first stage that has not happened. If the symptoms are explained, only its facts are shown
+    STAGE = auto()  # the first stage that has not happened. If the symptoms are explained, only its facts are shown
     HINT = auto()  # a remark that explains no failure
 
 
-CONTEXT, PITFALL, DEFECT, WRONG_STEP, WARNING, SYMPTOM, STALL, HINT = Family
+CONTEXT, PITFALL, DEFECT, WRONG_STEP, WARNING, SYMPTOM, STAGE, HINT = Family
 
 CONSEQUENCES: dict[Family, Iterable[Family]] = {
     PITFALL: Family,
     DEFECT: (HINT,),
-    WRONG_STEP: (WRONG_STEP, WARNING, SYMPTOM, STALL, HINT),
+    WRONG_STEP: (WRONG_STEP, WARNING, SYMPTOM, STAGE, HINT),
     WARNING: (HINT,),
     SYMPTOM: (SYMPTOM, HINT),
-    STALL: (STALL,),
+    STAGE: (STAGE,),
 }
 """The families that may follow from each finding of a family."""
 

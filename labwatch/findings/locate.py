@@ -37,7 +37,7 @@ class Action(NamedTuple):
 
 def functions_of(finding: Finding, trial: AnyTrial) -> list[Line]:
     """Return the finding's own places, or else the handlers in its events and the writers of its main variable."""
-    if finding.places and finding.family is Family.STALL:  # the stage's code should have run, so it may be unused
+    if finding.places and finding.family is Family.STAGE:  # the stage's code should have run, so it may be unused
         return distinct(finding.places)
     if finding.places:
         return _having_run(finding.places, trial)

@@ -125,7 +125,7 @@ def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> 
         if explained.isdisjoint((detector.kind, detector.family)):
             finding = next((found for found in _run(detector, trial) if found.kind not in explained), None)
             if finding is not None:
-                if finding.family is Family.STALL and Family.SYMPTOM in explained:
+                if finding.family is Family.STAGE and Family.SYMPTOM in explained:
                     finding = replace(finding, observation="")
                 yield finding
                 # Later facts should be about the servers that the user has just read about. So the wording counts

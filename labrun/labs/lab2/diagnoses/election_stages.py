@@ -11,12 +11,12 @@ from labrun.labs.lab2.diagnoses.last_phase import LAST_PHASE, LastPhase
 from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch.detectors.waits import with_waiting_thread
-from labwatch.findings.finding import STALL, Finding, detects
+from labwatch.findings.finding import STAGE, Finding, detects
 from labwatch.findings.state_index import quote_request
 from labwatch.state.recording import Owner
 
 
-@detects("no candidate", STALL)
+@detects("no candidate", STAGE)
 def asks_for_votes(phase: LastPhase) -> Iterator[Finding]:
     trial = phase.trial
     if phase.leader or phase.votes:
@@ -55,7 +55,7 @@ def _claim_to_a_vote(call: RaftCall) -> tuple[int, int, float]:
     return call.args.lastlogterm or 0, call.args.lastlogindex or 0, call.sent.time
 
 
-@detects("no vote granted", STALL)
+@detects("no vote granted", STAGE)
 def gets_votes(phase: LastPhase) -> Iterator[Finding]:
     """A candidate gets the votes of a majority. If none does, explain the refusal that is hardest to justify."""
     trial = phase.trial
@@ -105,7 +105,7 @@ def gets_votes(phase: LastPhase) -> Iterator[Finding]:
     yield Finding(observation, question, places=places, facts=recorded(phase, StageFacts.vote_refused, refusal))
 
 
-@detects("winner does not lead", STALL)
+@detects("winner does not lead", STAGE)
 def leads(phase: LastPhase) -> Iterator[Finding]:
     trial, leader = phase.trial, phase.leader
     if leader is None:
@@ -136,7 +136,7 @@ def leads(phase: LastPhase) -> Iterator[Finding]:
             )
 
 
-@detects("GetState never changes", STALL)
+@detects("GetState never changes", STAGE)
 def tells_its_state(phase: LastPhase) -> Iterator[Finding]:
     """GetState has returned an older term than the one in which its server had already asked for votes."""
     trial = phase.trial
@@ -156,7 +156,7 @@ def tells_its_state(phase: LastPhase) -> Iterator[Finding]:
             )
 
 
-@detects("no heartbeats", STALL)
+@detects("no heartbeats", STAGE)
 def ever_sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
     trial = phase.trial
     claims = [said for known in trial.servers.values() for said in known.states if said.leads]
@@ -170,7 +170,7 @@ def ever_sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
     yield with_waiting_thread(found, trial, [leader.server], trial.places.call_sites("append"))
 
 
-@detects("no heartbeats", STALL)
+@detects("no heartbeats", STAGE)
 def sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
     trial, leader = phase.trial, phase.leader
     neglected = [peer for peer, calls in phase.links.items() if not calls]
@@ -186,14 +186,14 @@ def sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
     yield with_waiting_thread(found, trial, [leader.server], trial.places.call_sites("append"))
 
 
-@detects("heartbeats pause", STALL)
+@detects("heartbeats pause", STAGE)
 def keeps_its_term(phase: LastPhase) -> Iterator[Finding]:
     terms = {call.term for call in phase.votes}
     if len(terms) > 1 or any(term > phase.term for term in terms):
         yield new_election(phase)
 
 
-@detects("heartbeats pause", STALL)
+@detects("heartbeats pause", STAGE)
 def keeps_its_command(phase: LastPhase) -> Iterator[Finding]:
     """Without a fault of the network, the leader that has accepted the last command stays until it is applied."""
     if not phase.trial.accepted:

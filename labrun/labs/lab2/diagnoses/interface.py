@@ -12,7 +12,7 @@ from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.model.message_fields import FIGURE, SPELT
 from labrun.labs.lab2.model.message_text import field_of_entry
 from labwatch.findings.builders import request_built
-from labwatch.findings.finding import DEFECT, HINT, PITFALL, STALL, SYMPTOM, WRONG_STEP, Finding, detects
+from labwatch.findings.finding import DEFECT, HINT, PITFALL, STAGE, SYMPTOM, WRONG_STEP, Finding, detects
 from labwatch.source import code_patterns
 
 
@@ -90,7 +90,7 @@ def start_on_a_follower(trial: TrialIndex) -> Iterator[Finding]:
             )
 
 
-@detects("placeholder sent", DEFECT, explains=("wrong first index", WRONG_STEP, SYMPTOM, STALL))
+@detects("placeholder sent", DEFECT, explains=("wrong first index", WRONG_STEP, SYMPTOM, STAGE))
 def placeholder_sent(trial: TrialIndex) -> Iterator[Finding]:
     """A request has an entry of term 0 after PrevLogIndex 0. No leader has that term."""
     if trial.evidence.error is None or not trial.counts_from_one():

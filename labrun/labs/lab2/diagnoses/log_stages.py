@@ -12,13 +12,13 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.detectors.waits import with_waiting_thread
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import STALL, Finding, detects
+from labwatch.findings.finding import STAGE, Finding, detects
 from labwatch.findings.state_index import quote_request
 
 MANY_REFUSALS = 10  # with different indices, which show that a leader goes back in small steps
 
 
-@detects("Start refuses", STALL)
+@detects("Start refuses", STAGE)
 def accepts_commands(phase: LastPhase) -> Iterator[Finding]:
     trial, leader = phase.trial, phase.leader
     tries = [e for e in trial.evidence.events if isinstance(e, j.Took) and leader and e.server == leader.server]
@@ -35,7 +35,7 @@ def _times_of(calls: list[RaftCall]) -> list[float]:
     return [call.returned or call.sent.time for call in calls]
 
 
-@detects("entries refused", STALL)
+@detects("entries refused", STAGE)
 def replicates(phase: LastPhase) -> Iterator[Finding]:
     """For each follower: the entries or a snapshot are sent, and accepted."""
     for peer, calls in phase.links.items():
@@ -118,7 +118,7 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
     return Finding(said, question, places=places, facts=facts)
 
 
-@detects("majority not committed", STALL)
+@detects("majority not committed", STAGE)
 def commits(phase: LastPhase) -> Iterator[Finding]:
     """The leader commits, and announces it."""
     trial = phase.trial
@@ -151,7 +151,7 @@ def commits(phase: LastPhase) -> Iterator[Finding]:
     yield Finding(observation, with_hidden_errors(question, trial), places=places, facts=facts)
 
 
-@detects("entry of an older term waits", STALL)
+@detects("entry of an older term waits", STAGE)
 def has_entry_of_its_term(phase: LastPhase) -> Iterator[Finding]:
     trial, newest = phase.trial, phase.newest
     is_readable = trial.counts_from_one() and trial.has_field("append", "leadercommit")
@@ -163,7 +163,7 @@ def has_entry_of_its_term(phase: LastPhase) -> Iterator[Finding]:
         )
 
 
-@detects("nothing applied", STALL)
+@detects("nothing applied", STAGE)
 def applies(phase: LastPhase) -> Iterator[Finding]:
     trial, index = phase.trial, phase.wanted
     behind = [server for server in phase.servers if phase.applied(server) < index]

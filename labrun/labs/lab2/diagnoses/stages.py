@@ -14,7 +14,7 @@ from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labwatch.detectors.waits import has_stalled
-from labwatch.findings.finding import HINT, STALL, Finding, detects, first_missing
+from labwatch.findings.finding import HINT, STAGE, Finding, detects, first_missing
 
 UNWRITTEN = [election_stages.tells_its_state, election_stages.ever_sends_heartbeats]
 """The stages that have not happened once in the whole trial. They explain a wrong result, too."""
@@ -35,7 +35,7 @@ STAGES = [
 WITHOUT_STATE = ("too slow", "snapshot too large")  # kinds of failures that no change of a field explains
 
 
-@detects("stalled stage", STALL)
+@detects("stalled stage", STAGE)
 def stalled_stage(trial: TrialIndex) -> Iterator[Finding]:
     """After a wrong result that no wrong step explains, the stage's facts are shown without its sentence."""
     evidence, phase = trial.evidence, LastPhase(trial)
@@ -61,7 +61,7 @@ def stalled_stage(trial: TrialIndex) -> Iterator[Finding]:
         yield Finding(facts=recorded(phase, StageFacts.last_command, leader))
 
 
-@detects("log not trimmed", STALL)
+@detects("log not trimmed", STAGE)
 def untrimmed_log(trial: TrialIndex) -> Iterator[Finding]:
     """The test has failed because a log is too large."""
     saves = [known.saves[-1] for known in trial.servers.values() if known.saves]

@@ -12,7 +12,7 @@ from labrun.labs.lab2.diagnoses.common import by_link
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
-from labwatch.findings.finding import DEFECT, FLOOD, STALL, Finding, detects
+from labwatch.findings.finding import DEFECT, FLOOD, STAGE, Finding, detects
 from labwatch.source import Line
 
 IDLE_TIME = 1.0  # s in which the test counts the RPCs of an idle cluster
@@ -37,10 +37,10 @@ def flood(trial: TrialIndex) -> Iterator[Finding]:
             "does each follower get each entry once, because nextIndex advances after a success?",
             events=[call.sent for call in calls],
             places=[trial.places.call_site("append"), *trial.places.leader_setters("next")],
-            explains=(STALL,),
+            explains=(STAGE,),
         )
     elif calls := _counted(trial):
-        yield replace(_describe(trial, calls), explains=(STALL,))
+        yield replace(_describe(trial, calls), explains=(STAGE,))
     else:
         yield from _in_quick_succession(trial)
 

@@ -17,7 +17,7 @@ from labrun.labs.lab2.diagnoses.stages import WITHOUT_STATE
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import STALL, Finding, detects
+from labwatch.findings.finding import STAGE, Finding, detects
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Decision, Origin, Owner
@@ -26,7 +26,7 @@ from labwatch.state.values import Key, Object, Path, Value, parts_of, path_text,
 State = StateIndex[RaftCall]
 
 
-@detects("failed operation", STALL)
+@detects("failed operation", STAGE)
 def failed_operation(service: ServiceIndex) -> Iterator[Finding]:
     """An operation has a wrong result."""
     state, evidence = service.trial.state, service.trial.evidence

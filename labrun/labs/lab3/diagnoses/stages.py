@@ -17,7 +17,7 @@ from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch import journal as j
 from labwatch.detectors.locks import line_of
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import STALL, Finding, detects, first_missing
+from labwatch.findings.finding import STAGE, Finding, detects, first_missing
 from labwatch.source import Line
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ def in_the_raft(found: Finding) -> Finding:
     return replace(found, observation=f"in the Raft: {found.observation}") if found.observation else found
 
 
-@detects("applyCh not read", STALL)
+@detects("applyCh not read", STAGE)
 def service_reads(hang: Hang) -> Iterator[Finding]:
     """This comes before the Raft's stages, because a Raft cannot apply an entry that its service does not take."""
     trial, phase, places = hang.trial, hang.phase, hang.service.places
@@ -96,13 +96,13 @@ def _unused_install(service: ServiceIndex) -> Line | None:
     return None
 
 
-@detects("stalled stage", STALL)
+@detects("stalled stage", STAGE)
 def raft_works(hang: Hang) -> Iterator[Finding]:
     if hang.phase.has_majority and (found := first_missing(raft.STAGES, hang.phase)):
         yield in_the_raft(found)
 
 
-@detects("handler waits", STALL)
+@detects("handler waits", STAGE)
 def handler_returns(hang: Hang) -> Iterator[Finding]:
     for call in (call for call in hang.calls[-1:] if call.ended == math.inf and call.sent < hang.since):
         line, started = _waiting_line(hang.service, call), hang.started(call)
@@ -130,7 +130,7 @@ def _waiting_line(service: ServiceIndex, call: ClerkCall) -> Line | None:
     return lines.pop() if len(lines) == 1 else None
 
 
-@detects("clerk misses the leader", STALL)
+@detects("clerk misses the leader", STAGE)
 def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
     if hang.operation and hang.phase.leader and not hang.to_leader:
         asked = f" to {named_servers({call.server for call in hang.calls})}" if hang.calls else " to these servers"
@@ -143,7 +143,7 @@ def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
         )
 
 
-@detects("clerk retries in vain", STALL)
+@detects("clerk retries in vain", STAGE)
 def clerk_accepts_the_reply(hang: Hang) -> Iterator[Finding]:
     """The leader's handler calls Start, and then gives a reply that the clerk accepts."""
     for call in [call for call in hang.to_leader if call.reply is not None][-1:]:
@@ -167,7 +167,7 @@ OF_SERVERS = [service_reads, raft_works, handler_returns]
 OF_CLERK = [clerk_asks_the_leader, clerk_accepts_the_reply]
 
 
-@detects("stalled operation", STALL)
+@detects("stalled operation", STAGE)
 def stalled_operation(service: ServiceIndex) -> Iterator[Finding]:
     if service.trial.evidence.is_hang:
         hang = Hang(service)

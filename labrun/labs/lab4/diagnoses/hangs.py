@@ -24,7 +24,7 @@ from labrun.labs.lab3.service_index import fields_of
 from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay, Transfer
 from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import STALL, Finding, detects, first_missing
+from labwatch.findings.finding import STAGE, Finding, detects, first_missing
 from labwatch.findings.state_index import StateIndex, quote_request, quote_sent
 from labwatch.groups import in_group
 from labwatch.messages import plainly
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 LATELY = 5.0  # s before the failure, in which a group that still tries to move a shard has made a Call
 
 
-@detects("hanging operation", STALL)
+@detects("hanging operation", STAGE)
 def hanging_operation(trial: ShardedTrial) -> Iterator[Finding]:
     if not trial.evidence.is_hang:
         return
