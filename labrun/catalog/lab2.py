@@ -22,10 +22,11 @@ RAFT = Piece(
             "c5ca56a30c7c2f68",  # skeleton.py of e33de1a
             "af356b0dfa79e24f",  # skeleton.py of 3e1d70c, 4856d3b and f1393c3
             "38a7fb9d7864b911",  # skeleton.py of 25cf341
+            "5a952da767910d06",  # skeleton.py of c632e59
             "baabbae43d17c4d4",  # raft.py of 97a521f
             "a590aa2c0b08ede4",  # raft.py of 79d03a1
             "ce1ee639d49d724b",  # raft.py of b7ef8d7 and e33de1a
-            "6be324554d262f28",  # raft.py of 3e1d70c and 4856d3b
+            "6be324554d262f28",  # raft.py of 3e1d70c to c632e59
         }
     ),
 )

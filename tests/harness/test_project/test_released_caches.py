@@ -1,4 +1,4 @@
-"""The failures that releases have left in pytest's cache come back. The tests use only the command line.
+"""The failures that releases have left in pytest's cache come back. The tests run pytest as a student does.
 
 `student/myraft.py` in `released/COMMIT.tar.xz` draws a random number in each trial, and fails for only a few numbers, so
 no search finds its failures again. `student/caches/` has the caches of `pytest -m 2A --raft myraft.py` with:
@@ -8,6 +8,14 @@ no search finds its failures again. `student/caches/` has the caches of `pytest 
     hunt                --hunt 20 --seed 1
     check               --check --seed 1, which has listed a failure in the tests and another in a hunt
     check-after-edit    the same, an edit, and --check 3 -k Many, which has repeated neither failure
+
+Since c632e59, it also has the caches of `pytest -m PART --raft myraft.py --hunt 5x --seed 1` for 2D, 3B, 4A and 4B:
+
+    fixed-PART          a fixed scenario has failed at a restart
+    generated-PART      a generated scenario has failed at a restart, while the Raft passed the fixed ones
+
+These hunts ran with the services in the student's folder, because a cache names other solutions by absolute paths.
+`student/fixed-scenarios.json` has the names of all fixed scenarios, by part.
 
 If seeds ever give other random numbers, replace the numbers after unpacking the Raft.
 """
@@ -24,11 +32,23 @@ import msgspec
 import pytest
 
 from labrun import HOME
+from labrun.catalog import lab_of_part
+from labrun.hunt.plan import hunts_of
+from labrun.hunt.steps import Scenario
 from support.fork_server import run_module
 from support.released import unpack
 
 FIRST_FAILURES = ["TestInitialElection2A[trial1]", "TestReElection2A"]  # with the seeds 2 and 1
-FAILED_TRIALS = {"f1393c3": {*FIRST_FAILURES}, "25cf341": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"}}
+FAILED_TRIALS = {
+    "f1393c3": {*FIRST_FAILURES},
+    "25cf341": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
+    "c632e59": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
+}
+SERVICES = {
+    "3B": ["--service=myservice"],
+    "4A": ["--shardctrler=myctrler"],
+    "4B": ["--shardctrler=myctrler", "--shardkv=myshardkv"],
+}
 
 each_release = pytest.mark.parametrize("release", list(FAILED_TRIALS))
 
@@ -62,8 +82,8 @@ def checksum(key: object) -> str:
     return f"{zlib.crc32(str(key).encode()):08x}"
 
 
-def failing_run(student: Path, *options: str) -> str:
-    done = run_module("pytest", "-m", "2A", "--raft=myraft.py", *options, cwd=student)
+def failing_run(student: Path, *options: str, part: str = "2A") -> str:
+    done = run_module("pytest", "-m", part, "--raft=myraft.py", *SERVICES.get(part, ()), *options, cwd=student)
     assert done.returncode == pytest.ExitCode.TESTS_FAILED, done.stdout + done.stderr
     return done.stdout
 
@@ -101,6 +121,34 @@ def test_hunt_starts_with_the_saved_scenario(tmp_path: Path, release: str) -> No
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("part", ["2D", "3B", "4A", "4B"])
+@pytest.mark.parametrize("kind", ["fixed", "generated"])
+def test_hunt_of_each_lab_starts_with_the_saved_scenario(tmp_path: Path, kind: str, part: str) -> None:
+    output = failing_run(student_with("c632e59", f"{kind}-{part}", tmp_path), "--hunt=1x", part=part)
+    assert "the scenario that failed in the last hunt fails again" in output
+    assert f"ValueError: rare in a {kind} scenario" in output
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("part", "number"), [("2D", 2), ("3B", 1), ("4A", 1), ("4B", 1)])
+def test_command_from_a_hunt_runs_the_scenario_before_shrinking(tmp_path: Path, part: str, number: int) -> None:
+    student = student_with("c632e59", f"generated-{part}", tmp_path)
+    for file in student.glob(".pytest_cache/d/lab-failures/*.json"):
+        if json.loads(file.read_text())["scenario"]["is_shrunk"]:
+            file.unlink()
+    output = failing_run(student, f"--hunt={number}x", "--seed=1", part=part)
+    assert "the scenario that failed in the last hunt fails again" in output
+    assert "ValueError: rare in a generated scenario" in output
+
+
+def test_each_stored_name_of_a_fixed_scenario_is_known(tmp_path: Path) -> None:
+    unpack("c632e59", tmp_path, "student/fixed-scenarios.json")
+    for part, names in json.loads((tmp_path / "student/fixed-scenarios.json").read_text()).items():
+        plan = hunts_of(lab_of_part(part))[part]
+        assert [name for name in names if not plan.fixed_of(Scenario.of_fixed(part, name))] == [], part
+
+
+@pytest.mark.slow
 @each_release
 def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: str) -> None:
     output = failing_run(student_with(release, "check", tmp_path), "--hunt=3x", "--inspect", "--seed=1")
@@ -115,6 +163,8 @@ def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: 
         ("f1393c3", "trials", "KeyError: 'rare in tests'"),
         ("25cf341", "trials", "IndexError: rare in a second seed"),
         ("25cf341", "real", "RuntimeError: rare in real time"),
+        ("c632e59", "trials", "IndexError: rare in a second seed"),
+        ("c632e59", "real", "RuntimeError: rare in real time"),
     ],
 )
 def test_check_repeats_the_failed_trials(tmp_path: Path, release: str, cache: str, message: str) -> None:

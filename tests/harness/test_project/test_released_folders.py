@@ -13,8 +13,8 @@ report with a journal; and a student's folder with the caches of --check and of 
 `released/4856d3b.tar.xz` also has a finished grading of part 4A, a report of part 4B with a journal, and the caches of a
 student's --check.
 
-`released/f1393c3.tar.xz` and `released/25cf341.tar.xz` also have a student's folder, with a report of failures and the
-caches for test_released_caches.py.
+The archives from f1393c3 on also have a student's folder, with a report of failures and the caches for
+test_released_caches.py.
 
 `released/odd-courses.tar.xz` has three courses that the first four releases have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
@@ -358,7 +358,7 @@ def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> No
     assert failed_in_check(Path("student")) == ["TestMethod2A"]
 
 
-@pytest.mark.parametrize("released", ["f1393c3", "25cf341"], indirect=True)
+@pytest.mark.parametrize("released", ["f1393c3", "25cf341", "c632e59"], indirect=True)
 def test_journal_of_an_exception_gives_a_picture(released: Path) -> None:
     report = released / "student/report"
     records = map(from_line, (report / "records.jsonl").read_bytes().splitlines())
