@@ -12,6 +12,8 @@ from labrun.catalog import LABS
 from labrun.hunt.plan import hunts_of, situation_of
 from labrun.hunt.steps import Scenario
 from support.paths import SOLUTIONS
+from tools.correct_rafts.variation import Variation, write_raft
+from tools.traps import finding
 from tools.traps.__main__ import PLANTED
 
 PLANS = {part: plan for lab in LABS for part, plan in hunts_of(lab).items()}
@@ -77,3 +79,48 @@ def test_design_that_rules_out_a_situation_passes(lab):
     result.stdout.fnmatch_lines(
         ["* fixed and 2 generated scenarios in *", "  never reached in 3 scenarios: a vote arrives when its *"]
     )
+
+
+IMPATIENT = Variation(
+    "gives-up-on-calls",
+    imports="import queue",
+    methods="""
+        def call(self, peer, *request):
+            answer = queue.Queue()
+            self.spawn(lambda: answer.put(self.peers[peer].Call(*request)))
+            try:
+                return answer.get(timeout=0.1)
+            except queue.Empty:
+                return False
+
+        def lead(self):
+            pass
+
+        def beat(self):
+            while not self.dead.wait(HEARTBEAT):
+                with self.mu:
+                    if self.role == LEADER:
+                        self.broadcast()
+    """,
+    edits={
+        'self.peers[peer].Call("': 'self.call(peer, "',
+        "    return rf\n": "    rf.spawn(rf.beat)\n    return rf\n",
+        "HEARTBEAT = 0.1": "HEARTBEAT = 0.2",
+        "MIN_TIMEOUT = 0.3": "MIN_TIMEOUT = 0.6",
+    },
+)
+BACKS_UP_BY_ONE = Variation(
+    "backs-up-by-one", edits={"reply.ConflictIndex = self.commitIndex + 1": "reply.ConflictIndex = args.PrevLogIndex"}
+)
+
+
+@pytest.mark.slow
+def test_held_replies_do_not_keep_step_with_the_heartbeats(tmp_path: Path) -> None:
+    target = finding.target_for("2C", write_raft(tmp_path, [IMPATIENT]))
+    assert {finding.run(target, "long_way_back", seed) for seed in range(1, 9)} == {("", True)}
+
+
+@pytest.mark.slow
+def test_impatient_leader_must_still_back_up_quickly(tmp_path: Path) -> None:
+    target = finding.target_for("2C", write_raft(tmp_path, [IMPATIENT, BACKS_UP_BY_ONE]))
+    assert "has not repaired a follower's log" in finding.run(target, "long_way_back", seed=1).finding

@@ -122,7 +122,7 @@ def late_success(make_config: Callable[..., Config]) -> None:
 
 
 def long_way_back(make_config: Callable[..., Config]) -> None:
-    """A follower has 60 wrong entries and lacks 60 more, and each reply takes up to 0.2 s."""
+    """A follower has 60 wrong entries and lacks 60 more, and each reply takes up to 0.3 s."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         follower, *others = scenario.wait_for_leader()
         cfg.disconnect(follower)
@@ -136,8 +136,9 @@ def long_way_back(make_config: Callable[..., Config]) -> None:
         cfg.delays.hold_replies([follower], [leader])
         scenario.restart(follower)
         scenario.start(leader, 1)
-        for _ in range(50):
-            cfg.sleep(0.2)
+        began = cfg.seconds()
+        while cfg.seconds() < began + 10:
+            cfg.sleep(cfg.rng.uniform(0.1, 0.3))  # a fixed pause could keep step with the heartbeats
             if cfg.nCommitted(1)[0] == 3:
                 return
             scenario.wait_until("the leader stays in office", lambda: scenario.leads(leader), 0)
