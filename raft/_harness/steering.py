@@ -186,7 +186,10 @@ class Steering:
             nonlocal has_saved
             observer(state, snapshot)
             has_saved |= (state, snapshot) != before
-            while has_saved and not (instance.is_killed or self._cluster.checkFinished()):
+            # With --isolate, the judge's scheduler calls this function and must not wait. It ends the process instead.
+            if not has_saved or self._cluster._trial.host.crash(instance.made):
+                return
+            while not (instance.is_killed or self._cluster.checkFinished()):
                 time.sleep(POLL)
 
         persister._observer = wait_for_crash

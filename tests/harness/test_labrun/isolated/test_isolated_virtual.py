@@ -421,3 +421,26 @@ def test_lab_finds_its_own_module_beside_one_of_the_solution(tmp_path: Path, mon
     monkeypatch.delitem(sys.modules, "labrpc.harness.stacks.leaks", raising=False)
     with load.loaded(locate.find("raft.py", tmp_path)):
         assert importlib.import_module("labrpc.harness.stacks.leaks").wait_for_threads
+
+
+SAVES_TWICE = """
+def save_twice(self):
+    time.sleep(0.1)
+    self.persister.Save(b"first", None)
+    self.persister.Save(b"second", None)
+    self.call()
+"""
+
+
+@pytest.mark.parametrize("kind", [VirtualTrial, IsolatedTrial, RealTimeIsolatedTrial])
+def test_crash_after_save_keeps_the_first_save_and_nothing_later(run: Run, kind: type[VirtualTrial]) -> None:
+    body = """
+        with cfg.scenario as scenario:
+            cfg.rafts[0].Start("threading.Thread(target=self.save_twice).start()")
+            scenario.crash_after_save(0)
+            scenario.restart(0)
+        assert not scenario.missed
+        assert cfg.rafts[0].Start("self.result = int(self.persister.ReadRaftState() == b'first')")[0] == 1
+        assert cfg.rpcCount(1) == 0
+    """
+    run(body, server=SAVES_TWICE, kind=kind)
