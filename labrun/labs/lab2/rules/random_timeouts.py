@@ -22,7 +22,9 @@ MIN_RANGE = 0.1  # s, of random timeouts. The paper's range has 0.15 s
 MAX_CHANCE_OF_TICK = 0.75  # that a random timeout ends in the most likely tick
 MAX_CHANCE = 1e-6  # that random timeouts look constant
 LONG_SERIES = 50  # timeouts of a candidate. The chance that all end in the most likely tick is below MAX_CHANCE
-MAX_SPREAD_OF_SERIES = 0.045  # s. The latencies of many ticks add up, and a deadline can fall on either side of a tick
+# In s. The latencies of many ticks add up, and a deadline can fall on either side of a tick. The chance that a long
+# series from a range of 50 ms stays within this spread is below MAX_CHANCE.
+MAX_SPREAD_OF_SERIES = 0.035
 
 
 class Timeouts(NamedTuple):

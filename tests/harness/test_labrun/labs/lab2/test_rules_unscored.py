@@ -1,5 +1,7 @@
 """Tests of the warnings that cost no points, and of the fixed scenarios about timers."""
 
+from random import Random
+
 import pytest
 
 from labrun.labs.lab2.rules import UNSCORED_WARNINGS
@@ -53,7 +55,14 @@ def test_long_series_of_timeouts_must_vary_by_more_than_jitter():
     assert warned(after_timeouts([0.43, 0.46] * 25)) == ["nearly constant timeout"]
     assert warned(after_timeouts([0.43] * 50)) == ["constant election timeout"]
     assert not warned(after_timeouts([0.43, 0.46] * 24))
-    assert not warned(after_timeouts([0.43, 0.48] * 25))
+    assert not warned(after_timeouts([0.43, 0.47] * 25))
+
+
+def test_timeouts_from_a_range_of_50_ms_are_not_nearly_constant() -> None:
+    rng = Random(1)
+    series = [[rng.uniform(0.3, 0.35) for _ in range(50)] for _ in range(10_000)]
+    narrowest = min(series, key=lambda timeouts: max(timeouts) - min(timeouts))
+    assert not warned(after_timeouts(narrowest))
 
 
 @pytest.mark.parametrize(
