@@ -88,7 +88,8 @@ class FakeTrial:
         """Begin a Call. By default, the newest instance sends, and the class of `args` names the method."""
         end = f"{server}.{incarnation or self.incarnations[server]} to {to}"
         method = method or type(args).__name__.removesuffix("Args")
-        request = Request(end, f"Raft.{method}", type(args), labgob.encode(args), reply, next(self.calls))
+        full_name = method if "." in method else f"Raft.{method}"
+        request = Request(end, full_name, type(args), labgob.encode(args), reply, next(self.calls))
         self.journal.sent(request)
         return request
 

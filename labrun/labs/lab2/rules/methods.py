@@ -88,7 +88,24 @@ class Methods:
 
     def unknown(self, has_log: bool) -> list[str]:
         """Say which rules are not checked because of methods that are not recognised."""
-        names = " and ".join(sorted({method.name[:MAX_NAME] for method in self.seen if method.is_unknown})[:3])
+        unknown = {method for method in self.seen if method.is_unknown}
+        of_service = unknown - self._of_raft()
+        if of_raft := unknown - of_service:
+            return self._advise_on_raft(_names(of_raft), has_log)
+        if of_service and has_log:
+            return [
+                f"not checked: commitment and saved entries, because the service calls {_names(of_service)} in its own "
+                "group; that is allowed, and the tests of lab 2 check these rules on your Raft"
+            ]
+        return []
+
+    def _of_raft(self) -> set[Method]:
+        """Return the methods of the class that has the paper's methods, or all methods if that class is unknown."""
+        classes = {_class_of(method) for method in self.seen if not method.is_unknown}
+        return {method for method in self.seen if not classes or _class_of(method) in classes}
+
+    def _advise_on_raft(self, names: str, has_log: bool) -> list[str]:
+        """Say what to change in a Raft that calls the unknown methods `names`."""
         kinds = {method.kind for method in self.seen}
         lines = [
             f"not checked: {rules}, because servers call {names}, and no method is recognised as {name}; use this name"
@@ -103,4 +120,14 @@ class Methods:
                 f"not checked: commitment and saved entries, because servers also call {names}; call only RequestVote, "
                 "AppendEntries and InstallSnapshot"
             )
-        return lines if names else []
+        return lines
+
+
+def _class_of(method: Method) -> str:
+    """Return the class whose handler a method names, such as "Raft"."""
+    return method.name.rpartition(".")[0]
+
+
+def _names(methods: set[Method]) -> str:
+    """Name up to three methods."""
+    return " and ".join(sorted({method.name[:MAX_NAME] for method in methods})[:3])

@@ -894,6 +894,30 @@ def test_additional_rpc_method_disables_commit_checks(led_trial: FakeTrial) -> N
     ]
 
 
+@dataclass
+class PingArgs:
+    Key: str = ""
+
+
+def test_service_may_call_its_own_group(led_trial: FakeTrial) -> None:
+    led_trial.call(1, 0, PingArgs(), PingArgs(), method="KVServer.Ping")
+    led_trial.append(0, 1, 1, entries="1a")
+    assert led_trial.monitor.unchecked == [
+        "not checked: commitment and saved entries, because the service calls KVServer.Ping in its own group; that is "
+        "allowed, and the tests of lab 2 check these rules on your Raft"
+    ]
+    led_trial.call(1, 0, PingArgs(), PingArgs(), method="Raft.Ping")
+    (line,) = led_trial.monitor.unchecked
+    assert "servers also call Raft.Ping; call only" in line
+
+
+def test_method_of_a_service_is_not_taken_for_a_misnamed_heartbeat() -> None:
+    trial = FakeTrial()
+    trial.vote(0, 1, 1, lost="disabled")
+    trial.call(1, 0, PingArgs(), PingArgs(), method="KVServer.Ping")
+    assert trial.monitor.unchecked == []
+
+
 # --- applying and snapshots ----------------------------------------------------------------------------------------
 
 
