@@ -117,6 +117,8 @@ _UNENCODABLE = (KeyError, TypeError, ValueError, OverflowError, RecursionError) 
 errorCount = 0
 """How many mistakes were noticed in this process so far, including those without a warning."""
 
+before_encode: Callable[[], None] | None = None
+"""Called before `encode` reads its value. Simulators use it to stall a thread."""
 on_encode: Callable[[Any, int], None] | None = None
 """Called after a value was encoded, with the value and its size in bytes. Simulators use it to charge time."""
 on_decode: Callable[[Any, int], None] | None = None
@@ -218,6 +220,8 @@ def RegisterName(name: str, T: type) -> None:
 
 def encode(value: Any) -> bytes:
     """Encode one value, without the length that LabEncoder writes before it. Raises LabgobError."""
+    if before_encode is not None:
+        before_encode()
     kind: Any = type(value)
     try:
         data = encoder.encode(

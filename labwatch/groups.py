@@ -33,7 +33,7 @@ class GroupView:
                 self._foreign_calls.add(e.call)
             return e.server in servers and e.call not in self._foreign_calls
         match e:
-            case j.OfServer() | j.Printed() | j.Died():
+            case j.OfServer() | j.Printed() | j.Stalled() | j.Died():
                 return e.server is None or e.server in servers
             case j.Begin():
                 return servers.start == 0

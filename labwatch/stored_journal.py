@@ -50,6 +50,7 @@ class _Line(msgspec.Struct):
     args: Any = None
     reply: Any = None
     ms: int = 0
+    seconds: float = 0.0
     why: str = ""
     state: int = 0
     snapshot: int = 0

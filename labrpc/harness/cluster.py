@@ -9,6 +9,7 @@ Clients, and servers without Kill, get no warning, because the harness ends thei
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import random
 import string
@@ -28,7 +29,7 @@ from labrpc.harness.stacks.leaks import Crashed, end_threads, end_waits, wait_fo
 from labrpc.harness.stacks.thread_report import describe_deadlock, describe_hang
 from labrpc.harness.stacks.threads import Stacks, describe_exception, innermost_line, server_at
 from labrpc.harness.trial import TIME_LIMIT as TIME_LIMIT
-from labrpc.harness.trial import BaseTrial, Figures, Step, StepKind
+from labrpc.harness.trial import BaseTrial, Figures, Stalls, Step, StepKind
 from labrpc.harness.without_kill import Crasher, threads_of
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -201,6 +202,14 @@ class Cluster:
         """Return n random characters."""
         return "".join(self.rng.choices(string.ascii_letters + string.digits + "-_", k=n))
 
+    @functools.cached_property
+    def stalls(self) -> Stalls:
+        """The delays of the solution's threads. Raises RuntimeError outside virtual time."""
+        if self._trial.stalls is None:
+            raise RuntimeError("cfg.stalls needs virtual time in one process: use --sim, without --isolate")
+        self._trial.stalls.note = self._note
+        return self._trial.stalls
+
     # --- the network ---
 
     def setunreliable(self, unrel: bool) -> None:
@@ -346,6 +355,8 @@ class Cluster:
         kills = [kill for group in self._groups for kill in group._start_kills()]
         self.net.Cleanup()
         self._release_threads()
+        if self._trial.stalls:
+            self._trial.stalls.stop()  # a stalled thread is no leak
         self._await_kills(kills)
         # Then the threads that go on are only a consequence.
         is_stuck = any(kill.is_alive() for kill in kills) or describe_deadlock(self._trial.threads)

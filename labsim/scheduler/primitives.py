@@ -55,6 +55,8 @@ class Lock:
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
         s = self._scheduler
+        if s.before_acquire is not None:
+            s.before_acquire(self)
         s.left -= 1
         if s.left <= 0:
             s.end_stretch("acquire", self)
@@ -184,6 +186,11 @@ class RLock(Lock):
     def _acquire_restore(self, count: int) -> None:
         self.acquire()
         self._count = count
+
+
+def is_held_by(lock: Lock, thread: SimThread) -> bool:
+    """Tell without a scheduling point whether a thread has acquired a lock, and no thread has released it."""
+    return lock._holder is thread
 
 
 def _check_timeout(blocking: bool, timeout: float) -> None:

@@ -38,7 +38,7 @@ VARIABLE_DEPTH = 3  # of the copies of local variables
 _HOOKS = ("wrote", "changed", "called", "built", "read", "decided", "looped", "waited", "raised")
 _REPORTED = (0, 0, 0, 0), None  # ends the operands of a loop whose beginning has been recorded
 _RAISE = f"{PREFIX}raise"  # the attribute in which an exception carries its Raise
-_EVENTS_WITH_ORIGIN = (j.Sent, j.Began, j.Ended, j.Delivered, j.Saved, j.Said, j.Took, j.MadeSnapshot)
+_EVENTS_WITH_ORIGIN = (j.Sent, j.Began, j.Ended, j.Delivered, j.Saved, j.Said, j.Took, j.MadeSnapshot, j.Stalled)
 _WRAPPER = inspect.CO_NESTED | inspect.CO_VARARGS  # the flags of a function like `def wrapper(*args)`
 
 BeforeMake = Callable[["Recorder", Owner, tuple[Any, ...]], None]

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import Cluster, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
+from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import Logs
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j
@@ -34,9 +35,10 @@ class _Acknowledgement:
 
 
 class Acknowledged:
-    def __init__(self, cluster: Cluster, logs: Logs) -> None:
+    def __init__(self, cluster: Cluster, logs: Logs, findings: Findings) -> None:
         self._cluster = cluster
         self._logs = logs
+        self._findings = findings
         # By server:
         self._acknowledged: dict[int, _Acknowledgement] = {}
         self._accepted: dict[int, RaftCall] = {}  # the request that reaches furthest, even if its reply is lost
@@ -120,7 +122,9 @@ class Acknowledged:
         if self._cluster.snapshot_of[server] < previous == known.index and self._cluster.term_sent[server] <= call.term:
             known.refusals.append(e)
             is_lasting = len(known.refusals) >= MAX_REFUSALS and e.time > known.refusals[0].time + REACTION_TIME
-            if is_lasting or known.handled.number < self._losses[server].number < began.number:
+            if (is_lasting and not self._findings.has_stalls) or known.handled.number < self._losses[
+                server
+            ].number < began.number:
                 refused = self._cluster.conventions.quote("prevlogindex", previous)
                 self._report(server, known, f"refused {refused} from the same leader", e)
 

@@ -40,7 +40,7 @@ class Dispatcher:
         self._logs = logs = Logs(cluster, findings)
         self._commitment = Commitment(cluster, logs, findings)
         self._applying = Applying(cluster, logs, findings)
-        self._acknowledged = Acknowledged(cluster, logs)
+        self._acknowledged = Acknowledged(cluster, logs, findings)
         self._catching_up = CatchingUp(cluster, logs, self._applying, findings)
         self._saved_snapshots = SavedSnapshots(findings)
         self._storage = Storage(cluster, logs, findings)
@@ -106,6 +106,11 @@ class Dispatcher:
     def _see_crash(self, e: j.Crash) -> None:
         self.cluster.see_crash(e)
         self._terms.see_crash(e)
+
+    def _see_stalled(self, e: j.Stalled) -> None:
+        """From now on, a thread can be as late as on a busy machine."""
+        self.findings.has_stalls = True
+        self.cluster.virtual = False
 
     def _see_saved(self, e: j.Saved) -> None:
         self._storage.see_saved(e)

@@ -1,0 +1,187 @@
+"""Stall the solution's threads at chosen lines, as `cfg.stalls` does in virtual time.
+
+The scheduler switches threads often, but a preempted thread runs again within microseconds. A real thread can lose its
+processor for much longer, and meanwhile a whole election may pass. A solution that checks its state in one critical
+section and acts in the next one is wrong only then.
+
+A thread can stall where its line takes a lock, puts a message, saves or makes a Call, and only while it holds no lock:
+a stall with the lock held would stop the whole server, and nothing could change meanwhile. The test's own thread never
+stalls, because the scenario's pauses would grow.
+
+A line is named by its function and its text, so a saved test still finds it after an edit has moved it. Looking at a
+line is no scheduling point, so counting the lines does not change a run.
+"""
+
+from __future__ import annotations
+
+import inspect
+import linecache
+import sys
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+from random import Random
+from types import CodeType, FrameType
+from typing import NamedTuple
+
+from labrpc.harness.stacks.threads import server_at
+from labrun.watchers.frame_copies import drop_copies
+from labsim import World
+from labsim.scheduler.core import SECOND
+from labsim.scheduler.primitives import Lock, is_held_by
+from labwatch import Journal
+
+__tracebackhide__ = True
+
+STALLED_SHARE = 0.5  # of the threads at a chosen line. The others overtake them
+
+_ON_THE_WAY = frozenset(
+    {
+        *("acquire", "__enter__"),  # of a lock, a Condition or a Semaphore
+        *("_acquire_restore", "wait", "wait_for"),  # a woken thread takes its Condition's lock again
+        *("put", "put_nowait", "record_and_put"),  # a recording wraps `put`, and must repeat the same stalls
+        *("Save", "SaveRaftState", "SaveStateAndSnapshot"),
+        *("Start", "GetState", "Snapshot"),  # of the reference Raft below a service
+        "Call",  # before its args are encoded, because another thread may change them
+    }
+)
+"""The functions of libraries and of the lab through which a line gets to a place where its thread can stall."""
+
+
+class StallLine(NamedTuple):
+    """A line of a solution, named in a way that survives most edits."""
+
+    function: str  # its qualified name
+    code: str  # without indentation and comment
+    nth: int = 1  # among the function's lines with this code
+
+    @classmethod
+    def of(cls, frame: FrameType) -> StallLine:
+        code = frame.f_code
+        lines = linecache.getlines(code.co_filename)[code.co_firstlineno - 1 : frame.f_lineno]
+        texts = [line.partition(" #")[0].strip() for line in lines] or [""]
+        return cls(code.co_qualname, texts[-1], texts.count(texts[-1]))
+
+    def __str__(self) -> str:
+        return f"`{self.code}`{f' (number {self.nth})' if self.nth > 1 else ''} in {self.function}"
+
+
+@dataclass
+class _Stall:
+    seconds: float
+    rng: Random  # one for each line, so that shrinking can remove a stall without changing the others
+
+
+class Stalls:
+    """The stalls of one trial. `is_solution` tells from the path of a file whether its lines can stall.
+
+    `seed` names the random streams, and `out` prints a line of the test.
+    """
+
+    def __init__(
+        self,
+        world: World,
+        journal: Journal | None,
+        is_solution: Callable[[str], bool],
+        seed: str,
+        out: Callable[[str], None],
+    ) -> None:
+        self.visits: Counter[StallLine] = Counter()  # by threads without a lock, since `watch`
+        self.note: Callable[[str], None] = lambda line: None  # adds a line to the trial's log
+        self._world = world
+        self._scheduler = world.scheduler
+        self._journal = journal
+        self._is_solution = is_solution
+        self._seed = seed
+        self._out = out
+        self._stalls: dict[StallLine, _Stall] = {}
+        self._until = 0  # ns, when the last stalled thread continues
+        self._files: dict[str, bool] = {}  # by path: whether it is the solution's
+        self._lines: dict[tuple[int, int], StallLine] = {}  # by the id of the code, and the instruction
+        self._taken: dict[int, list[Lock]] = {}  # by thread: the locks that it may hold
+
+    @property
+    def has_stalled(self) -> bool:
+        return self._until > 0
+
+    def before(self, function: str, code: str, seconds: float, *, nth: int = 1) -> None:
+        """From now on, let half of the threads that reach a line without a lock wait there, for up to `seconds`."""
+        line = StallLine(function, code, nth)
+        self.note(f"threads stall before {line}")
+        self._taken.clear()  # so that a run stalls in the same way whether or not `watch` was called earlier
+        self._stalls[line] = _Stall(seconds, Random(f"{self._seed}:stall {function} {nth}"))
+        self.watch()
+
+    def stop(self) -> None:
+        """Stall no further thread, and wait until the stalled ones have continued."""
+        for line in self._stalls:
+            if not self.visits[line]:
+                self._out(f"  nothing has stalled before {line}: no thread has reached such a line without a lock")
+        had_stalls, self._stalls = bool(self._stalls), {}
+        if (left := self._until - self._scheduler.now()) > 0:
+            self._scheduler.sleep(left)
+        if had_stalls:
+            self.note("no thread stalls any more")
+
+    def watch(self) -> None:
+        """Count the `visits` from now on. Until then, the trial pays nothing for stalls."""
+        self._scheduler.before_acquire = self._visit
+        vars(self._world.import_module("labgob"))["before_encode"] = self._visit
+
+    def _visit(self, lock: Lock | None = None) -> None:
+        """Count the line of a thread that is about to take a lock or to make a Call, and perhaps stall it."""
+        thread = self._scheduler.current
+        frame = None if thread is self._scheduler.main else self._frame_of_solution(sys._getframe(2))
+        if frame is None or self._scheduler.over:
+            return
+        held = [each for each in self._taken.get(thread.number, ()) if is_held_by(each, thread)]
+        self._taken[thread.number] = [*held, lock] if lock else held
+        frame = self._outside_helpers(frame)
+        if held or frame.f_code.co_name == "Kill":  # the test waits for Kill
+            return
+        line = self._line_of(frame)
+        self.visits[line] += 1
+        stall = self._stalls.get(line)
+        if stall and stall.rng.random() < STALLED_SHARE:
+            self._wait(frame, stall.seconds * stall.rng.random())
+
+    def _frame_of_solution(self, frame: FrameType | None) -> FrameType | None:
+        """Return the solution's frame that has led to `frame`, or None if its thread cannot stall here."""
+        if frame is None or frame.f_code.co_name == "wait":  # the library blocks on a lock of its own
+            return None
+        while frame is not None and not self._is_in_solution(frame):
+            frame = frame.f_back if frame.f_code.co_name in _ON_THE_WAY else None
+        return frame
+
+    def _outside_helpers(self, frame: FrameType) -> FrameType:
+        """Leave the solution's own context managers and decorators, whose line all critical sections share."""
+        while _is_lock_helper(frame.f_code) and (caller := self._frame_of_solution(frame.f_back)):
+            frame = caller
+        return frame
+
+    def _is_in_solution(self, frame: FrameType) -> bool:
+        path = frame.f_code.co_filename
+        if path not in self._files:
+            self._files[path] = self._is_solution(path)
+            if self._files[path]:
+                linecache.checkcache(path)
+        return self._files[path]
+
+    def _line_of(self, frame: FrameType) -> StallLine:
+        key = id(frame.f_code), frame.f_lasti
+        if key not in self._lines:
+            self._lines[key] = StallLine.of(frame)
+        return self._lines[key]
+
+    def _wait(self, frame: FrameType, seconds: float) -> None:
+        if self._journal is not None:
+            self._journal.stalled(server_at(frame), seconds, f"{frame.f_code.co_filename}:{frame.f_lineno}")
+            drop_copies(frame)
+        duration = int(seconds * SECOND)
+        self._until = max(self._until, self._scheduler.now() + duration)
+        self._scheduler.sleep(duration)
+
+
+def _is_lock_helper(code: CodeType) -> bool:
+    is_wrapper = code.co_flags & inspect.CO_NESTED and code.co_flags & inspect.CO_VARARGS
+    return bool(is_wrapper or code.co_flags & inspect.CO_GENERATOR or code.co_name in ("__enter__", "acquire"))
