@@ -35,6 +35,7 @@ DISTORTIONS: list[Detector[AnyTrial]] = [
     circumstances.endless_loop,
     circumstances.busy_loop,
     circumstances.standstill,
+    circumstances.stalls,
 ]
 """Circumstances that delay messages. They come before the detectors that would take the delays for mistakes."""
 

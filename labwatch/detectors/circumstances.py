@@ -29,6 +29,13 @@ def standstill(trial: AnyTrial) -> Iterator[Finding]:
         yield Finding()
 
 
+@detects("stalls", CONTEXT, explains=(SYMPTOM, HINT))
+def stalls(trial: AnyTrial) -> Iterator[Finding]:
+    """A thread that the test has stalled looks like one that is slow, or that waits for something."""
+    if trial.evidence.has_stalls:
+        yield Finding()
+
+
 @detects("endless loop", CONTEXT, explains=(WARNING, SYMPTOM, STAGE, HINT))
 def endless_loop(trial: AnyTrial) -> Iterator[Finding]:
     """A thread has computed for seconds without waiting, so the simulator has stopped the trial.

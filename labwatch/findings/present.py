@@ -15,6 +15,7 @@ from labwatch.findings.fact import Fact, first_facts, in_order_of_time
 from labwatch.findings.finding import Detector, Family, Finding
 from labwatch.findings.leads import find_leads
 from labwatch.findings.locate import functions_of, locate
+from labwatch.findings.stalls import STALLED, explain_by_stall
 from labwatch.source import Line
 from labwatch.source.lines import describe
 
@@ -28,6 +29,7 @@ Trial = TypeVar("Trial", bound=AnyTrial)
 def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
     findings = list(without_consequences(trial, detectors))
+    findings[:0] = _run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial)
     shown = [finding for finding in findings if finding.observation][:MAX_CAUSES]
     try:
         explanation = _facts_and_code(findings, shown, trial)
@@ -82,7 +84,7 @@ def _choose_facts(findings: Sequence[Finding], trial: AnyTrial) -> list[Fact]:
     """Return the facts to show, the most telling one first. After a proved wrong step, these are only its own."""
     main = _main_finding(findings)
     if main and main.certainty == "proved" and any(locate(main, trial)):
-        findings = [main]
+        findings = [finding for finding in findings if finding is main or finding.kind == STALLED]
     headed = [fact for finding in findings for fact in finding.facts if fact.heading]
     facts = first_facts(chain(headed, (fact for finding in findings for fact in locate(finding, trial))))
     facts[1:] = sorted(facts[1:], key=lambda fact: not fact.has_code)  # a condition says why
@@ -102,8 +104,8 @@ def quote(line: Line, trial: AnyTrial, place: str = "") -> str:
     return f"{place or line.number} | {one_line(linecache.getline(line.file, line.number).strip(), MAX_CODE)}"
 
 
-def _name_mistake(findings: Iterable[Finding], trial: AnyTrial) -> Mistake:
-    main = _main_finding(findings)
+def _name_mistake(findings: Sequence[Finding], trial: AnyTrial) -> Mistake:
+    main = _main_finding(findings) or next((finding for finding in findings if finding.kind == STALLED), None)
     if main is None:
         return Mistake()
     lines = chain(

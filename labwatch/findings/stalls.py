@@ -1,0 +1,200 @@
+"""Explain a failure by a thread that has stalled, and has then acted on what it knew before.
+
+A trial may have hundreds of stalls, and most are harmless: the thread had not looked at anything yet, nothing changed
+meanwhile, or the thread looked again. A stall is suspect if a field that the thread had used changed meanwhile, and the
+thread did not test that field afterwards. Of these, the report shows the one that is closest to the failure: the thread
+continued just before a wrong step or the failure, or else was stalled during one.
+"""
+
+from __future__ import annotations
+
+import ast
+import functools
+from bisect import bisect_left, bisect_right
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from labrpc.harness.stacks.source_files import head_of, name_of
+from labrpc.harness.wording import joined
+from labwatch import journal as j
+from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.fact import Fact
+from labwatch.findings.finding import CONTEXT, HINT, Finding
+from labwatch.findings.state_index import MAX_STEP, StateIndex
+from labwatch.source.code import Variable
+from labwatch.state.recording import Change, Decision, Origin, Owner
+from labwatch.state.values import ABSENT, path_text, value_text
+
+STALLED = "stalled thread"  # the kind of the finding
+MAX_FIELDS = 2  # that the cause names
+MAX_EFFECT_TIME = 0.01  # s from the end of a stall to an effect that another thread or server shows
+
+Moment = tuple[float, int | None]
+"""The time of something wrong, and its server if that is known."""
+
+
+def explain_by_stall(trial: AnyTrial, findings: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield the first cause of a failure that needs a stall, given the trial's other findings.
+
+    If the scenario was not shrunk, the failure may need none of its stalls. Then only a suspect stall that ended just
+    before something wrong counts.
+    """
+    state = trial.state if trial.evidence.has_stalls else None
+    if state is None:
+        return
+    moments = list(_moments([*findings, *trial.evidence.of_rules], state))
+    stalls = list(_stalls_in(state))
+    if not trial.evidence.needs_stalls:
+        stalls = [stall for stall in stalls if stall.ends_at(moments) and stall.outdated]
+
+    def rank(stall: _Stall) -> tuple[bool, bool, bool, bool, float]:
+        is_linked = stall.ends_at(moments) or stall.contains(moments)
+        order = -stall.begin if is_linked else stall.begin  # the first wrong step, or else the stall nearest to it
+        return bool(stall.changes), bool(stall.outdated), stall.ends_at(moments), is_linked, order
+
+    if stalls:
+        yield max(stalls, key=rank).as_finding()
+
+
+def _moments(findings: Sequence[Finding], state: StateIndex[Any]) -> Iterator[Moment]:
+    if state.failure:
+        yield state.failure.time, None
+    for finding in findings:
+        if finding.family not in (CONTEXT, HINT):
+            yield from ((event.time, event.server) for event in finding.events[-1:] if isinstance(event, j.OfServer))
+            for fact in finding.facts[:1]:
+                yield fact.time, fact.owner.server if isinstance(fact.owner, Owner) else None
+
+
+def _stalls_in(state: StateIndex[Any]) -> Iterator[_Stall]:
+    decisions: dict[int, list[Decision]] = defaultdict(list)  # by thread
+    for decision in state.recording.decisions:
+        decisions[decision.ident].append(decision)
+    lines = {decision.line for decision in state.recording.decisions}
+    tests = Counter(field for line in lines for field in {read[0] for read in state.code.variables_read(line)})
+    for number, origin in state.recording.origins.items():
+        event = state.events.get(number)
+        if isinstance(event, j.Stalled) and event.time < state.end:
+            places = [f"{line.file}:{line.number}" for line in origin.stack]
+            if event.where in places:  # the lines before it belong to a helper that takes the lock
+                stack = origin.stack[places.index(event.where) :]
+                yield _Stall(event, origin._replace(stack=stack), state, decisions, tests)
+
+
+class _Stall:
+    """One stall of one thread.
+
+    `decisions` has the decisions of each thread. `tests` counts the conditions in the source that test each field.
+    """
+
+    def __init__(
+        self,
+        event: j.Stalled,
+        origin: Origin,
+        state: StateIndex[Any],
+        decisions: dict[int, list[Decision]],
+        tests: Counter[str],
+    ) -> None:
+        self.begin = event.time
+        self.end = min(event.time + event.seconds, state.end)
+        self._event = event
+        self._origin = origin
+        self._state = state
+        self._decisions = decisions
+        self._tests = tests
+
+    def ends_at(self, moments: Sequence[Moment]) -> bool:
+        end = self.begin + self._event.seconds
+        return any(end <= time <= end + MAX_EFFECT_TIME for time in self._own(moments))
+
+    def contains(self, moments: Sequence[Moment]) -> bool:
+        return any(self.begin <= time <= self.end for time in self._own(moments))
+
+    def _own(self, moments: Sequence[Moment]) -> list[float]:
+        return [time for time, server in moments if server in (None, self._server)]
+
+    @functools.cached_property
+    def _server(self) -> int | None:
+        owners = [decision.owner for decision in self._before if not decision.owner.is_client]
+        return owners[-1].server if owners else self._event.server
+
+    def _decided(self, thread: int, since: float, until: float) -> list[Decision]:
+        decisions = self._decisions.get(thread, [])
+        first = bisect_left(decisions, since, key=lambda decision: decision.time)
+        return decisions[first : bisect_right(decisions, until, key=lambda decision: decision.time)]
+
+    @functools.cached_property
+    def _before(self) -> list[Decision]:
+        """The decisions that have led to the line: the thread's last ones, or those of the thread that started it.
+
+        A thread of the lab makes one call after another, so only its decisions further up in the same function count.
+        """
+        origin, start = self._origin, self._state.start_of(self._origin)
+        own = self._decided(origin.ident, 0, origin.time)
+        last = [decision for decision in own if decision.time >= own[-1].time - MAX_STEP]
+        if start is not None:
+            return last or self._decided(start.ident, start.time - MAX_STEP, start.time)
+        places = {line.function: line.number for line in origin.stack}
+        return last if any(decision.line.number < places.get(decision.line.function, 0) for decision in last) else []
+
+    @functools.cached_property
+    def changes(self) -> dict[Variable, list[Change]]:
+        """The changes on the server during the stall, without those of timers.
+
+        The fields that most conditions test come first, because they decide most: for a Raft, the term and the role.
+        """
+        state = self._state
+        changes = defaultdict(list)
+        for change in state.recording.changes[state.position_at(self.begin) : state.position_at(self.end)]:
+            is_own = change.owner.server == self._server and not change.owner.is_client
+            if is_own and not change.is_initial and type(change.new) is not float:
+                changes[change.variable].append(change)
+        return dict(sorted(changes.items(), key=lambda item: -self._tests[item[0][0]]))
+
+    @functools.cached_property
+    def outdated(self) -> list[Variable]:
+        """The changed fields that the thread had used before, and did not test afterwards."""
+        if not self._before:
+            return []
+        code = self._state.code
+        used = {variable[0] for decision in self._before for variable in code.variables_read(decision.line)}
+        used |= {variable[0] for line in self._origin.stack for variable in code.variables_in_function(line)}
+        after = self._decided(self._origin.ident, self.end, self.end + MAX_STEP)
+        used -= {variable[0] for decision in after for variable in code.variables_read(decision.line)}
+        return [variable for variable in self.changes if variable[0] in used]
+
+    def as_finding(self) -> Finding:
+        line, state = self._origin.stack[0], self._state
+        shown = [self.changes[variable] for variable in (self.outdated or list(self.changes))[:MAX_FIELDS]]
+        thread = "a thread" if self._server is None else f"a thread of server {self._server}"
+        waited = f"waited {self.end - self.begin:.2f} s"
+        observation = f"{thread} {waited} before {line}, as a real thread can"
+        if shown:
+            observation += f", and meanwhile {joined(map(_describe, shown))}"
+        owner = self._before[-1].owner if self._before else shown[0][0].owner if shown else None
+        facts = [Fact(self.begin, owner, f"{waited} here", self._origin.stack, heading="stall")]
+        tests = (d for d in reversed(self._before) if shown and self._reads(d, shown[0][0]))
+        facts += [*map(state.decided, list(tests)[:1]), *(state.fact(changes[0]) for changes in shown)]
+        return Finding(observation, _question(state.source.statement(line)), quoted=line, facts=facts)
+
+    def _reads(self, decision: Decision, change: Change) -> bool:
+        return any(variable[0] == change.field for variable in self._state.code.variables_read(decision.line))
+
+
+def _question(statement: ast.stmt | None) -> str:
+    """A thread can check again after it has taken a lock, but not within a put, a save or a Call."""
+    nodes = (node for head in (head_of(statement) if statement else ()) for node in ast.walk(head))
+    called = (name_of(node.func) for node in nodes if isinstance(node, ast.Call))
+    passes_on = any(name.startswith(("put", "Save", "Call")) for name in called)
+    return "can another thread get ahead of it?" if passes_on else "does it check again?"
+
+
+def _describe(changes: Sequence[Change]) -> str:
+    """Say how a field has changed, as in "`term` went from 3 to 4"."""
+    first = changes[0]
+    last = [change for change in changes if change.path == first.path][-1]
+    name = f"`{path_text(first.path)}`"
+    if first.start is not None or last.start is not None or ABSENT in (first.old, last.new) or first.old == last.new:
+        return f"{name} changed"
+    return f"{name} went from {value_text(first.old, 24)} to {value_text(last.new, 24)}"
