@@ -54,6 +54,7 @@ from raft._harness.differences import describe_command, describe_commands
 from raft._harness.duties import Duties
 from raft._harness.observed_raft import check_methods
 from raft._harness.raft_group import CALLERS, RaftGroup
+from raft._harness.random_commands import RandomCommands
 from raft._harness.services import Services, equal
 from raft._harness.steering import RaftSteering
 from raft._harness.without_kill import RaftWithoutKill
@@ -89,17 +90,23 @@ class Config(shared.Config, RaftGroup):
 
     def _prepare(self) -> None:
         super()._prepare()
-        self.delays = Delays(self.net, self._routes, self._note)
+        self.delays = Delays(self.net, self._routes, self._note, self._trial.seed)
         self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
         self._services.pause = self.delays.pause_service
         self._services.own_intervals = self.delays.snapshot_intervals
         self._channels: list[ApplyCh] = []
         self._duties = Duties(self, self._services, self.one)
+        self._random_commands = RandomCommands(self, self._trial.seed)
 
     @functools.cached_property
     def duties(self) -> Duties:
         """The checks with which some scenarios of a hunt end."""
         return self._duties
+
+    @functools.cached_property
+    def random_commands(self) -> RandomCommands:
+        """The commands that flow during some scenarios of a hunt."""
+        return self._random_commands
 
     @functools.cached_property
     def scenario(self) -> RaftSteering:
@@ -141,6 +148,7 @@ class Config(shared.Config, RaftGroup):
     def _release_threads(self) -> None:
         super()._release_threads()
         self.delays.close()
+        self._random_commands.stop()
         for channel in self._channels:
             channel.close()
 

@@ -92,7 +92,7 @@ class Config(ClerkConfig):
         super().__init__(trial, CONTROLLER_SERVERS)
         self._prepare_clerks()
         self.maxraftstate = maxraftstate
-        self.delays = Delays(self.net, self._routes, self._note)
+        self.delays = Delays(self.net, self._routes, self._note, trial.seed)
         self._random_clients: RandomClients | None = None
         trial.servers_of_groups = self._numbers_of_groups
         api.use_controller(trial.makers["controller clerk"])

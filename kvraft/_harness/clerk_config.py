@@ -19,6 +19,7 @@ from labrpc.harness.observer import Observer
 from labrpc.harness.stacks.leaks import threads_using
 from labrpc.harness.trial import Host, Makers
 from labrpc.harness.without_kill import threads_of
+from raft._harness.duties import MAX_DELAY, POLL
 from raft._harness.raft_group import CALLERS
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -111,6 +112,7 @@ class ClerkConfig(Cluster):
         self._awaited: set[threading.Thread] = set()  # by calls of `_call_wait_for_client`
         self._stopping_clients: Sequence[Worker] = ()  # each wait checks their progress, too
         self._clerks: list[Any] = []
+        self._clerk_users: list[ClerkUser[Any]] = []
         self._threads_of_clerks: set[threading.Thread] = set()  # those that were started while a clerk was made
 
     def _new_client(self) -> Instance:
@@ -201,6 +203,18 @@ class ClerkConfig(Cluster):
         """Return the facts about an operation that has not returned for PATIENCE."""
         raise NotImplementedError
 
+    def check_answers(self) -> None:
+        """Fail the test if an open operation does not return. A majority of each group must be up and connected."""
+        operations = [(user, call) for user in self._clerk_users if (call := user.call)]
+        deadline = self.seconds() + MAX_DELAY
+        with self._checks.begin("the clerks get their answers from the majority"):
+            for user, call in operations:
+                while user.call is call:
+                    if self.seconds() > deadline:
+                        facts = f"client {user.number} has reached a connected majority for {MAX_DELAY:g} s"
+                        self.fail(f"{call.as_call} has not returned", facts, kind="duty", cause="duty")
+                    self.sleep(POLL)
+
     def check_history(self) -> None:
         """Fail the test if the recorded operations are not linearizable."""
         self.check()
@@ -234,6 +248,7 @@ class ClerkUser(Generic[OperationType]):
         self.ends: dict[int, str] = {}  # the name of the clerk's end to each server, if they are one group
         self.call: OperationType | None = None  # the operation that has not returned yet
         self._begun = 0  # operations in other threads than the main one
+        cfg._clerk_users.append(self)
 
     def _supervise(self, name: str, function: Callable[[], Any]) -> Any:
         """Call a function that uses the clerk, and return its result. `name` is for the log of checks.

@@ -3,6 +3,7 @@
     cfg.delays.hold_requests([0], [1, 2], "InstallSnapshot")   # from server 0 to servers 1 and 2
     cfg.delays.hold_replies([1], [0])                          # from server 1 to server 0, of any method
     cfg.delays.drop_requests([0], [1], containing="x1")        # lose those with this text, such as a command
+    cfg.delays.delay_replies([1], [0], 1.5)                    # each arrives after a random time of up to 1.5 s
     cfg.delays.hold_service(2, 9)                              # server 2's service stops at index 9
     cfg.delays.stop_holding()                                  # later messages overtake the held ones
     cfg.delays.release()                                       # the held messages arrive, in any order
@@ -10,7 +11,7 @@
 
 A method may have a condition on a field of its request: "AppendEntries with Snapshot", "AppendEntries without Entries".
 
-If several calls of `hold_...` and `drop_...` apply to a message, the last one decides.
+If several calls of `hold_...`, `drop_...` and `delay_...` apply to a message, the last one decides.
 
 Senders and receivers are numbers in the trial, so they may be clients, or servers of different groups.
 
@@ -21,6 +22,7 @@ within 7 s is lost, so a Call takes no longer than one to a disconnected server.
 
 from __future__ import annotations
 
+import random
 import threading
 import time
 from collections.abc import Callable, Collection
@@ -55,7 +57,7 @@ class Message(NamedTuple):
 
 @dataclass(frozen=True)
 class _Hold:
-    """The messages to hold or to drop."""
+    """The messages to hold, to drop or to delay."""
 
     is_reply: bool
     senders: Collection[int]
@@ -63,6 +65,7 @@ class _Hold:
     method: str  # "" for all
     containing: str  # a text in the request
     drops: bool = False
+    seconds: float = 0.0  # the longest delay; 0 for messages that wait for their release
 
     def applies_to(self, message: Message) -> bool:
         is_on_route = message.sender in self.senders and message.receiver in self.receivers
@@ -85,14 +88,15 @@ class _Held:
 class Delays:
     """The held messages and the slow services of a cluster.
 
-    `note` is called with a line for the trial's log, and perhaps its StepKind.
+    `note` is called with a line for the trial's log, and perhaps its StepKind. `seed` decides the random delays.
     """
 
-    def __init__(self, net: labrpc.Network, routes: Routes, note: Callable[..., None]) -> None:
+    def __init__(self, net: labrpc.Network, routes: Routes, note: Callable[..., None], seed: str = "") -> None:
         self.snapshot_intervals: dict[int, int] = {}  # by server, from `snapshot_every`
         self._net = net
         self._routes = routes
         self._note = note
+        self._rng = random.Random(f"{seed}:delays")
         self._on_reply: Callable[[Message], None] = lambda reply: None
         self._slow: frozenset[int] = frozenset()
         self._mu = threading.Lock()  # guards the next three
@@ -123,6 +127,18 @@ class Delays:
     ) -> None:
         """Lose such replies from now on, until `stop_holding`."""
         self._add(_Hold(True, senders, receivers, method, containing, drops=True))
+
+    def delay_requests(
+        self, senders: Collection[int], receivers: Collection[int], seconds: float, method: str = ""
+    ) -> None:
+        """Delay each such request for a random time of up to `seconds`, from now on until `stop_holding`."""
+        self._add(_Hold(False, senders, receivers, method, "", seconds=seconds))
+
+    def delay_replies(
+        self, senders: Collection[int], receivers: Collection[int], seconds: float, method: str = ""
+    ) -> None:
+        """Delay each such reply for a random time of up to `seconds`, from now on until `stop_holding`."""
+        self._add(_Hold(True, senders, receivers, method, "", seconds=seconds))
 
     def follow_replies(self, on_reply: Callable[[Message], None]) -> None:
         """Pass each further reply to a function, before it is held or dropped."""
@@ -206,7 +222,8 @@ class Delays:
             self._end_holds(None, "", arrive=False)
 
     def _add(self, hold: _Hold) -> None:
-        words = ["drop" if hold.drops else "hold", hold.method, "replies" if hold.is_reply else "requests"]
+        verb = "drop" if hold.drops else "delay" if hold.seconds else "hold"
+        words = [verb, hold.method, "replies" if hold.is_reply else "requests"]
         if hold.containing:
             words.append(f"about {hold.containing!r}")
         self._note(f"{' '.join(filter(None, words))} from {_name(hold.senders)} to {_name(hold.receivers)}", "hold")
@@ -256,7 +273,17 @@ class Delays:
         if hold.drops:
             time.sleep(LOSS_TIME)
             return False
+        if hold.seconds:
+            return self._delay(held, hold.seconds)
         return held.gate.wait(labrpc.LONG_DELAY_MS) and held.arrives
+
+    def _delay(self, held: _Held, seconds: float) -> bool:
+        """Wait for a random time, or until `release` or `lose`. Return whether the message arrives."""
+        if held.gate.wait(min(1000 * seconds, labrpc.LONG_DELAY_MS) * self._rng.random()):
+            return held.arrives
+        with self._mu:
+            self._held = [other for other in self._held if other is not held]
+        return True
 
 
 def _is_of(request: labrpc.Request | None, method: str) -> bool:

@@ -81,6 +81,18 @@ def test_later_request_overtakes_a_held_one(cluster: Cluster) -> None:
     assert cluster.results == {"first": True, "second": True}
 
 
+def test_delayed_message_arrives_by_itself_or_at_its_release(cluster: Cluster) -> None:
+    cluster.delays.delay_requests([0], [1], 0.01)
+    assert cluster.call(0, 1, "by itself")
+    assert not cluster.delays.has_held
+    cluster.delays.stop_holding()
+    cluster.delays.delay_replies([1], [0], 7)
+    thread = cluster.call_until_held(0, 1, "released")
+    cluster.delays.release()
+    thread.join()
+    assert cluster.results == {"by itself": True, "released": True}
+
+
 def test_only_the_chosen_messages_are_held(cluster: Cluster) -> None:
     cluster.delays.hold_requests([0], [1], "AppendEntries")
     assert cluster.call(0, 1, "another method")
