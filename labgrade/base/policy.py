@@ -50,7 +50,7 @@ from labrun.catalog import DEFAULT_LAB
 from labrun.catalog.own import FILE_NAME, LabError, own_lab_around
 from labrun.catalog.record import Lab, Piece
 from labrun.command_line.options import PaperRules
-from labrun.hunt.search import MOST_RUNS
+from labrun.hunt.search import MAX_SHRINK_RUNS
 from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
 from labrun.solution.lab_of_tests import lab_of_name
 from labrun.toml_text import parse_toml
@@ -160,7 +160,7 @@ class Grading:
         A hunt reports progress only at its end. So it has one more second for each scenario, and for each run that
         tries to shrink a failing scenario.
         """
-        return self.limit + (self.hunt + MOST_RUNS if stage == "hunt" else 0)
+        return self.limit + (self.hunt + MAX_SHRINK_RUNS if stage == "hunt" else 0)
 
     @property
     def scoring(self) -> Scoring:

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
+from labrun.hunt.activity import Activity
 from labrun.hunt.fixed import FixedTrial
 from labrun.hunt.plan import Habits, Outcome, Pattern, Plan, ScenarioTrial, hunts_of
 from labrun.hunt.steps import Scenario
@@ -102,9 +103,17 @@ class Target:
 
 
 def execute(
-    target: Target, scenario: Scenario, seed: int, *, wait_for_calls: bool = False, depth: Depth = "verdict"
+    target: Target,
+    scenario: Scenario,
+    seed: int,
+    *,
+    wait_for_calls: bool = False,
+    depth: Depth = "verdict",
+    activity: Activity | None = None,
 ) -> Outcome:
+    """Run a scenario, and add what the solution has done to `activity`."""
     trial = target.trial(scenario, seed, target.habits, wait_for_calls=wait_for_calls, keep_journal=depth != "verdict")
+    trial.activity, trial.counts_lines = activity, activity is not None
     if depth == "steps":
         trial.window, trial.shared_source = Window(only_changes=True), target.source
     error = None
@@ -118,9 +127,11 @@ def execute(
         outcome.kind = cause, e.broken[0].rule if isinstance(e, PaperBroken) else without_numbers(outcome.message)
         failed_in_background = trial.trial is not None and trial.trial.failure is not None
         if outcome.has_reached_check and cause == "lab" and not failed_in_background and not wait_for_calls:
-            return execute(target, scenario, seed, wait_for_calls=True, depth=depth)
+            return execute(target, scenario, seed, wait_for_calls=True, depth=depth, activity=activity)
     else:
         outcome = trial.outcome()
+    if activity is not None and trial.stalls:
+        activity.lines.update(trial.stalls.visits)
     if trial.rules:
         outcome.warnings = trial.rules.warnings | outcome.warnings
         if target.is_graded:  # shrinking would only cost the grader's time

@@ -12,6 +12,7 @@ pytest's cache keeps a step as a list of its fields. So new fields go to the end
 
 from __future__ import annotations
 
+import functools
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -22,17 +23,19 @@ EVERY_ROLE = 127
 class Step(NamedTuple):
     """One step of a scenario, and the pause after it, which is the sum of `pause`, `beats` and `timeouts`."""
 
-    kind: str  # what the step does; the lab defines the kinds, apart from "wait" and "fixed"
+    kind: str  # what the step does; the lab defines the kinds, apart from "wait", "stall" and "fixed"
     target: int = 0  # chooses the server, or the sides of a partition
     commands: int = 1
     pause: int = 0  # ms
     roles: int = 0  # the servers for the step, in place of `target`; the senders of messages
     receivers: int = 0  # the roles that receive these messages
-    method: str = ""  # of these messages, by its name in the protocol; "" for all
+    method: str = ""  # of these messages, or "" for all; the function in which a thread stalls
     beats: float = 0  # intervals between the solution's heartbeats
     timeouts: float = 0  # the solution's longest election timeouts
-    at: int = 0  # an index in the log
+    at: int = 0  # an index in the log, or another number that the kind defines
     needs: str = ""  # a trait; a solution that lacks it skips the step (Habits.lacks)
+    length: float = 0  # election timeouts: the longest stall, delay or wait for a state
+    code: str = ""  # of the line at which a thread stalls
 
     @property
     def awaits_a_state(self) -> bool:
@@ -61,6 +64,15 @@ class Scenario:
     def of_fixed(cls, part: str, name: str) -> Scenario:
         """Return the scenario whose only step runs a fixed one (labrun.hunt.fixed), which makes its own servers."""
         return cls(part, 0, (Step("fixed", method=name),))
+
+    @property
+    def has_stalls(self) -> bool:
+        return any(step.kind == "stall" for step in self.steps)
+
+    @functools.cached_property
+    def is_dense(self) -> bool:
+        """Whether it has steps that only `Plan.intensify` adds."""
+        return any(step.kind.startswith(("drop_", "delay_", "flow")) for step in self.steps)
 
     @property
     def fixed_name(self) -> str:

@@ -78,10 +78,14 @@ class RuleCheck:
             self._journal.failures.append(e)
         return self
 
+    def catch_up(self) -> None:
+        """Pass the new events to the rules, and to the journal's other listeners."""
+        self._journal.catch_up()
+
     @property
     def monitor(self) -> RulesOfGroups[Rules]:
         """The rules, after they have received all events so far."""
-        self._journal.catch_up()
+        self.catch_up()
         return self._rules
 
     @property

@@ -283,7 +283,7 @@ def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path) -> 
 
 @pytest.mark.slow
 def test_same_seed_gives_same_scenarios_and_result(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(search, "MOST_RUNS", 20)
+    monkeypatch.setattr(search, "MAX_SHRINK_RUNS", 20)
     first, second = (Hunt(target("2A", BROKEN / "forgets_vote.py"), 3, Amount(scenarios=500)) for _ in range(2))
     found, again = first.run(), second.run()
     assert found is not None
@@ -418,7 +418,7 @@ def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: py
     monkeypatch.setattr(
         search,
         "execute",
-        lambda target, scenario, seed, depth: Outcome(
+        lambda target, scenario, seed, depth, activity: Outcome(
             scenario, seed, False, situations=[common if scenario.servers == usual.servers else rare]
         ),
     )

@@ -53,6 +53,10 @@ class Habits:
         """Return the pause after a step, in ms."""
         return step.pause + round(1000 * (step.beats * self.beat + step.timeouts * self.timeout))
 
+    def length_of(self, step: Step) -> float:
+        """Return the seconds for which a step stalls a thread or delays a message at most."""
+        return round(step.length * self.timeout, 2)
+
     def names_of(self, method: str) -> Sequence[str]:
         """Return the solution's names for a method of the paper. An empty name means all methods."""
         return self.methods.get(kind_of(method), [method]) if method else [""]

@@ -13,9 +13,11 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Any, ClassVar
 
+from labrun.hunt.activity import Activity
 from labrun.hunt.execute import Target
 from labrun.hunt.plan import Pattern, Plan, ScenarioTrial
 from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
+from labrun.labs.lab2.hunt.density import DenseSteps
 from labrun.labs.lab2.hunt.extensions import EXTENSIONS
 from labrun.labs.lab2.hunt.habits import SLOWEST, Habits, measure, probe_for
 from labrun.labs.lab2.hunt.scenario import ScenarioRun
@@ -32,6 +34,7 @@ PAUSES = (
 FIRST_STEPS = (WAIT, Step("wait", timeouts=0.4), Step("wait", timeouts=0.75), *[Step("await_leader", beats=2)] * 3)
 LOOK_SHARE = 0.3  # in this share of the scenarios, a `look` follows each pause of more than a heartbeat
 MEAN_STEPS, MAX_STEPS = 8, 60
+MAX_DENSE_SERVERS = 5  # a dense scenario with seven would take as long as several with three
 METHODS = ("", "", "", "RequestVote", "AppendEntries", "InstallSnapshot")  # of held messages
 WAIT_BEATS = 1.5  # replace a wait for entries in a part whose scenarios send no commands
 
@@ -59,8 +62,10 @@ CRASHES = ("crash", "restart", "bounce")
 
 _NEEDS = {"fill": "burst", "await_entry": "burst", "await_applied": "burst", "await_snapshot": "slow"}
 _NEEDS |= {"hold_service": "slow", "await_election": "await_leader", "await_timeout": "await_leader"}
-_NEEDS |= {"await_sent": "slow", "long_log": "burst", "snapshot_every": "slow"}
-"""The kinds of steps that only patterns have. A part has each of them if it has the other kind."""
+_NEEDS |= {"await_sent": "slow", "long_log": "burst", "snapshot_every": "slow", "flow": "burst"}
+_NEEDS |= dict.fromkeys(("drop_requests", "drop_replies", "delay_requests", "delay_replies"), "hold_requests")
+_NEEDS |= dict.fromkeys(("stall", "stop_stalls", "check_majority"), "wait")
+"""The kinds of steps that only patterns and dense scenarios have. A part has each of them if it has the other kind."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -68,6 +73,8 @@ class RaftPlan(Plan):
     """How to hunt in a part whose servers are Rafts."""
 
     run_class: ClassVar[type[ScenarioRun]] = ScenarioRun
+    dense_length: ClassVar[float] = 20  # election timeouts
+    client_roles: ClassVar[tuple[int, ...]] = ()
 
     kinds: tuple[str, ...]  # of random steps
     max_burst: int = 0  # commands in one step
@@ -125,6 +132,11 @@ class RaftPlan(Plan):
 
     def extend(self, rng: Random, scenario: Scenario) -> Scenario:
         return replace(scenario, steps=tuple(self._possible(rng.choice(EXTENSIONS)(rng, scenario.steps))))
+
+    def intensify(self, rng: Random, scenario: Scenario, activity: Activity) -> Scenario:
+        servers = min(scenario.servers, MAX_DENSE_SERVERS)
+        steps = DenseSteps(rng, activity, servers, self.client_roles).around(scenario.steps, self.dense_length)
+        return replace(scenario, servers=servers, steps=tuple(self._possible(steps)))
 
     def simpler(self, step: Step) -> Iterator[Step]:
         if step.kind in ("burst_everywhere", "trickle"):

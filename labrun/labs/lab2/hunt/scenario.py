@@ -12,8 +12,9 @@ from __future__ import annotations
 
 import functools
 import itertools
+import json
 import textwrap
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from types import CodeType
 from typing import NamedTuple
 
@@ -29,8 +30,11 @@ from raft.config import Config
 __tracebackhide__ = True
 
 MAX_CALL_TIME = 7  # s: a Call to a disconnected server may take so long, even if the server is connected meanwhile
+MAX_STALL = 2  # s. The harness fails a call of the solution after 10 s, and such a call may stall several times
 MAX_STEP_TIME = 80_000  # ms for the pauses of all steps, so that the last check ends within the lab's two minutes
+SHORT_SCENARIO = 2000  # ms of pauses, during which a dense scenario asks the rules after each line
 FINAL_COMMAND = 100  # the steps' commands have greater numbers, and those of the duties smaller ones
+MAJORITY_COMMAND = 99
 BEATS_PER_ENTRY = 2  # a leader may back up by one entry at each heartbeat, and then send one at each
 
 POLL = 20  # ms between two looks at the state for which a step waits
@@ -48,6 +52,8 @@ class _Poll(NamedTuple):
 
 class ScenarioRun:
     """One run of a scenario. With `wait_for_calls`, it pauses before the last check until all Calls have returned."""
+
+    _cfg: Config
 
     def __init__(
         self,
@@ -75,6 +81,7 @@ class ScenarioRun:
         self._view = situations.view
         self._held_services = situations.held_services
         self._time_left = MAX_STEP_TIME
+        self._last_question = 0  # ms of the pauses until the rules were last asked
         self._wait_for_calls = wait_for_calls
         self._crashed: set[int] = set()
         self._disconnected: set[int] = set()
@@ -84,20 +91,34 @@ class ScenarioRun:
         self._long_log = 0  # how many of the commands belong to a long log
         self._cast = list(range(scenario.servers))  # by role: the server
         self._is_holding = self._has_held = False  # whether new messages are held, and whether some may be waiting
-        self._has_slow_services = False
+        self._has_slow_services = self._has_stalls = self._do_commands_flow = False
         self._ended_calls: set[int] = set()  # the numbers of the leader's Calls whose messages a wait has lost
 
     def run(self, make_config: Callable[..., Config]) -> None:
         """Run the scenario until a rule of the paper is broken. Raises what the harness raises."""
         with make_config(self.scenario.servers, **self._config) as cfg:
+            self._cfg = cfg
             self.warnings = cfg.duties.warnings
             for line in self._all_lines():
                 if isinstance(line, _Poll) and line.number > 1:
                     self.lines.pop()
                 self.lines.append(str(line))
                 exec(_compiled(_sleep(POLL) if isinstance(line, _Poll) else line), {"cfg": cfg})
-                if self._rules.failing:  # this also brings the view up to date
+                if self._has_broken_a_rule():
                     return
+
+    def _has_broken_a_rule(self) -> bool:
+        """Bring the view up to date, and ask the rules.
+
+        If a Raft has names of its own, each question costs a pass over all events. So a long dense scenario asks ever
+        less often. It may then go on after a broken rule, and shrinking removes those steps first.
+        """
+        self._rules.catch_up()
+        elapsed = MAX_STEP_TIME - self._time_left
+        if self.scenario.is_dense and SHORT_SCENARIO < elapsed < 2 * self._last_question:
+            return False
+        self._last_question = elapsed
+        return bool(self._rules.failing)
 
     def _all_lines(self) -> Iterator[str | _Poll]:
         yield from self._first_lines()
@@ -112,15 +133,29 @@ class ScenarioRun:
     def _first_lines(self) -> Iterator[str]:
         yield from ()
 
-    def _last_check(self) -> Iterator[str]:
+    def _settle(self) -> Iterator[str]:
+        """Begin a check. In the second run of a scenario, first let Calls end and followers catch up."""
         self.checking = True
         if self._wait_for_calls:
             yield f"cfg.sleep({MAX_CALL_TIME})"
-            if self._long_log:
-                catching_up = self._habits.pause_of(Step("wait", beats=BEATS_PER_ENTRY * self._long_log))
-                yield _sleep(min(catching_up, self._time_left))
+            entries = self._long_log + self._cfg.random_commands.accepted
+            if catching_up := min(
+                self._habits.pause_of(Step("wait", beats=BEATS_PER_ENTRY * entries)), self._time_left
+            ):
+                self._time_left -= catching_up
+                yield _sleep(catching_up)
         if self._wait_for_calls or not self._max_commands:
             yield "cfg.checkOneLeader()"
+
+    def _check_of_majority(self, servers: int) -> Iterator[str]:
+        yield "cfg.net.LongDelays(False)"  # or a Raft that waits for all of its Calls would need 7 s for each round
+        yield from self._settle()
+        if self._max_commands:
+            yield f"cfg.one({MAJORITY_COMMAND}, {servers}, True)"
+        self.checking = False
+
+    def _last_check(self) -> Iterator[str]:
+        yield from self._settle()
         if self.scenario.checks_duties and self._commands:
             yield "cfg.duties.check_applied()"  # before the next command wakes every thread
         if self._max_commands:
@@ -146,8 +181,9 @@ class ScenarioRun:
         servers = [i for i in self._servers(step.roles or EVERY_ROLE) if i in self._live - self._disconnected]
         state = WAITS[step.kind](step, self._view, servers)
         may_be_blocked = state.needs_the_leader and OVERTAKING in self._habits.lacks
+        limit = Step("wait", timeouts=step.length) if step.length else state.limit
         number = 0
-        for _ in range(min(self._habits.pause_of(state.limit), self._time_left) // POLL):
+        for _ in range(min(self._habits.pause_of(limit), self._time_left) // POLL):
             if state.is_reached():
                 return
             if may_be_blocked and number and self._has_held:  # after a sleep, each open Call is held or unreachable
@@ -181,15 +217,29 @@ class ScenarioRun:
         last = self.timed_steps.pop() if self.timed_steps else WAIT
         self.timed_steps.append(last._replace(pause=last.pause + ms))
 
-    def _repair(self) -> Iterator[str]:
+    def _repair(self, but: Set[int] = frozenset()) -> Iterator[str]:
+        """End all faults, except that some servers stay down or cut off."""
         step = WAIT
+        if self._do_commands_flow:
+            self._do_commands_flow = False
+            yield "cfg.random_commands.stop()"
+        yield from self.stop_stalls(step)
         yield from self.calm(step)
-        yield from _each(self._crashed, "cfg.start1({0})\ncfg.connect({0})")
-        yield from self.join_all(step)
+        restarted, self._crashed = self._crashed - but, self._crashed & but
+        yield from _each(restarted, "cfg.start1({0})\ncfg.connect({0})")
+        yield from self._connect_all(but)
         yield from self.stop_holding(step)
         yield from self.release(step)
         if self._has_slow_services:
+            self._has_slow_services = False
             yield "cfg.delays.slow_services([])"
+
+    def check_majority(self, step: Step) -> Iterator[str]:
+        """Leave a minority down or cut off, end all other faults, and check that the majority makes progress."""
+        servers = self.scenario.servers
+        if minority := set(self._order(self._crashed | self._disconnected)[: (servers - 1) // 2]):
+            yield from self._repair(but=minority)
+            yield from self._check_of_majority(servers - len(minority))
 
     @property
     def _live(self) -> set[int]:
@@ -232,8 +282,11 @@ class ScenarioRun:
             yield f"cfg.connect({i})"
 
     def join_all(self, step: Step) -> Iterator[str]:
-        yield from _each(self._live if self._partitioned else self._disconnected, "cfg.connect({})")
-        self._disconnected.clear()
+        yield from self._connect_all()
+
+    def _connect_all(self, but: Set[int] = frozenset()) -> Iterator[str]:
+        yield from _each((self._live if self._partitioned else self._disconnected) - but, "cfg.connect({})")
+        self._disconnected &= but
         self._partitioned = False
 
     def partition(self, step: Step) -> Iterator[str]:
@@ -278,6 +331,26 @@ class ScenarioRun:
                 method = f', "{name}"' if name else ""
                 yield f"cfg.delays.{step.kind}({senders}, {receivers}{method})"
 
+    def drop_requests(self, step: Step) -> Iterator[str]:
+        """Lose messages, or delay them if the step has a length. The roles are those of this moment."""
+        yield from self.cast(step)
+        senders, receivers = self._servers(step.roles), self._servers(step.receivers)
+        if senders and receivers and len({*senders, *receivers}) > 1:
+            self._is_holding = True
+            self._has_held |= bool(step.length)
+            yield message_fault(step, str(senders), str(receivers), self._habits)
+
+    drop_replies = delay_requests = delay_replies = drop_requests
+
+    def stall(self, step: Step) -> Iterator[str]:
+        self._has_stalls = True
+        yield stall_line(step, self._habits)
+
+    def stop_stalls(self, step: Step) -> Iterator[str]:
+        if self._has_stalls:
+            self._has_stalls = False
+            yield "cfg.stalls.stop()"
+
     def hold_service(self, step: Step) -> Iterator[str]:
         for i in self._choose(step, self._live):
             self._has_held, self._held_services[i] = True, step.at
@@ -314,6 +387,11 @@ class ScenarioRun:
     def snapshot_every(self, step: Step) -> Iterator[str]:
         """Let services make their snapshots at the multiples of the step's index."""
         yield f"cfg.delays.snapshot_every({self._servers(step.roles)}, {step.at})"
+
+    def flow(self, step: Step) -> Iterator[str]:
+        """Let commands flow to each server that thinks that it leads. `at` has their interval in ms."""
+        self._do_commands_flow = True
+        yield f"cfg.random_commands.start({step.at / 1000:g})"
 
     def long_log(self, step: Step) -> Iterator[str]:
         """Send commands to one server, beyond the scenario's limit. The pauses keep the leader's requests small."""
@@ -369,6 +447,20 @@ class ScenarioRun:
         for i in self._choose(step, self._live):
             self._disconnected.discard(i)
             yield f"cfg.start1({i})\ncfg.connect({i})"
+
+
+def message_fault(step: Step, senders: str, receivers: str, habits: Habits) -> str:
+    """Return the line of a step that loses or delays messages. Its method has the solution's own name."""
+    seconds = f", {habits.length_of(step):g}" if step.length else ""
+    method = f', "{step.method}"' if step.method else ""
+    return f"cfg.delays.{step.kind}({senders}, {receivers}{seconds}{method})"
+
+
+def stall_line(step: Step, habits: Habits) -> str:
+    """Return the line of a step that stalls threads. `at` tells apart equal lines of a function."""
+    function, code = (json.dumps(text, ensure_ascii=False) for text in (step.method, step.code))
+    nth = f", nth={step.at}" if step.at > 1 else ""
+    return f"cfg.stalls.before({function}, {code}, {min(habits.length_of(step), MAX_STALL):g}{nth})"
 
 
 def _sleep(ms: int) -> str:

@@ -8,8 +8,10 @@ from fractions import Fraction
 from random import Random
 from typing import Any
 
+from labrun.hunt.activity import Activity
 from labrun.hunt.plan import Outcome, Pattern, ScenarioTrial
 from labrun.hunt.steps import Scenario, Step
+from labrun.labs.lab2.hunt.density import LASTING_SHARE, STALL_SHARE, disturb
 from labrun.labs.lab2.hunt.habits import Habits
 from labrun.labs.lab3.hunt import ServicePlan
 from labrun.labs.lab4.hunt.extensions import CHANGES, EXTENSIONS
@@ -78,6 +80,20 @@ class ShardPlan(ServicePlan):
     def extend(self, rng: Random, scenario: Scenario) -> Scenario:
         return replace(scenario, steps=tuple(rng.choice(EXTENSIONS)(rng, scenario.steps)))
 
+    def intensify(self, rng: Random, scenario: Scenario, activity: Activity) -> Scenario:
+        """Add stalls, further changes, and faults of single directions and kinds between the parties."""
+        steps = list(activity.random_stalls(rng)) if rng.random() < STALL_SHARE else []
+        for step in scenario.steps:
+            steps.append(step)
+            if step.kind in (*CHANGES, *FAULTS):
+                steps += _disturb_parties(rng, activity)
+                steps.append(self._random_step(rng, rng.choice([*CHANGES, "stop_holding"])))
+        if rng.random() < LASTING_SHARE:
+            fault = self._random_step(rng, rng.choice(["cut_leader", "cut_leader", "crash_one"]))
+            fault = fault._replace(roles=rng.choice(GROUPS), pause=250)
+            steps += [Step("clients"), fault, self._random_step(rng, "move"), Step("check_majority", roles=fault.roles)]
+        return replace(scenario, steps=tuple(steps))
+
     def simpler(self, step: Step) -> Iterator[Step]:
         """Yield the step for each one of its parties."""
         parties = [party for party in (*GROUPS, CONTROLLER) if step.roles & party]
@@ -89,6 +105,15 @@ class ShardPlan(ServicePlan):
 
     def trial(self, habits: Habits | None, **fields: Any) -> ScenarioTrial:
         return ShardTrial(**fields, habits=habits or Habits())
+
+
+def _disturb_parties(rng: Random, activity: Activity) -> Iterator[Step]:
+    """Lose or delay the messages of a group with itself, another group, the controller or the clients."""
+    group, other = rng.choice(GROUPS), rng.choice(GROUPS)
+    caller, callee = rng.choice([(group, other), (group, other), (group, other), (group, CONTROLLER), (CLIENTS, group)])
+    kinds = activity.kinds_of_messages(between_groups=group != other) if (caller, callee) == (group, other) else []
+    for step in disturb(rng, [rng.choice([("requests", caller, callee), ("replies", callee, caller)])], kinds):
+        yield step._replace(target=rng.choice([0, LEADER_ONLY])) if step.roles in GROUPS else step
 
 
 @dataclass(eq=False, kw_only=True)

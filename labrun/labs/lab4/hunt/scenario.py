@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from labrun.hunt.steps import Scenario, Step
 from labrun.labs.lab2.hunt.habits import Habits
+from labrun.labs.lab2.hunt.scenario import message_fault, stall_line
 from labrun.watchers.rule_check import RuleCheck
 from shardkv.config import GIDS, Config
 
@@ -59,7 +60,7 @@ class ShardRun:
         self._joined: set[int] = set()  # groups, by their indices
         self._down: dict[int, list[int]] = {}  # by group: its crashed servers
         self._split: set[str] = set()  # the parties with a partition
-        self._is_lossy = self._do_clients_work = False
+        self._is_lossy = self._do_clients_work = self._has_stalls = False
         self._is_holding = self._has_held = False  # whether new messages are held, and whether some may be waiting
 
     def run(self, make_config: Callable[..., Config]) -> None:
@@ -91,12 +92,21 @@ class ShardRun:
             self._time_left -= pause
             yield f"cfg.sleep({pause / 1000:g})"
 
-    def _repair(self) -> Iterator[str]:
-        everybody = Step("wait", roles=EVERY_GROUP | CONTROLLER)
-        for repair in (self.calm, self.start, self.heal, self.stop_holding, self.release):
-            yield from repair(everybody)
+    def _repair(self, parties: int = EVERY_GROUP | CONTROLLER) -> Iterator[str]:
+        """End the faults of the network and of some parties."""
+        step = Step("wait", roles=parties)
+        for repair in (self.stop_stalls, self.calm, self.start, self.heal, self.stop_holding, self.release):
+            yield from repair(step)
         if not self._joined:
+            self._joined.add(0)
             yield "cfg.join(0)"
+
+    def check_majority(self, step: Step) -> Iterator[str]:
+        """Leave one server of a group down or cut off, end all other faults, and check that the clerks get answers."""
+        (g,) = _groups(step.roles)
+        if _party(g) in self._split or len(self._down.get(g, ())) == 1:
+            yield from self._repair((EVERY_GROUP | CONTROLLER) & ~step.roles)
+            yield "cfg.check_answers()"
 
     def wait(self, step: Step) -> Iterator[str]:
         """Do nothing: a step has a pause after it."""
@@ -195,6 +205,15 @@ class ShardRun:
         """Return those of the step's parties whose servers all run."""
         return _parties(step.roles & ~sum(GROUPS[g] for g in self._down))
 
+    def stall(self, step: Step) -> Iterator[str]:
+        self._has_stalls = True
+        yield stall_line(step, self._habits)
+
+    def stop_stalls(self, step: Step) -> Iterator[str]:
+        if self._has_stalls:
+            self._has_stalls = False
+            yield "cfg.stalls.stop()"
+
     # --- the network ---
 
     def lossy(self, step: Step) -> Iterator[str]:
@@ -214,6 +233,15 @@ class ShardRun:
         yield f"cfg.delays.{step.kind}({senders}, {_numbers(step.receivers)})"
 
     hold_replies = hold_requests
+
+    def drop_requests(self, step: Step) -> Iterator[str]:
+        """Lose the messages from one party to another one, or delay them if the step has a length."""
+        self._is_holding = True
+        self._has_held |= bool(step.length)
+        senders = _numbers(step.roles, is_leader_only=step.target == LEADER_ONLY)
+        yield message_fault(step, senders, _numbers(step.receivers), self._habits)
+
+    drop_replies = delay_requests = delay_replies = drop_requests
 
     def until_held(self, step: Step) -> Iterator[str]:
         if self._is_holding and self._time_left > 0:

@@ -113,7 +113,7 @@ def test_explanation_of_a_neglected_duty_names_the_line(name: str, cause: str, w
 
 @pytest.mark.slow
 def test_hunt_shrinks_a_neglected_duty_and_writes_a_test_for_it(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(search, "MOST_RUNS", 15)
+    monkeypatch.setattr(search, "MAX_SHRINK_RUNS", 15)
     raft = broken("replicators_end_at_step_down")
     target = Target(solutions(raft), "2A")
     found = Hunt(target, 1, Amount(scenarios=100)).run()

@@ -233,7 +233,7 @@ def test_boundary_shows_a_mistake(tmp_path: Path, boundary: Boundary, right: str
 
 
 def test_forgotten_term_is_shown_by_two_votes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(search, "MOST_RUNS", 0)
+    monkeypatch.setattr(search, "MAX_SHRINK_RUNS", 0)
     right = "self.currentTerm = term\n            self.votedFor = None\n            self.persist()"
     wrong = "self.votedFor = None\n            self.persist()\n            self.currentTerm = term"
     hunt = Hunt(target_with(tmp_path, {right: wrong}, "2C"), 1, Amount(scenarios=0))

@@ -14,7 +14,7 @@ from labrun.hunt import search
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.plan import Outcome, Pattern
 from labrun.hunt.search import Hunt
-from labrun.hunt.steps import Scenario
+from labrun.hunt.steps import WAIT, Scenario
 from labrun.labs.lab2.hunt import ungraded_patterns
 from labrun.labs.lab2.hunt.parts import PLANS
 from support.changes import PLAIN, REFERENCE, changed, write_raft
@@ -66,7 +66,7 @@ def scenarios_of(monkeypatch):
     def list_scenarios(part: str, amount: Amount, **settings) -> list[tuple[Scenario, int]]:
         scenarios = []
 
-        def pretend(target, scenario, seed, depth):
+        def pretend(target, scenario, seed, depth, activity):
             scenarios.append((scenario, seed))
             return Outcome(scenario, seed, False, situations=[len(scenario.steps)])
 
@@ -82,14 +82,16 @@ def scenarios_of(monkeypatch):
 )
 def test_policy_keeps_the_scenarios_of_release_f1393c3(scenarios_of, part, rules, checksum):
     scenarios = scenarios_of(part, Amount(scenarios=300), extended_rules=rules, is_graded=True)
-    values = [(seed, s.servers, s.checks_duties, *map(tuple, s.steps)) for s, seed in scenarios]
+    values = [(seed, s.servers, s.checks_duties, *(step[:11] for step in s.steps)) for s, seed in scenarios]
+    assert {step[11:] for s, _ in scenarios for step in s.steps} == {WAIT[11:]}  # later fields
     assert zlib.crc32(repr(values).encode()) == checksum
 
 
 @pytest.mark.parametrize("part", ["2B", "2C", "2D"])
 def test_students_hunt_adds_the_ungraded_patterns_to_the_scenarios_of_a_policy(scenarios_of, part):
     plan = PLANS[part]
-    scenarios = scenarios_of(part, Amount(scenarios=20))
+    scenarios = [(s, seed) for s, seed in scenarios_of(part, Amount(scenarios=30)) if not s.is_dense]
+    assert len(scenarios) == 20
     graded = [
         (s, seed) for s, seed in scenarios if not any(step.kind in ("long_log", "snapshot_every") for step in s.steps)
     ]

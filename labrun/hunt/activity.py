@@ -1,0 +1,68 @@
+"""The lines and the kinds of messages that a hunt has seen in a solution, and at which it aims its next faults.
+
+The hunt knows no names for this. A kind of message is a method, and perhaps whether its request carries a load, as in
+"AppendEntries without Entries".
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from random import Random
+
+import labgob
+from labrun.hunt.steps import Step
+from labrun.trials.stalls import StallLine
+from labwatch import journal as j
+
+STALLED_SHARES = (0.15, 0.3, 0.6)  # of the lines, at the same time
+STALL_LENGTHS = (0.1, 0.5, 1.5, 1.5)  # election timeouts. A stall takes a random part of its length
+RARITY = 0.25  # a line that runs 16 times as often is chosen half as often
+
+
+@dataclass
+class Activity:
+    """The activity of a solution in one or more scenarios."""
+
+    lines: Counter[StallLine] = field(default_factory=Counter)  # how often a thread could have stalled at each
+    # By method, and by whether it went to another group: the sets of fields that carried a load in its requests.
+    _loads: dict[tuple[str, bool], set[frozenset[str]]] = field(default_factory=lambda: defaultdict(set))
+    _sizes: set[tuple[str, int]] = field(default_factory=set)  # of the decoded requests, with their methods
+
+    def see(self, journal: j.Journal, events: Iterable[j.Event]) -> None:
+        """Note the requests among a journal's events. Decoding takes time, so one request stands for its size."""
+        for e in events:
+            if type(e) is j.Sent and (key := (e.request.method, len(e.request.args))) not in self._sizes:
+                self._sizes.add(key)
+                is_foreign = not any(e.server in group and e.to in group for group in journal.groups)
+                self._loads[e.method_name, is_foreign].add(_loaded_fields(e.request.args))
+
+    def kinds_of_messages(self, *, between_groups: bool = False) -> list[str]:
+        """Return the kinds as `cfg.delays` names them."""
+        kinds = []
+        for (method, is_foreign), loads in sorted(self._loads.items()):
+            if is_foreign == between_groups and method.isidentifier():
+                optional = sorted(frozenset.union(*loads) - frozenset.intersection(*loads))
+                kinds += [method, *(f"{method} {word} {name}" for name in optional for word in ("with", "without"))]
+        return kinds
+
+    def random_stalls(self, rng: Random) -> Iterator[Step]:
+        """Yield steps that stall a few lines. They prefer those that seldom run, which other faults seldom hit."""
+        lines = sorted(self.lines)
+        weights = [self.lines[line] ** -RARITY for line in lines]
+        for line in dict.fromkeys(
+            rng.choices(lines, weights, k=math.ceil(rng.choice(STALLED_SHARES) * len(lines))) if lines else ()
+        ):
+            yield Step("stall", method=line.function, code=line.code, at=line.nth, length=rng.choice(STALL_LENGTHS))
+
+
+def _loaded_fields(args: bytes) -> frozenset[str]:
+    """Return the fields of a request that contain a list, a dict or bytes. Empty ones are not sent."""
+    try:
+        fields = labgob.decode_plain(args)
+    except labgob.LabgobError:
+        return frozenset()
+    items = fields.items() if type(fields) is dict else ()
+    return frozenset(name for name, value in items if value and isinstance(value, list | dict | bytes))

@@ -1,0 +1,195 @@
+"""Tests of stalled threads: where they stall, what the rules make of them, and how a report explains them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from labrun.command_line.options import Amount
+from labrun.hunt.activity import Activity
+from labrun.hunt.execute import Target, execute
+from labrun.hunt.search import Hunt
+from labrun.hunt.steps import LEADER, Scenario, Step, all_but
+from labrun.trials.stalls import StallLine
+from labrun.trials.virtual_time import Window
+from labwatch import journal as j
+from raft.raft import AppendEntriesArgs, AppendEntriesReply, RequestVoteArgs, RequestVoteReply
+from support.changes import MARK, PLAIN, changed, edit, marked_line, write_raft
+from support.fake_raft_trial import FakeTrial
+from support.fork_server import run_module
+from support.solutions import solutions
+
+TWO_SECTIONS = {
+    "            self.log.append(LogEntry(self.currentTerm, command))\n": (
+        f"        with self.mu:{MARK}\n            self.log.append(LogEntry(self.currentTerm, command))\n"
+    )
+}
+SECOND_CHECK = f'{MARK}\n            if self.state != "leader":\n                return -1, 0, False\n'
+SECOND_SECTION = Step("stall", method="Raft.Start", code="with self.mu:", at=2, length=2)
+NEW_LEADER = (
+    Step("flow", at=50),
+    Step("await_leader", beats=2),
+    Step("drop_requests", roles=LEADER, receivers=all_but(LEADER)),
+    Step("await_election", timeouts=1),
+)
+OWN_LOCK_HELPER = """
+    @contextlib.contextmanager
+    def locked(self):
+        with self.mu:
+            yield
+
+    def GetState(self):
+        with self.locked():
+            return self.currentTerm, self.state == "leader"
+
+    def RequestVote(self, args, reply):
+        with self.locked():
+            self.persist()
+        super().RequestVote(args, reply)
+"""
+
+
+def target(folder: Path, source: str = PLAIN) -> Target:
+    return Target(solutions(write_raft(folder, source)), "2C")
+
+
+def lines_of(raft: Target) -> Counter[StallLine]:
+    activity = Activity()
+    execute(raft, Scenario("2C", 3, NEW_LEADER), 1, activity=activity)
+    return activity.lines
+
+
+def write_failing_test(folder: Path, raft: Target) -> None:
+    outcomes = (execute(raft, Scenario("2C", 3, (SECOND_SECTION, *NEW_LEADER)), seed) for seed in range(30))
+    outcome = next(outcome for outcome in outcomes if outcome.kind)
+    test = raft.plan.as_test(outcome.scenario, outcome.lines, f"seed={outcome.seed}")
+    (folder / "test_scenario.py").write_text(test)
+
+
+def run_test(folder: Path, *options: str) -> tuple[int, str]:
+    done = run_module("pytest", "test_scenario.py", "--raft=myraft.py", *options, cwd=folder)
+    return done.returncode, " ".join(done.stdout.split())
+
+
+# --- lines ---
+
+
+def test_threads_can_stall_before_a_lock_a_put_and_a_call_but_not_with_a_lock(tmp_path):
+    lines = lines_of(target(tmp_path, changed(PLAIN, TWO_SECTIONS)))
+    assert {line for line in lines if line.function in ("Raft.Start", "Raft.applier", "Raft.askForVote")} == {
+        StallLine("Raft.Start", "with self.mu:"),
+        StallLine("Raft.Start", "with self.mu:", 2),
+        StallLine("Raft.applier", "with self.mu:"),
+        StallLine("Raft.applier", "self.applyCh.put(message)"),
+        StallLine("Raft.askForVote", 'if not self.peers[peer].Call("Raft.RequestVote", args, reply):'),
+        StallLine("Raft.askForVote", "with self.mu:"),
+    }
+    assert {line.function for line in lines}.isdisjoint(["Raft.persist", "Raft.Kill"])
+
+
+def test_line_that_uses_a_lock_helper_stands_for_the_helper(tmp_path):
+    lines = lines_of(target(tmp_path, changed(PLAIN, methods=OWN_LOCK_HELPER, top="import contextlib")))
+    assert StallLine("Raft.RequestVote", "with self.locked():") in lines
+    assert {line.function for line in lines}.isdisjoint(["Raft.locked", "Raft.persist", "Raft.GetState"])
+
+
+def test_seldom_lines_are_chosen_more_often():
+    activity = Activity(Counter({StallLine("seldom", ""): 2, StallLine("often", ""): 20_000}))
+    chosen = Counter(step.method for seed in range(200) for step in activity.random_stalls(Random(seed)))
+    assert chosen["seldom"] > 3 * chosen["often"] > 0
+
+
+@pytest.mark.parametrize("race_share", [None, 0.02])
+def test_recording_and_counting_repeat_the_same_stalls(tmp_path, race_share):
+    raft = Target(solutions(write_raft(tmp_path, PLAIN)), "2C", race_share=race_share)
+    lines = lines_of(raft)
+    steps = [Step("stall", method=line.function, code=line.code, at=line.nth, length=0.05) for line in lines]
+
+    def stalls(**fields):
+        trial = raft.trial(Scenario("2C", 3, (*NEW_LEADER[:2], *steps, *NEW_LEADER[2:])), 1, None, keep_journal=True)
+        vars(trial).update(fields)
+        trial.run()
+        return [(e.time, e.server, e.where) for e in trial.journal.events if type(e) is j.Stalled]
+
+    plain = stalls()
+    assert StallLine("Raft.applier", "self.applyCh.put(message)") in lines
+    assert len({where for _, _, where in plain}) == len(lines)
+    assert plain == stalls(window=Window()) == stalls(counts_lines=True)
+
+
+# --- rules ---
+
+
+@pytest.mark.parametrize("has_stall", [False, True])
+def test_stalled_leader_is_not_accused_of_leading_an_old_term(has_stall):
+    trial = FakeTrial()
+    trial.call(0, 1, RequestVoteArgs(1, 0), RequestVoteReply(1, True))
+    trial.call(0, 1, AppendEntriesArgs(1, 0), AppendEntriesReply(2))
+    if has_stall:
+        trial.journal.stalled(0, 0.6, "myraft.py:1")
+    trial.now += 0.5
+    trial.journal.said(0, 1, (1, True))
+    assert [finding.kind for finding in trial.monitor.findings] == ([] if has_stall else ["leads an old term"])
+
+
+# --- reports ---
+
+
+@pytest.mark.slow
+def test_saved_test_explains_its_stall_and_follows_the_line(tmp_path):
+    raft = target(tmp_path, changed(PLAIN, TWO_SECTIONS))
+    write_failing_test(tmp_path, raft)
+    file = tmp_path / "myraft.py"
+    edit(file, "    def Start(self, command):\n", "    def Start(self, command):\n        # an edit\n")
+    status, output = run_test(tmp_path)
+    cause = output.rpartition("likely causes")[2].lstrip("- ")
+    line = marked_line(file)
+    assert status == pytest.ExitCode.TESTS_FAILED
+    assert cause.startswith("a thread of server ")
+    assert f" s before myraft.py:{line}, as a real thread can, and meanwhile `" in cause
+    assert "`currentTerm` went from 1 to 2" in cause.partition(": does it check again?")[0]
+    assert f"{line} | with self.mu:" in cause
+
+    edit(file, f"{MARK}\n", SECOND_CHECK)
+    status, output = run_test(tmp_path)
+    assert (status, "nothing has stalled" in output) == (pytest.ExitCode.OK, False)
+
+    write_raft(tmp_path, PLAIN)
+    status, output = run_test(tmp_path)
+    assert status == pytest.ExitCode.OK
+    assert "nothing has stalled before `with self.mu:` (number 2) in Raft.Start" in output
+
+
+@pytest.mark.slow
+def test_hunt_finds_a_second_section(tmp_path):
+    hunt = Hunt(target(tmp_path, changed(PLAIN, TWO_SECTIONS)), 1, Amount(scenarios=100))
+    for number in range(1, 100):
+        hunt.try_dense(number)
+        if hunt.found:
+            break
+    assert any('cfg.stalls.before("Raft.Start", ' in line and "nth=2" in line for line in hunt.found.first.lines)
+
+
+@pytest.mark.slow
+def test_shrinking_removes_a_stall_that_the_failure_does_not_need(tmp_path):
+    raft = target(
+        tmp_path,
+        changed(
+            PLAIN,
+            {
+                "            self.follow(args.Term)\n": "            self.follow(args.Term)\n            assert self.currentTerm < 2\n"
+            },
+        ),
+    )
+    hunt = Hunt(raft, 1, Amount(scenarios=1))
+    stall = Step("stall", method="Raft.applier", code="with self.mu:", length=1)
+    assert hunt.try_scenario(Scenario("2C", 3, (stall, *NEW_LEADER)), 1, number=1)
+    assert not hunt.run().outcome.scenario.has_stalls
+
+
+def test_stalls_need_virtual_time(lab):
+    source = "def TestStall2A(make_config):\n    with make_config(3) as cfg:\n        cfg.stalls.stop()\n"
+    lab.run_quick(source=source).stdout.fnmatch_lines(["*cfg.stalls needs virtual time in one process: use --sim*"])

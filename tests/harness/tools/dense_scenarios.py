@@ -1,0 +1,61 @@
+"""Look for false alarms in dense scenarios and stalls: `cd tests/harness; python -m tools.dense_scenarios`.
+
+Without a solution, it runs the generated correct Rafts. Exits with 1 after a failure or a warning.
+"""
+
+from __future__ import annotations
+
+import argparse
+import multiprocessing
+import sys
+import tempfile
+from functools import partial
+from pathlib import Path
+
+from labrun.command_line.options import Amount
+from labrun.hunt.execute import Target
+from labrun.hunt.search import Hunt
+from labrun.trials.world_trial import no_output
+
+from .correct_rafts.generator import draw
+from .correct_rafts.modes import HUNTED_PARTS
+from .correct_rafts.variation import write_raft
+from .traps.finding import target_for
+
+
+def findings_of(target: Target, seed: int, scenarios: int) -> list[str]:
+    """Return the first failure, and the first warning of each kind."""
+    hunt = Hunt(target, seed, Amount(scenarios=scenarios))
+    with no_output():
+        for number in range(1, scenarios + 1):
+            hunt.try_dense(number)
+    return [*([hunt.found.outcome.message] if hunt.found else []), *hunt.warnings.values()]
+
+
+def try_seed(options: argparse.Namespace, seed: int) -> list[str]:
+    with tempfile.TemporaryDirectory() as folder:
+        solution = options.solution.resolve() if options.solution else write_raft(Path(folder, "raft"), draw(seed))
+        part = options.part or HUNTED_PARTS[seed % len(HUNTED_PARTS)]
+        return findings_of(target_for(part, solution), seed, options.scenarios)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("part", nargs="?", help="default: one of lab 2, by the seed")
+    parser.add_argument("solution", nargs="?", type=Path, help="the value of the part's option, such as --raft")
+    parser.add_argument("--first", type=int, default=1, metavar="SEED", help="default: 1")
+    parser.add_argument("--seeds", type=int, default=1, metavar="N", help="default: 1")
+    parser.add_argument("--scenarios", type=int, default=20, metavar="N", help="for each seed (default: 20)")
+    parser.add_argument("-n", type=int, default=1, help="processes (default: 1)")
+    options = parser.parse_args()
+    seeds, passed = range(options.first, options.first + options.seeds), 0
+    with multiprocessing.Pool(options.n, maxtasksperchild=1) as pool:
+        for seed, findings in zip(seeds, pool.imap(partial(try_seed, options), seeds), strict=True):
+            passed += not findings
+            print(f"{'FAULT ' if findings else 'passed'}  seed {seed}", *findings, sep="\n    ", flush=True)
+    print(f"{passed} of {len(seeds)} seeds passed without a finding")
+    return passed < len(seeds)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
