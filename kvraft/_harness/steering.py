@@ -1,4 +1,8 @@
-"""`cfg.scenario` in the labs with clerks (see raft._harness.steering): operations that stay open during faults."""
+"""`cfg.scenario` in the labs with clerks (see raft._harness.steering): operations that stay open during faults.
+
+Unlike in lab 2, a scenario goes on after a wait in vain: its faults are legal in any state, so its last check is still
+valid. Therefore a scenario may wait for an operation only where the servers have to answer whatever it has missed.
+"""
 
 from __future__ import annotations
 
@@ -7,10 +11,13 @@ from collections.abc import Callable, Collection
 from typing import Any, cast
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
+from labrpc.harness.cluster import TIME_LIMIT
 from raft._harness.delays import Delays
-from raft._harness.steering import Steering
+from raft._harness.steering import MAX_WAIT, Steering
 
 __tracebackhide__ = True
+
+LAST_MISS = TIME_LIMIT / 2  # s since the test began. A later wait in vain ends the scenario, before the time limit does
 
 
 class ServiceSteering(Steering):
@@ -20,6 +27,21 @@ class ServiceSteering(Steering):
         super().__init__(cfg, delays)
         self._cfg = cfg
         self._open: dict[ClerkUser[Any], threading.Thread] = {}
+
+    def wait_until(self, state: str, condition: Callable[[], object], seconds: float = MAX_WAIT) -> None:
+        """Wait until a condition holds, or else set `missed` and go on. `state` continues the words "wait until"."""
+        if self._cfg.seconds() > LAST_MISS:
+            self._require(state, condition, seconds)
+        elif not self._waits_for(state, condition, seconds):
+            self.missed = self.missed or state
+
+    def _waits_for(self, state: str, condition: Callable[[], object], seconds: float) -> bool:
+        """Wait for a state that a design may skip, and return whether it is reached. The log shows both outcomes."""
+        with self._cfg._checks.step(f"wait until {state}"):
+            is_reached = self.happens(condition, seconds)
+        if not is_reached:
+            self._cfg._note(f"go on after a wait in vain until {state}")
+        return is_reached
 
     def numbers_of(self, *clients: ClerkUser[Any]) -> list[int]:
         """Return the numbers by which `cfg.delays` knows some clients."""

@@ -7,7 +7,7 @@
         ...
 
 No wait judges the solution, because a correct design may rule out the state for which it waits. A wait in vain ends the
-`with` block without a failure, and sets `missed`.
+`with` block without a failure, and sets `missed`. A service's scenario goes on instead (kvraft._harness.steering).
 
 Servers are numbers in the trial. The waits read no field of a message, so they work with any names.
 """
@@ -83,6 +83,10 @@ class Steering:
 
     def wait_until(self, state: str, condition: Callable[[], object], seconds: float = MAX_WAIT) -> None:
         """Wait until a condition holds, or else end the scenario. `state` continues the words "wait until"."""
+        self._require(state, condition, seconds)
+
+    def _require(self, state: str, condition: Callable[[], object], seconds: float) -> None:
+        """Wait for a state without which no scenario can go on."""
         with self._cluster._checks.step(f"wait until {state}"):
             is_reached = self.happens(condition, seconds)
         if not is_reached:
@@ -106,7 +110,7 @@ class Steering:
             leaders[:] = [server for server, (_, is_leader) in states.items() if is_leader]
             return bool(leaders) and len({term for term, _ in states.values()}) == 1
 
-        self.wait_until(f"there is a leader among {named_servers(among)}", has_leader, 2 * MAX_WAIT)
+        self._require(f"there is a leader among {named_servers(among)}", has_leader, 2 * MAX_WAIT)
         return [leaders[0], *(server for server in among if server != leaders[0])]
 
     def wait_for_term(self, servers: Collection[int], term: int) -> None:
