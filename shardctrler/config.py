@@ -17,6 +17,7 @@ from Go's config.
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
@@ -27,6 +28,7 @@ from shardctrler import api
 from shardctrler._harness.client import ControllerClient, ControllerOperation
 from shardctrler._harness.invariants import describe_configs
 from shardctrler._harness.random_clients import RandomChanges, check_all_configs
+from shardctrler._harness.steering import ControllerSteering
 
 __all__ = ["Config", "ControllerClient", "Trial"]
 
@@ -63,6 +65,11 @@ class Config(ServiceConfig):
     _function = "StartServer"
     _callers = (*ServiceConfig._callers, ControllerClient.__module__)
     _trial: Trial
+
+    @functools.cached_property
+    def scenario(self) -> ControllerSteering:  # type: ignore[override]
+        """The waits with which a fixed scenario of a hunt reaches its situation."""
+        return ControllerSteering(self, self.delays, lambda: self.makeClient(self.All()))
 
     def makeClient(self, to: Collection[int]) -> ControllerClient:
         """Return a client whose clerk can reach the servers in `to`."""

@@ -34,7 +34,7 @@ class ServiceConfig(ServiceGroup, ClerkConfig, raft.config.Config):
     @functools.cached_property
     def scenario(self) -> ServiceSteering:  # type: ignore[override]
         """The waits with which a fixed scenario of a hunt reaches its situation."""
-        return ServiceSteering(self, self.delays)
+        return ServiceSteering(self, self.delays, lambda: self.makeClient(self.All()))
 
     def _shuffled_ends(self, clerk: Instance, to: Collection[int]) -> dict[int, ClerkEnd]:
         """Return a new clerk's end to each server, in a random order. Only those to the servers in `to` work."""

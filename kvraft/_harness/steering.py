@@ -1,5 +1,9 @@
 """`cfg.scenario` in the labs with clerks (see raft._harness.steering): operations that stay open during faults.
 
+A scenario runs with the key/value service, the controller and the sharded service if it gets its servers from
+`one_group` and its clients from `new_client`, calls only their `write`, `overwrite` and `read`, and ends with
+`finish_and_check`. Apart from `cfg.scenario`, it may use only `cfg.delays`.
+
 Unlike in lab 2, a scenario goes on after a wait in vain: its faults are legal in any state, so its last check is still
 valid. Therefore a scenario may wait for an operation only where the servers have to answer whatever it has missed.
 """
@@ -12,7 +16,9 @@ from typing import Any, cast
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
 from labrpc.harness.cluster import TIME_LIMIT
+from labrpc.harness.wording import named_servers
 from raft._harness.delays import Delays
+from raft._harness.duties import MAX_DELAY
 from raft._harness.steering import MAX_WAIT, Steering
 
 __tracebackhide__ = True
@@ -21,12 +27,15 @@ LAST_MISS = TIME_LIMIT / 2  # s since the test began. A later wait in vain ends 
 
 
 class ServiceSteering(Steering):
-    """Steers the servers of a service, and their clerks."""
+    """Steers the servers of a service, and their clerks. `make_client` returns a client that reaches all servers."""
 
-    def __init__(self, cfg: ClerkConfig, delays: Delays) -> None:
+    def __init__(self, cfg: ClerkConfig, delays: Delays, make_client: Callable[[], ClerkUser[Any]]) -> None:
         super().__init__(cfg, delays)
         self._cfg = cfg
+        self._make_client: Callable[[], Any] = make_client
         self._open: dict[ClerkUser[Any], threading.Thread] = {}
+
+    # --- any state ---
 
     def wait_until(self, state: str, condition: Callable[[], object], seconds: float = MAX_WAIT) -> None:
         """Wait until a condition holds, or else set `missed` and go on. `state` continues the words "wait until"."""
@@ -42,6 +51,37 @@ class ServiceSteering(Steering):
         if not is_reached:
             self._cfg._note(f"go on after a wait in vain until {state}")
         return is_reached
+
+    # --- servers ---
+
+    def one_group(self) -> range:
+        """Return the servers that execute all operations of the clients."""
+        return self._groups[0]._numbers
+
+    def crash(self, server: int) -> None:
+        """Crash a server. It stays down until `restart` or `finish`."""
+        group, i = self._place_of(server)
+        group.crash1(i)
+
+    def cut_off(self, server: int) -> None:
+        """Cut a server off from its peers until `finish`. Clerks and other groups still reach it."""
+        group, i = self._place_of(server)
+        group.partition([i], [peer for peer in range(group.n) if peer != i])
+
+    def separate(self, one: Collection[int], other: Collection[int]) -> None:
+        """Lose all requests between two sets of servers."""
+        self._delays.drop_requests(one, other)
+        self._delays.drop_requests(other, one)
+
+    # --- clients ---
+
+    def new_client(self, avoiding: int | None = None) -> Any:
+        """Return a client of the lab's kind. Its clerk reaches all servers but the one that it is `avoiding`."""
+        client = self._make_client()
+        client.number = -1 - self.numbers_of(client)[0]  # as the log of `cfg.delays` calls it
+        if avoiding is not None:
+            self._cfg.net.Enable(client.ends[avoiding], False)
+        return client
 
     def numbers_of(self, *clients: ClerkUser[Any]) -> list[int]:
         """Return the numbers by which `cfg.delays` knows some clients."""
@@ -72,6 +112,8 @@ class ServiceSteering(Steering):
         """Whether the operations that these clients have begun are over; by default, those of all clients."""
         return not any(self._open[client].is_alive() for client in clients or self._open)
 
+    # --- saved states ---
+
     def has_saved(self, servers: Collection[int], text: str) -> bool:
         """Whether the saved log of one of these servers contains a text."""
         return any(text.encode() in self._persister_of(server).ReadRaftState() for server in servers)
@@ -89,11 +131,34 @@ class ServiceSteering(Steering):
             f"{text!r} is in a snapshot", lambda: all(text.encode() in p.ReadSnapshot() for p in persisters)
         )
 
+    # --- checks ---
+
+    def expect_answers(self, majority: Collection[int]) -> None:
+        """Fail the test unless the open operations return while the faults last. Their clerks must reach `majority`."""
+        self.wait_for_leader(majority)
+        with self._cfg._checks.step("clerks find the majority"):
+            self.happens(self.has_returned, MAX_DELAY)
+            for client in self._open:
+                if call := client.call:
+                    facts = (
+                        f"client {client.number} reaches {named_servers(majority)}, a majority that elected a leader"
+                        f" {MAX_DELAY:g} s ago; checked"
+                    )
+                    self._cfg.fail(f"{call.as_call} has not returned", facts, kind="duty", cause="duty")
+
     def finish(self) -> None:
         """End all faults, and wait for the open operations. Fail the test if one of them does not return."""
         self.heal()
         for client, thread in self._open.items():
             self._cfg.wait_for_client(thread, client)
+
+    def finish_and_check(self, *keys: str) -> None:
+        """Call `finish`, read some keys with a new clerk, and check the history."""
+        self.finish()
+        client = self.new_client()
+        for key in keys:
+            client.Get(key)
+        self._cfg.check_history()
 
 
 def _client_of(method: Any) -> ClerkUser[Any]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import itertools
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -15,6 +16,8 @@ from shardctrler.api import Clerk, Config, NShards
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
 Kind = Literal["Join", "Leave", "Move", "Query"]
+
+FIRST_GID = 1  # joins at the start of a scenario that all services share
 
 
 @dataclass
@@ -43,6 +46,7 @@ class ControllerClient(ClerkUser[ControllerOperation]):
     def __init__(self, cfg: ClerkConfig, clerk: Clerk, number: int, history: list[ControllerOperation]) -> None:
         super().__init__(cfg, clerk, number)
         self.history = history
+        self._new_gids = itertools.count(1000 * (number + 1))  # no two clients of a scenario use the same one
 
     def Join(self, servers: dict[int, list[str]]) -> None:
         self._do("Join", servers)
@@ -58,6 +62,19 @@ class ControllerClient(ClerkUser[ControllerOperation]):
         config = self._do("Query", num).result
         assert config is not None
         return config
+
+    # The operations of the scenarios that all services share (kvraft._harness.steering)
+
+    def write(self, key: str, text: str) -> None:
+        """Let a new group join, whose server is named by the text."""
+        self.Join({next(self._new_gids): [text]})
+
+    def overwrite(self, key: str, text: str) -> None:
+        """Move a shard to the first group. Unlike a Join, this does not make the configurations larger."""
+        self.Move(ord(key[0]) % NShards, FIRST_GID)
+
+    def read(self, key: str) -> None:
+        self.Query(-1)
 
     def _do(self, kind: Kind, *args: Any) -> ControllerOperation:
         operation: ControllerOperation = self._supervise(_describe_call(kind, args), lambda: self._record(kind, args))

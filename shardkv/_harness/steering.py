@@ -1,4 +1,4 @@
-"""`cfg.scenario` in part 4B (see raft._harness.steering). A group is the range of its servers' numbers in the trial."""
+"""`cfg.scenario` in part 4B (see kvraft._harness.steering). A group is the range of its servers' numbers."""
 
 from __future__ import annotations
 
@@ -27,11 +27,21 @@ class ShardSteering(ServiceSteering):
         mck: ControllerClient,
         make_client: Callable[[], Client],
     ) -> None:
-        super().__init__(cfg, delays)
+        super().__init__(cfg, delays, make_client)
         self._shard_groups = {group.numbers: group for group in groups}
         self._mck = mck
-        self._make_client = make_client
         self._replies_before_change = 0
+
+    def one_group(self) -> range:
+        """Let a single group join, and return it when it serves all keys.
+
+        The other groups crash for good, because their heartbeats and polls would only cost processor time.
+        """
+        for spare in list(self._shard_groups.values())[1:]:
+            self._groups = [group for group in self._groups if group is not spare]  # `heal` must not start it
+            for i in spare.All():
+                spare.crash1(i)
+        return self.join(1)[0]
 
     def join(self, count: int) -> list[range]:
         """Let the first groups join, wait until they serve their shards, and return them."""
@@ -59,11 +69,6 @@ class ShardSteering(ServiceSteering):
         self._replies_before_change = len(self._replies)
         self._mck.Leave([self._shard_groups[group].gid])
 
-    def separate(self, one: range, other: range) -> None:
-        """Lose all requests between two groups."""
-        self._delays.drop_requests(one, other)
-        self._delays.drop_requests(other, one)
-
     def wait_for_configuration(self, *groups: range) -> None:
         """Wait until these groups have committed a configuration since the last `move` or `leave`, or for 2 s.
 
@@ -88,11 +93,3 @@ class ShardSteering(ServiceSteering):
         self.begin(client.Get, key)
         if not self.happens(lambda: self.has_returned(client)):
             self.finish()  # fails if the shard never arrives
-
-    def finish_and_check(self, *keys: str) -> None:
-        """Call `finish`, read some keys with a new clerk, and check the history."""
-        self.finish()
-        client = self._make_client()
-        for key in keys:
-            client.Get(key)
-        self._cfg.check_history()

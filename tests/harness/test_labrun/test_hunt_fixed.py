@@ -9,11 +9,13 @@ from pathlib import Path
 import pytest
 
 from labrun.catalog import LABS
+from labrun.hunt.execute import execute
 from labrun.hunt.plan import hunts_of, situation_of
 from labrun.hunt.steps import Scenario
+from labrun.labs.lab3.fixed import WITH_SNAPSHOTS, WITHOUT_SNAPSHOTS
 from support.paths import SOLUTIONS
 from tools.correct_rafts.variation import Variation, write_raft
-from tools.traps import finding
+from tools.traps import finding, lab3
 from tools.traps.__main__ import PLANTED
 
 PLANS = {part: plan for lab in LABS for part, plan in hunts_of(lab).items()}
@@ -43,6 +45,54 @@ def test_each_fixed_scenario_has_a_situation_of_its_own(part):
     plan = PLANS[part]
     generated = {pattern.situation for pattern in (*plan.patterns, *plan.boundaries, *plan.ungraded)}
     assert len(set(map(situation_of, plan.fixed)) - generated) == len(plan.fixed) > 0
+
+
+def test_scenarios_of_lab_3_run_in_lab_4():
+    assert {*WITHOUT_SNAPSHOTS} <= {*PLANS["4A"].fixed}
+    assert {*WITHOUT_SNAPSHOTS, *WITH_SNAPSHOTS} <= {*PLANS["4B"].fixed}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("stored_name", "mistake"),
+    [
+        ("replaced_requests", "controller-waits-only-for-index"),
+        ("join_twice_in_the_log", "controller-table-only-in-handler"),
+        ("late_join", "late-join-undoes-leave"),
+        ("replaced_in_a_group", "group-waits-only-for-index"),
+    ],
+)
+def test_stored_name_of_a_removed_scenario_still_finds_its_mistake(stored_name, mistake, tmp_path):
+    part, write = PLANTED[mistake].part, next(iter(PLANTED[mistake].designs.values()))
+    assert execute(finding.target_for(part, write(tmp_path)), Scenario.of_fixed(part, stored_name), 1).kind
+
+
+def run_with_a_service(function, folder, monkeypatch):
+    target = finding.target_for("3A", lab3.CORRECT["3A"]["queues"](folder))
+    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: function)
+    return execute(target, Scenario.of_fixed("3A", function.__name__), 1)
+
+
+@pytest.mark.slow
+def test_scenario_of_a_service_goes_on_after_a_wait_in_vain(tmp_path, monkeypatch):
+    def waits_once(make_config):
+        with make_config(3) as cfg, cfg.scenario as scenario:
+            scenario.wait_until("pigs fly", lambda: False, 0.1)
+            cfg.fail("the last check")
+
+    outcome = run_with_a_service(waits_once, tmp_path, monkeypatch)
+    assert (outcome.message, outcome.has_missed_a_state) == ("the last check", True)
+
+
+@pytest.mark.slow
+def test_waits_in_vain_never_reach_the_time_limit(tmp_path, monkeypatch):
+    def waits_for_ever(make_config):
+        with make_config(3) as cfg, cfg.scenario as scenario:
+            while True:
+                scenario.wait_until("pigs fly", lambda: False)
+
+    outcome = run_with_a_service(waits_for_ever, tmp_path, monkeypatch)
+    assert (outcome.kind, outcome.has_missed_a_state) == (None, True)
 
 
 @pytest.fixture

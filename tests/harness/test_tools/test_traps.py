@@ -11,7 +11,7 @@ from tools.traps import finding, lab2, lab3, lab4
 from tools.traps.__main__ import HARMLESS, PLANTED, measure
 
 CORRECT = lab2.CORRECT | lab3.CORRECT | lab4.CORRECT
-SAMPLE = {planted.found_by: planted for planted in PLANTED.values() if not planted.found_by.startswith("Test")}
+SAMPLE = {(p.part, p.found_by): p for p in PLANTED.values() if not p.found_by.startswith("Test")}
 
 
 def test_each_trap_of_the_assignments_is_planted_or_named_as_harmless():
@@ -26,6 +26,29 @@ def test_each_scenario_finds_a_mistake(name):
     design = list(PLANTED[name].designs)[1]
     is_found, line = measure((name, design), range(1, 2))
     assert is_found, line
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "design"),
+    [
+        ("waits-for-index-and-office", "queues"),
+        ("clerk-takes-late-reply", "queues"),
+        ("controller-waits-until-term-changes", "queues"),
+        ("late-reply-gets-current-number", "queues+fetched+overlapping"),
+        ("snapshot-without-outgoing-shards", "queues+fetched+offered"),
+    ],
+)
+def test_scenario_finds_the_further_mistakes_for_which_it_was_generalised(name, design):
+    is_found, line = measure((name, design), range(1, 2))
+    assert is_found, line
+
+
+@pytest.mark.slow
+def test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes(tmp_path):
+    target = finding.target_for("4B", CORRECT["4B"]["queues+fetched+offered"](tmp_path))
+    results = {name: finding.run(target, name, seed=1) for name in finding.scenarios_of(target)}
+    assert {name: result for name, result in results.items() if result != ("", True)} == {}
 
 
 @pytest.mark.slow

@@ -1,7 +1,9 @@
-"""Fixed scenarios (labrun.hunt.fixed) for the traps of part 4A."""
+"""Fixed scenarios (labrun.hunt.fixed) for the traps of part 4A: lab 3's, and those about configurations."""
 
 from collections.abc import Callable
 
+from labrun.hunt.plan import FixedScenario
+from labrun.labs.lab3.fixed import WITHOUT_SNAPSHOTS
 from shardctrler.config import Config
 
 
@@ -47,53 +49,4 @@ def repeated_requests(make_config: Callable[..., Config]) -> None:
             cfg.check_all_configs(other)
 
 
-def join_twice_in_the_log(make_config: Callable[..., Config]) -> None:
-    """A Join is in the log twice before its first entry is executed."""
-    with make_config(3) as cfg, cfg.scenario as scenario:
-        leader, *followers = scenario.wait_for_leader()
-        client = cfg.makeClient(cfg.All())
-        cfg.delays.drop_replies(cfg.All(), cfg.All(), containing="apple")
-        scenario.begin(client.Join, {1: ["apple"]})
-        scenario.wait_until_received(followers, "apple")
-        cfg.crash1(leader)
-        scenario.finish()
-        cfg.check_all_configs(client)
-
-
-def late_join(make_config: Callable[..., Config]) -> None:
-    """A Join is late. A clerk with a timeout of its own has let the group leave by then."""
-    with make_config(3) as cfg, cfg.scenario as scenario:
-        leader, _, _ = scenario.wait_for_leader()
-        client = cfg.makeClient(cfg.All())
-        scenario.aim_at(leader, client.Join, {1: ["a"], 2: ["b"]})
-        cfg.delays.stop_holding()
-        if scenario.happens(lambda: scenario.has_returned(client), 3):
-            client.Leave([1])
-        scenario.deliver()
-        scenario.finish()
-        cfg.check_all_configs(client)
-
-
-def replaced_requests(make_config: Callable[..., Config]) -> None:
-    """A deposed leader gets a Join and a Query just before it learns of newer configurations."""
-    with make_config(3) as cfg, cfg.scenario as scenario:
-        old_leader, *others = scenario.wait_for_leader()
-        joiner, reader, rival = cfg.makeClient(cfg.All()), cfg.makeClient(cfg.All()), cfg.makeClient(others)
-        reader.Join({1: ["a"]})
-        cfg.delays.drop_requests([old_leader], others)
-        cfg.delays.drop_requests(others, [old_leader])
-        for gid in (2, 3, 4):
-            rival.Join({gid: ["b"]})
-
-        cfg.delays.hold_requests(others, [old_leader])
-        scenario.wait_until_held(others, [old_leader])
-        scenario.aim_at(old_leader, joiner.Join, {5: ["c"]})
-        scenario.aim_at(old_leader, reader.Query, -1)
-        scenario.deliver(scenario.numbers_of(joiner, reader))
-        cfg.delays.stop_holding()
-        scenario.deliver(others)
-        scenario.finish()
-        cfg.check_all_configs(reader)
-
-
-SCENARIOS = [replaced_requests, many_changes, repeated_requests, join_twice_in_the_log, late_join]
+SCENARIOS: list[FixedScenario] = [*WITHOUT_SNAPSHOTS, many_changes, repeated_requests]

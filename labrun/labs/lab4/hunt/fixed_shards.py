@@ -1,10 +1,12 @@
-"""Fixed scenarios (labrun.hunt.fixed) for the traps of part 4B.
+"""Fixed scenarios (labrun.hunt.fixed) for the traps of part 4B: those about moving shards, and lab 3's.
 
 Each one works whether the old owner sends a shard or the new one fetches it, and demands none of the challenges.
 """
 
 from collections.abc import Callable
 
+from labrun.hunt.plan import FixedScenario
+from labrun.labs.lab3.fixed import WITH_SNAPSHOTS, WITHOUT_SNAPSHOTS
 from shardkv.config import Config
 
 
@@ -201,29 +203,40 @@ def unanswered_transfer(make_config: Callable[..., Config]) -> None:
 
 
 def transfer_of_an_old_configuration(make_config: Callable[..., Config]) -> None:
-    """A request of a shard's first transfer arrives while the shard moves the same way again."""
+    """A request or a reply of a shard's earlier transfer arrives while the shard moves the same way again."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         old, new = scenario.join(2)
         client, key = cfg.makeClient(), scenario.key_of(old)
         client.Append(key, "apple")
-        old_leader, new_leader = (scenario.wait_for_leader(group)[0] for group in (old, new))
-        cfg.delays.hold_requests(old, [new_leader])
-        cfg.delays.hold_requests(new, old)
-        scenario.move(key, new)
-        scenario.wait_until("the transfer begins", lambda: cfg.delays.has_held)
-        cfg.delays.stop_holding()
-        scenario.restart(old_leader if cfg.delays.count_held(old, new) else new_leader)  # the sender
-        scenario.wait_for_transfer(key)
-        scenario.move(key, old)
-        scenario.wait_for_transfer(key)
-        client.Append(key, "banana")
+        for late, hold in (("request", cfg.delays.hold_requests), ("reply", cfg.delays.hold_replies)):
+            cfg.sleep(0.25)  # the groups may still confirm the last transfer
+            scenario.separate(old, new)
+            scenario.move(key, new)
+            scenario.wait_for_configuration(old, new)
+            old_leader, *old_followers = scenario.wait_for_leader(old)
+            new_leader, *new_followers = scenario.wait_for_leader(new)
+            cfg.delays.stop_holding()
+            cfg.delays.drop_requests(new, old_followers)
+            cfg.delays.drop_requests(old, new_followers)
+            hold([old_leader], [new_leader])
+            hold([new_leader], [old_leader])
+            scenario.wait_until("the transfer begins", lambda: cfg.delays.has_held)
+            cfg.sleep(0.25)  # the first message may be only a question or a confirmation
+            cfg.delays.stop_holding()
+            if late == "request":  # its sender may wait for it. A late reply needs a sender that tries again by itself
+                scenario.restart(old_leader if cfg.delays.count_held(old, new) else new_leader)
+            scenario.wait_for_transfer(key)
+            scenario.move(key, old)
+            scenario.wait_for_transfer(key)
+            client.Append(key, f"({late})")
 
-        cfg.sleep(0.25)  # the groups may still confirm the transfer
-        scenario.separate(old, new)
-        scenario.move(key, new)
-        scenario.wait_for_configuration(old, new)
-        scenario.deliver()
-        scenario.finish_and_check(key)
+            cfg.sleep(0.25)  # the groups may still confirm the transfer
+            scenario.separate(old, new)
+            scenario.move(key, new)
+            scenario.wait_for_configuration(old, new)
+            scenario.deliver()
+            scenario.finish_and_check(key)
+            old, new = new, old
 
 
 def restart_during_transfer(make_config: Callable[..., Config]) -> None:
@@ -296,28 +309,7 @@ def crossing_transfers(make_config: Callable[..., Config]) -> None:
         scenario.finish_and_check(*keys)
 
 
-def replaced_in_a_group(make_config: Callable[..., Config]) -> None:
-    """A group's deposed leader gets a write and a Get just before it learns of newer writes."""
-    with make_config(3) as cfg, cfg.scenario as scenario:
-        (group,) = scenario.join(1)
-        old_leader, *others = scenario.wait_for_leader(group)
-        writer, reader, rival = (cfg.makeClient() for _ in range(3))
-        cfg.delays.drop_requests([old_leader], others)
-        cfg.delays.drop_requests([*others, *scenario.numbers_of(rival)], [old_leader])
-        for number in range(3):
-            rival.Append("a", f"({number})")
-
-        cfg.delays.hold_requests(others, [old_leader])
-        scenario.aim_at(old_leader, writer.Append, "a", "apple")
-        scenario.aim_at(old_leader, reader.Get, "a")
-        scenario.wait_until_held(others, [old_leader])
-        scenario.deliver(scenario.numbers_of(writer, reader))
-        cfg.delays.stop_holding()
-        scenario.deliver(others)
-        scenario.finish_and_check("a")
-
-
-SCENARIOS = [
+SCENARIOS: list[FixedScenario] = [
     replayed_arrival,  # first, because a hunt with --inspect always records its first scenario
     operations_around_configuration,
     write_after_transfer,
@@ -333,5 +325,6 @@ SCENARIOS = [
     new_leaders_during_transfer,
     restart_without_clerks,
     crossing_transfers,
-    replaced_in_a_group,
+    *WITHOUT_SNAPSHOTS,
+    *WITH_SNAPSHOTS,
 ]

@@ -14,6 +14,7 @@ IMPATIENT = {
     name: {**design, "CLERK_TIMEOUT": seconds}
     for (name, design), seconds in zip(DESIGNS.items(), (1.5, 0.15, 0.3), strict=True)
 }
+PATIENT = {"queues": QUEUES, "one-condition": {"ONE_CONDITION": True, "TIMEOUT": 2.0}}
 
 # Lab 4 uses most of these edits, too.
 ONLY_THE_INDEX = {"if waiter.executed != op:": "if waiter.executed is None:"}
@@ -38,6 +39,11 @@ LIST_OF_OPERATIONS = {
     "op.Number > self.state.Done.get(op.Clerk, 0)": "(op.Clerk, op.Number) not in self.state.Done",
     "self.state.Done[op.Clerk] = op.Number": "self.state.Done = [*self.state.Done, (op.Clerk, op.Number)]",
 }
+ONLY_INDEX_AND_OFFICE = {
+    "if waiter.executed != op:": "if not self.leads():",
+    "return waiter.result": "return waiter.result or (OK, None)",
+}
+UNTIL_TERM_CHANGES = NO_TIMEOUTS | {"(WATCHES_TERM and ": "("}
 KEEPS_ITS_OWN_TABLE = {"self.decode(snapshot)": "dataclasses.replace(self.decode(snapshot), Done=self.state.Done)"}
 
 
@@ -62,6 +68,15 @@ PLANTED = [
         IMPATIENT,
         found_by="late_request",
     ),
+    # The reply to a Get arrives during the clerk's next Get, after another clerk's write.
+    plant(
+        "3A",
+        "",
+        "clerk-takes-late-reply",
+        {"replies = queue.Queue()": 'replies = vars(end).setdefault("replies", queue.Queue())'},
+        IMPATIENT,
+        found_by="late_request",
+    ),
     # The reply to an Append is lost, and other clerks write 20 times before the repetition arrives.
     plant(
         "3A",
@@ -76,6 +91,16 @@ PLANTED = [
         "A different operation at the index",
         "waits-only-for-index",
         ONLY_THE_INDEX,
+        found_by="replaced_operations",
+    ),
+    # A leader accepts writes, loses them to its successor, and leads again before their indices are filled. Harmless
+    # if the handler gives up within an election timeout, or when the term changes.
+    plant(
+        "3A",
+        "A different operation at the index",
+        "waits-for-index-and-office",
+        ONLY_INDEX_AND_OFFICE,
+        PATIENT,
         found_by="replaced_operations",
     ),
     # A leader accepts an operation and loses office. No other clerk fills the index.
@@ -93,7 +118,7 @@ PLANTED = [
         "3A",
         "Staying with a leader that is cut off",
         "waits-until-term-changes",
-        NO_TIMEOUTS | {"(WATCHES_TERM and ": "("},
+        UNTIL_TERM_CHANGES,
         found_by="cut_off_leader",
     ),
     plant(

@@ -15,6 +15,8 @@ TRAITS = {
     "fetched": {"PUSHES": False},
     "pushed": {"PUSHES": True},
     "one-table": {"ONE_TABLE": True},
+    "overlapping": {"OVERLAPS": True},
+    "offered": {"WAITS_FOR_OFFER": True},
 }
 
 
@@ -27,8 +29,10 @@ MIXED = designs("queues+fetched", "short-timeout+pushed+one-table", "clerk-timeo
 PUSHED = designs("queues+pushed+one-table", "short-timeout+pushed+one-table", "clerk-timeout+pushed")
 FETCHED = designs("queues+fetched", "short-timeout+fetched", "clerk-timeout+fetched+one-table")
 ONE_TABLE = designs("queues+pushed+one-table", "short-timeout+pushed+one-table", "clerk-timeout+fetched+one-table")
+OVERLAPPING = designs("queues+fetched+overlapping", "short-timeout+fetched+overlapping")
+OFFERED = designs("queues+fetched+offered")
 
-CORRECT = {"4A": unchanged("4A"), "4B": unchanged("4B", MIXED | PUSHED | FETCHED | ONE_TABLE)}
+CORRECT = {"4A": unchanged("4A"), "4B": unchanged("4B", MIXED | PUSHED | FETCHED | ONE_TABLE | OVERLAPPING | OFFERED)}
 
 NEVER_WAITS_FOR_SHARDS = {"return not self.state.Incoming": "return True"}
 
@@ -82,7 +86,7 @@ PLANTED = [
         "A repeated request",
         "controller-table-only-in-handler",
         lab3.TABLE_ONLY_IN_HANDLER,
-        found_by="join_twice_in_the_log",
+        found_by="twice_in_the_log",
     ),
     # A copy of a Join arrives after the same clerk's Leave.
     plant(
@@ -91,7 +95,7 @@ PLANTED = [
         "late-join-undoes-leave",
         lab3.ONLY_THE_LAST_NUMBER,
         lab3.IMPATIENT,
-        found_by="late_join",
+        found_by="late_request",
     ),
     # The reply to a Query is lost, and the repetition gets configuration 0. Harmless if the handler reads.
     plant(
@@ -106,9 +110,11 @@ PLANTED = [
         found_by="repeated_requests",
     ),
     # A leader that is cut off accepts a Join, and gets its successor's entry at that index before the timeout.
-    plant("4A", "", "controller-waits-only-for-index", lab3.ONLY_THE_INDEX, found_by="replaced_requests"),
+    plant("4A", "", "controller-waits-only-for-index", lab3.ONLY_THE_INDEX, found_by="replaced_operations"),
     # A leader commits an operation and is cut off. Its successor commits a Join, and a Query reaches the old leader.
-    plant("4A", "", "query-without-the-log", lab3.READS_WITHOUT_THE_LOG, found_by="replaced_requests"),
+    plant("4A", "", "query-without-the-log", lab3.READS_WITHOUT_THE_LOG, found_by="old_data"),
+    # The clerk's leader is cut off from its peers for good, and the clerk reaches all servers.
+    plant("4A", "", "controller-waits-until-term-changes", lab3.UNTIL_TERM_CHANGES, found_by="cut_off_leader"),
     # A write arrives while the configuration that takes its shard away is in the log, but not committed.
     plant(
         "4B",
@@ -260,6 +266,17 @@ PLANTED = [
         PUSHED,
         found_by="transfer_of_an_old_configuration",
     ),
+    # The same moves. A's reply to an attempt at the first transfer arrives during the last one.
+    plant(
+        "4B",
+        "A late transfer",
+        "late-reply-gets-current-number",
+        {
+            "if reply.Err == OK:\n                self.submit(": "if reply.Err == OK:\n                reply.Value.Num = self.state.Current.Num\n                self.submit("
+        },
+        OVERLAPPING,
+        found_by="transfer_of_an_old_configuration",
+    ),
     # The same moves. B fetches before A knows the last configuration, and gets A's copy from the first move.
     plant(
         "4B",
@@ -297,7 +314,7 @@ PLANTED = [
         "An incomplete snapshot",
         "snapshot-without-outgoing-shards",
         snapshot_without("Outgoing"),
-        MIXED,
+        MIXED | OFFERED,
         found_by="restart_during_transfer",
     ),
     # The reply to an Append is lost, and a snapshot covers it. The group restarts before the repetition arrives.
@@ -351,7 +368,9 @@ PLANTED = [
         found_by="replayed_arrival",
     ),
     # A leader that is cut off accepts a write, and gets its successor's entry at that index before the timeout.
-    plant("4B", "", "group-waits-only-for-index", lab3.ONLY_THE_INDEX, MIXED, found_by="replaced_in_a_group"),
+    plant("4B", "", "group-waits-only-for-index", lab3.ONLY_THE_INDEX, MIXED, found_by="replaced_operations"),
+    # The clerk's leader is cut off from its peers for good, and the clerk reaches all servers.
+    plant("4B", "", "group-waits-until-term-changes", lab3.UNTIL_TERM_CHANGES, MIXED, found_by="cut_off_leader"),
 ]
 
 HARMLESS = [

@@ -13,6 +13,8 @@ from .replica import OK, ErrWrongLeader, Group, Replica, Reply, call, go
 PUSHES = False  # the old owner sends a shard and deletes it; a fetched shard is never deleted (no challenge 1)
 ONE_TABLE = False  # a group has one duplicate table, not one for each shard
 CHECKS_EARLY = False  # the handler checks the key's owner, too
+OVERLAPS = False  # a leader begins further attempts at a transfer while the earlier ones wait for their replies
+WAITS_FOR_OFFER = False  # a group logs a configuration only when it can fetch its new shards
 POLL = 0.1  # s between two Queries
 
 ErrWrongGroup = "ErrWrongGroup"
@@ -175,7 +177,7 @@ class ShardKV(Replica):
 
     def start_transfers(self):
         for transfer, names in self.open_transfers().items():
-            if transfer not in self.busy:
+            if OVERLAPS or transfer not in self.busy:
                 self.busy.add(transfer)
                 go(self.move_shard, transfer, list(names))
 
@@ -188,9 +190,23 @@ class ShardKV(Replica):
                 is_settled = self.is_settled()
             if is_settled and self.leads():
                 config = self.controller.Query(num)
-                if config.Num >= num and self.submit(Change("Config", config))[0] == OK:
+                if config.Num >= num and self.may_log(config) and self.submit(Change("Config", config))[0] == OK:
                     continue  # more configurations may be waiting
             time.sleep(POLL)
+
+    def may_log(self, config):
+        if not WAITS_FOR_OFFER:
+            return True
+        with self.mu:
+            owners = {
+                shard: names
+                for shard, names in self.state.LastOwner.items()
+                if config.Shards[shard] == self.gid and not self.state.Held[shard]
+            }
+        return all(self.is_offered(Transfer("Fetch", config.Num, shard), names) for shard, names in owners.items())
+
+    def is_offered(self, args, names):
+        return any(call(self.make_end(name), "ShardKV.Fetch", args).Err == OK for name in names)
 
     def poll_transfers(self):
         last_term = 0
@@ -208,13 +224,15 @@ class ShardKV(Replica):
         for name in itertools.cycle(names):
             with self.mu:
                 if not self.leads() or transfer not in self.open_transfers():
-                    self.busy.remove(transfer)
+                    self.busy.discard(transfer)
                     return
                 args = self.pack(*transfer) if PUSHES else Transfer("Fetch", *transfer)
             reply = call(self.make_end(name), method, args)
             if reply.Err == OK:
                 self.submit(Transfer("Delete", *transfer) if PUSHES else reply.Value)
             elif name == names[-1]:
+                if OVERLAPS:
+                    return
                 time.sleep(0.05)
 
 

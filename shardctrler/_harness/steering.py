@@ -1,0 +1,23 @@
+"""`cfg.scenario` in part 4A (see kvraft._harness.steering)."""
+
+from __future__ import annotations
+
+from kvraft._harness.steering import ServiceSteering
+from shardctrler._harness.client import FIRST_GID
+from shardctrler._harness.random_clients import check_all_configs
+
+__tracebackhide__ = True
+
+
+class ControllerSteering(ServiceSteering):
+    """Steers the servers of a controller, and their clerks."""
+
+    def one_group(self) -> range:
+        """Let a first group join, so that clients can move shards. Return the controller's servers."""
+        self.new_client().Join({FIRST_GID: ["first"]})
+        return super().one_group()
+
+    def finish_and_check(self, *keys: str) -> None:
+        """Call `finish`, ask for all configurations with a new clerk, and check them against the history."""
+        self.finish()
+        check_all_configs(self.new_client())
