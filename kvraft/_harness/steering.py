@@ -39,17 +39,18 @@ class ServiceSteering(Steering):
 
     def wait_until(self, state: str, condition: Callable[[], object], seconds: float = MAX_WAIT) -> None:
         """Wait until a condition holds, or else set `missed` and go on. `state` continues the words "wait until"."""
+        if self._waits_for(state, condition, seconds):
+            return
+        self.missed = self.missed or state
         if self._cfg.seconds() > LAST_MISS:
-            self._require(state, condition, seconds)
-        elif not self._waits_for(state, condition, seconds):
-            self.missed = self.missed or state
+            self._require(state, condition, 0)
 
     def _waits_for(self, state: str, condition: Callable[[], object], seconds: float) -> bool:
         """Wait for a state that a design may skip, and return whether it is reached. The log shows both outcomes."""
         with self._cfg._checks.step(f"wait until {state}"):
             is_reached = self.happens(condition, seconds)
         if not is_reached:
-            self._cfg._note(f"go on after a wait in vain until {state}")
+            self._cfg._note(f"waited in vain until {state}")
         return is_reached
 
     # --- servers ---
