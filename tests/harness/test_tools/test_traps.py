@@ -20,7 +20,7 @@ def test_each_trap_of_the_assignments_is_planted_or_named_as_harmless():
     assert traps == {record.trap for record in (*PLANTED.values(), *HARMLESS)} - {""}
 
 
-@pytest.mark.slow_except("always-truncates", "waits-only-for-index")
+@pytest.mark.slow_except("always-truncates", "waits-for-index-and-office")
 @pytest.mark.parametrize("name", [planted.name for planted in SAMPLE.values()])
 def test_each_scenario_finds_a_mistake(name):
     design = list(PLANTED[name].designs)[1]
@@ -32,14 +32,13 @@ def test_each_scenario_finds_a_mistake(name):
 @pytest.mark.parametrize(
     ("name", "design"),
     [
-        ("waits-for-index-and-office", "queues"),
-        ("clerk-takes-late-reply", "queues"),
-        ("controller-waits-until-term-changes", "queues"),
-        ("late-reply-gets-current-number", "queues+fetched+overlapping"),
+        ("waits-only-for-index", "short-timeout"),
+        ("late-request-overwrites-table", "short-timeout"),
+        ("installs-shard-of-old-configuration", "clerk-timeout+pushed"),
         ("snapshot-without-outgoing-shards", "queues+fetched+offered"),
     ],
 )
-def test_scenario_finds_the_further_mistakes_for_which_it_was_generalised(name, design):
+def test_scenario_with_several_situations_finds_a_further_mistake(name, design):
     is_found, line = measure((name, design), range(1, 2))
     assert is_found, line
 
