@@ -2,7 +2,7 @@
 
 A scenario runs with the key/value service, the controller and the sharded service if it gets its servers from
 `one_group` and its clients from `new_client`, calls only their `write`, `overwrite` and `read`, and ends with
-`finish_and_check`. Apart from `cfg.scenario`, it may use only `cfg.delays`.
+`finish_and_check`. Apart from `cfg.scenario`, it may use only `cfg.delays` and `cfg.check_answers`.
 
 Unlike in lab 2, a scenario goes on after a wait in vain: its faults are legal in any state, so its last check is still
 valid. Therefore a scenario may wait for an operation only where the servers have to answer whatever it has missed.
@@ -16,9 +16,7 @@ from typing import Any, cast
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
 from labrpc.harness.cluster import TIME_LIMIT
-from labrpc.harness.wording import named_servers
 from raft._harness.delays import Delays
-from raft._harness.duties import MAX_DELAY
 from raft._harness.steering import MAX_WAIT, Steering
 
 __tracebackhide__ = True
@@ -133,19 +131,6 @@ class ServiceSteering(Steering):
         )
 
     # --- checks ---
-
-    def expect_answers(self, majority: Collection[int]) -> None:
-        """Fail the test unless the open operations return while the faults last. Their clerks must reach `majority`."""
-        self.wait_for_leader(majority)
-        with self._cfg._checks.step("clerks find the majority"):
-            self.happens(self.has_returned, MAX_DELAY)
-            for client in self._open:
-                if call := client.call:
-                    facts = (
-                        f"client {client.number} reaches {named_servers(majority)}, a majority that elected a leader"
-                        f" {MAX_DELAY:g} s ago; checked"
-                    )
-                    self._cfg.fail(f"{call.as_call} has not returned", facts, kind="duty", cause="duty")
 
     def finish(self) -> None:
         """End all faults, and wait for the open operations. Fail the test if one of them does not return."""

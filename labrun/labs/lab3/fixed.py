@@ -72,7 +72,8 @@ def cut_off_leader(make_config: Callable[..., Config]) -> None:
         scenario.cut_off(leader)
         scenario.begin(writer.write, "a", "banana")
         scenario.begin(reader.read, "a")
-        scenario.expect_answers(followers)
+        scenario.wait_for_leader(followers)
+        cfg.check_answers()
         scenario.finish_and_check("a")
 
 
