@@ -7,6 +7,7 @@ that fails is shrunk as long as it still fails in the same way. If none fails, t
     steps         scenarios and their steps, as data
     plan          what a lab provides for the hunt of one part (`HuntTools.hunts`)
     fixed         scenarios that are written as lab tests, for the traps of an assignment
+    activity      the solution's lines and kinds of messages, at which stalls and dense faults aim
     execute       run one scenario in one simulated world
     rounds        the order of the patterns, and which of them have reached their situations
     shrink        smaller variants of a scenario

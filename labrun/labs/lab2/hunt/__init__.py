@@ -3,6 +3,7 @@
     parts               the plan for each part: its kinds of steps, limits and patterns
     fixed               scenarios that are written as lab tests, for the traps of the assignment
     plan                random scenarios, and variants of an interesting one
+    density             long scenarios with many faults and stalls, around the steps of a random one
     patterns            sequences of steps for situations that random steps rarely bring about
     boundaries          patterns for each position next to a snapshot's index
     ungraded_patterns   long logs, and snapshots at different indices; a policy's hunt has neither
