@@ -8,6 +8,10 @@ A thread can stall where its line takes a lock, puts a message, saves or makes a
 a stall with the lock held would stop the whole server, and nothing could change meanwhile. The test's own thread never
 stalls, because the scenario's pauses would grow.
 
+Stalls add up: an event loop with a backlog, or an applier for which Kill waits, may stall once for each item. So no
+thread is stalled during the end of each CYCLE. Computing takes no virtual time, so a backlog clears then, and stalls
+never keep a call of the harness waiting for longer than one cycle.
+
 A line is named by its function and its text, so a saved test still finds it after an edit has moved it. Looking at a
 line is no scheduling point, so counting the lines does not change a run.
 """
@@ -34,6 +38,9 @@ from labwatch import Journal
 __tracebackhide__ = True
 
 STALLED_SHARE = 0.5  # of the threads at a chosen line. The others overtake them
+CYCLE = 4 * SECOND  # well below the 10 s after which the harness fails a call
+PAUSE = SECOND // 2  # at the end of a cycle
+MAX_STALL = 1.9  # s. After 2 s, a report would take the wait for a sleep of the solution's own
 
 _ON_THE_WAY = frozenset(
     {
@@ -143,7 +150,7 @@ class Stalls:
         self.visits[line] += 1
         stall = self._stalls.get(line)
         if stall and stall.rng.random() < STALLED_SHARE:
-            self._wait(frame, stall.seconds * stall.rng.random())
+            self._wait(frame, min(stall.seconds, MAX_STALL) * stall.rng.random())
 
     def _frame_of_solution(self, frame: FrameType | None) -> FrameType | None:
         """Return the solution's frame that has led to `frame`, or None if its thread cannot stall here."""
@@ -174,11 +181,14 @@ class Stalls:
         return self._lines[key]
 
     def _wait(self, frame: FrameType, seconds: float) -> None:
+        now = self._scheduler.now()
+        duration = min(int(seconds * SECOND), CYCLE - PAUSE - now % CYCLE)
+        if duration <= 0:
+            return
         if self._journal is not None:
-            self._journal.stalled(server_at(frame), seconds, f"{frame.f_code.co_filename}:{frame.f_lineno}")
+            self._journal.stalled(server_at(frame), duration / SECOND, f"{frame.f_code.co_filename}:{frame.f_lineno}")
             drop_copies(frame)
-        duration = int(seconds * SECOND)
-        self._until = max(self._until, self._scheduler.now() + duration)
+        self._until = max(self._until, now + duration)
         self._scheduler.sleep(duration)
 
 

@@ -13,7 +13,8 @@ from raft._harness.raft_group import RaftGroup
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
-MAX_COMMANDS = 150  # that the servers accept in a test. Each save encodes the whole log, so a longer one is slow
+# That the servers accept in a test. A slow service needs 6 s for so many, and a correct Kill may wait for them.
+MAX_COMMANDS = 120
 BURSTS = (1, 1, 2, 3)  # commands without a pause between them
 NUMBERS_PER_SERVER = 1000  # server 0 gets the commands from 1000 on, and server 1 those from 2000 on
 

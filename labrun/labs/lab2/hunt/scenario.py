@@ -30,7 +30,6 @@ from raft.config import Config
 __tracebackhide__ = True
 
 MAX_CALL_TIME = 7  # s: a Call to a disconnected server may take so long, even if the server is connected meanwhile
-MAX_STALL = 2  # s. The harness fails a call of the solution after 10 s, and such a call may stall several times
 MAX_STEP_TIME = 80_000  # ms for the pauses of all steps, so that the last check ends within the lab's two minutes
 SHORT_SCENARIO = 2000  # ms of pauses, during which a dense scenario asks the rules after each line
 FINAL_COMMAND = 100  # the steps' commands have greater numbers, and those of the duties smaller ones
@@ -460,7 +459,7 @@ def stall_line(step: Step, habits: Habits) -> str:
     """Return the line of a step that stalls threads. `at` tells apart equal lines of a function."""
     function, code = (json.dumps(text, ensure_ascii=False) for text in (step.method, step.code))
     nth = f", nth={step.at}" if step.at > 1 else ""
-    return f"cfg.stalls.before({function}, {code}, {min(habits.length_of(step), MAX_STALL):g}{nth})"
+    return f"cfg.stalls.before({function}, {code}, {habits.length_of(step):g}{nth})"
 
 
 def _sleep(ms: int) -> str:

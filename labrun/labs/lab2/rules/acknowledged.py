@@ -122,9 +122,8 @@ class Acknowledged:
         if self._cluster.snapshot_of[server] < previous == known.index and self._cluster.term_sent[server] <= call.term:
             known.refusals.append(e)
             is_lasting = len(known.refusals) >= MAX_REFUSALS and e.time > known.refusals[0].time + REACTION_TIME
-            if (is_lasting and not self._findings.has_stalls) or known.handled.number < self._losses[
-                server
-            ].number < began.number:
+            follows_a_loss = known.handled.number < self._losses[server].number < began.number
+            if follows_a_loss or (is_lasting and not self._findings.has_stalls):
                 refused = self._cluster.conventions.quote("prevlogindex", previous)
                 self._report(server, known, f"refused {refused} from the same leader", e)
 
