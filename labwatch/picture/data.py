@@ -451,6 +451,10 @@ class Trial:
         else:
             self._mark(e, e.server, "printed", text)
 
+    def _see_stalled(self, e: j.Stalled) -> None:
+        if e.server is not None:
+            self._mark(e, e.server, "stalled", f"stalls for {e.seconds:.3f} s before {e.place[:MAX_TEXT]}")
+
     def _see_died(self, e: j.Died) -> None:
         text = f"{e.thread} died: {e.what}, {e.where}"[: 2 * MAX_TEXT]
         if e.server is None:

@@ -185,6 +185,7 @@ function markDetails(trial, i) {
     snapshot: "snapshot made",
     installed: "snapshot installed",
     printed: "printed",
+    stalled: "a thread stalled",
     died: "a thread died",
   };
   return [
@@ -375,7 +376,7 @@ const LEGEND = [
   ["", "a bar above the servers: a check of the test; green if it passed, red if it failed, grey for a pause"],
   ["", "amber below a check: an attempt in vain, with the reason"],
   ["", "a dotted arrow: a reply; ✕  lost there"],
-  ["", "▪  printed"],
+  ["", "▪  printed, or a thread stalled"],
   ["", "•  applied,  ▾  Start accepted,  ▪  on the band: a snapshot", RAFT],
   ["", "small tick under a server: it saved its state"],
   ["", "thin line under a server: a Call of its that has not returned yet"],

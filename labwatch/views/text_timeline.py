@@ -277,19 +277,15 @@ class _RowBuilder:
         self._add(e, e.server, f">> {_in_row(e.text)}")
 
     def _see_stalled(self, e: j.Stalled) -> None:
-        self._add(e, e.server, f"stalls for {e.seconds:.3f} s before {_without_folders(e.where)}")
+        self._add(e, e.server, f"stalls for {e.seconds:.3f} s before {_in_row(e.place)}")
 
     def _see_died(self, e: j.Died) -> None:
-        where = _without_folders(e.where)
+        where = re.sub(r"\S*[/\\]", "", _in_row(e.where))  # without folders
         self._add(e, e.server, f"DIED: thread {_in_row(e.thread)}: {_in_row(e.what)} {where}")
 
     def _see_failed(self, e: j.Failed) -> None:
         first_line = e.text.strip().partition("\n")[0]
         self._add(e, None, f"FAILED{' in the background' if e.background else ''}: {_in_row(first_line)}")
-
-
-def _without_folders(text: str) -> str:
-    return re.sub(r"\S*[/\\]", "", _in_row(text))
 
 
 class _Layout:
