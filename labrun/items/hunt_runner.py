@@ -110,7 +110,7 @@ class HuntRunner(ItemRunner):
                 self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
         if found:
             self._repeat_with_journal(found.outcome, self.final_window)
-            self.execution.needs_stalls = found.runs > 0 or bool(self.origin and self.origin.is_shrunk)
+            self.execution.needs_stalls = found.needs_stalls
             failure = HuntFailure(found, self.details())
             self.explained.failure = diagnose(self.execution, failure if self.error is None else self.error)
             raise failure
@@ -143,7 +143,6 @@ class HuntRunner(ItemRunner):
             keep_journal=True,
         )
         self.execution.window = window
-        self.execution.needs_stalls = False
         self.execution.listed_rules = frozenset(outcome.listed_rules)
         self.error = None
         try:

@@ -88,7 +88,7 @@ class TrialRun(ABC):
     extended_rules: ExtendedRules = "all"
     listed_rules: frozenset[str] = frozenset()  # see RuleCheck
     rules_first: bool = False  # report a broken rule instead of the test's failure, which follows from it
-    needs_stalls: bool = True  # see labwatch.findings.evidence
+    needs_stalls: bool = False  # see labwatch.findings.evidence
     part: str = ""  # by default the part with which the test's name ends
 
     trial: Trial | None = field(default=None, init=False)  # None until the test creates its servers

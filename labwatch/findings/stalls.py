@@ -28,7 +28,7 @@ from labwatch.state.values import ABSENT, path_text, value_text
 
 STALLED = "stalled thread"  # the kind of the finding
 MAX_FIELDS = 2  # that the cause names
-MAX_EFFECT_TIME = 0.01  # s from the end of a stall to an effect that another thread or server shows
+MAX_EFFECT_TIME = 0.005  # s from the end of a stall to an effect that another thread or server shows
 
 Moment = tuple[float, int | None]
 """The time of something wrong, and its server if that is known."""
@@ -37,16 +37,20 @@ Moment = tuple[float, int | None]
 def explain_by_stall(trial: AnyTrial, findings: Sequence[Finding]) -> Iterator[Finding]:
     """Yield the first cause of a failure that needs a stall, given the trial's other findings.
 
-    If the scenario was not shrunk, the failure may need none of its stalls. Then only a suspect stall that ended just
-    before something wrong counts.
+    Unless a hunt has just shown that it does, the failure may have another reason, as after an edit. Then a stall
+    counts only if it is suspect, and ended just before something went wrong on its server. If all threads stalled at
+    one line, something may also have gone wrong during the stall. With more lines, that is true of most failures.
     """
     state = trial.state if trial.evidence.has_stalls else None
     if state is None:
         return
-    moments = list(_moments([*findings, *trial.evidence.of_rules], state))
+    deaths = [(e.time, e.server) for e in state.events.values() if isinstance(e, j.Died)][:1]
+    moments = [*deaths, *_moments([*findings, *trial.evidence.of_rules], state)]
     stalls = list(_stalls_in(state))
     if not trial.evidence.needs_stalls:
-        stalls = [stall for stall in stalls if stall.ends_at(moments) and stall.outdated]
+        moments = [(time, server) for time, server in moments if server is not None]
+        is_one_line = len({stall.line for stall in stalls}) == 1 and not deaths
+        stalls = [s for s in stalls if (s.ends_at(moments) or (is_one_line and s.contains(moments))) and s.outdated]
 
     def rank(stall: _Stall) -> tuple[bool, bool, bool, bool, float]:
         is_linked = stall.ends_at(moments) or stall.contains(moments)
@@ -98,6 +102,7 @@ class _Stall:
     ) -> None:
         self.begin = event.time
         self.end = min(event.time + event.seconds, state.end)
+        self.line = origin.stack[0]
         self._event = event
         self._origin = origin
         self._state = state
@@ -142,7 +147,8 @@ class _Stall:
     def changes(self) -> dict[Variable, list[Change]]:
         """The changes on the server during the stall, without those of timers.
 
-        The fields that most conditions test come first, because they decide most: for a Raft, the term and the role.
+        A service's own fields come before those of its Raft. Then the fields that most conditions test come first,
+        because they decide most: for a Raft, the term and the role.
         """
         state = self._state
         changes = defaultdict(list)
@@ -150,7 +156,13 @@ class _Stall:
             is_own = change.owner.server == self._server and not change.owner.is_client
             if is_own and not change.is_initial and type(change.new) is not float:
                 changes[change.variable].append(change)
-        return dict(sorted(changes.items(), key=lambda item: -self._tests[item[0][0]]))
+        piece = state.source.piece_of(self.line)
+
+        def rank(variable: Variable) -> tuple[bool, int]:
+            line = changes[variable][0].origin.line
+            return line is None or not piece.has_file(line.file), -self._tests[variable[0]]
+
+        return {variable: changes[variable] for variable in sorted(changes, key=rank)}
 
     @functools.cached_property
     def outdated(self) -> list[Variable]:
@@ -165,7 +177,7 @@ class _Stall:
         return [variable for variable in self.changes if variable[0] in used]
 
     def as_finding(self) -> Finding:
-        line, state = self._origin.stack[0], self._state
+        line, state = self.line, self._state
         shown = [self.changes[variable] for variable in (self.outdated or list(self.changes))[:MAX_FIELDS]]
         thread = "a thread" if self._server is None else f"a thread of server {self._server}"
         waited = f"waited {self.end - self.begin:.2f} s"

@@ -135,6 +135,28 @@ def test_stalled_leader_is_not_accused_of_leading_an_old_term(has_stall):
     assert [finding.kind for finding in trial.monitor.findings] == ([] if has_stall else ["leads an old term"])
 
 
+JOINS_ITS_APPLIER = """
+    def go(self, function, *args):
+        thread = threading.Thread(target=function, args=args, daemon=True)
+        thread.start()
+        if function == self.applier:
+            self.applier_thread = thread
+
+    def Kill(self):
+        super().Kill()
+        self.applier_thread.join()
+"""
+
+
+def test_stalls_do_not_add_up_to_a_call_that_hangs(tmp_path):
+    """After its restart, a server puts the whole log on applyCh in one batch, and Kill waits for that."""
+    stall = Step("stall", method="Raft.applier", code="self.applyCh.put(message)", length=2.5)
+    restart = Step("bounce", roles=LEADER, timeouts=2)
+    steps = (Step("flow", at=20), Step("await_leader", timeouts=3), stall, restart, restart)
+    outcome = execute(target(tmp_path, changed(PLAIN, methods=JOINS_ITS_APPLIER)), Scenario("2C", 3, steps), 1)
+    assert outcome.message == ""
+
+
 # --- reports ---
 
 
@@ -156,6 +178,10 @@ def test_saved_test_explains_its_stall_and_follows_the_line(tmp_path):
     edit(file, f"{MARK}\n", SECOND_CHECK)
     status, output = run_test(tmp_path)
     assert (status, "nothing has stalled" in output) == (pytest.ExitCode.OK, False)
+
+    edit(file, "self.nextIndex[peer] = self.matchIndex[peer] + 1", "self.nextIndex[peer] = self.match_index[peer] + 1")
+    status, output = run_test(tmp_path)
+    assert (status, "as a real thread can" in output) == (pytest.ExitCode.TESTS_FAILED, False)
 
     write_raft(tmp_path, PLAIN)
     status, output = run_test(tmp_path)
