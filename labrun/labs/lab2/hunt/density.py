@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from random import Random
 
 from labrun.hunt.activity import Activity
-from labrun.hunt.steps import LEADER, WAIT, Step, all_but
+from labrun.hunt.steps import EVERY_ROLE, LEADER, WAIT, Step, all_but
 
 INTERVALS = (1, 2, 3, 5, 8, 1000)  # entries between two snapshots
 COMMAND_INTERVALS = (50, 100, 200, 400)  # ms
@@ -57,6 +57,8 @@ class DenseSteps:
         weights = {
             self._isolate: 1,
             self._disturb_link: 1.5,
+            self._disturb_all: 0.5,
+            self._split: 0.7,
             self._mend: 1.2,
             self._depose_leader: 1.5,
             self._restart: 0.7,
@@ -111,6 +113,18 @@ class DenseSteps:
         peer = self._rng.choice([role for role in self._roles if role != server])
         route = self._rng.choice([("requests", server, peer), ("replies", peer, server)])
         yield from disturb(self._rng, [route], self._activity.kinds_of_messages())
+
+    def _disturb_all(self) -> Iterator[Step]:
+        """Disturb the requests or the replies between all servers, so that elections fail and overlap."""
+        route = self._rng.choice(["requests", "replies"]), EVERY_ROLE, EVERY_ROLE
+        yield from disturb(self._rng, [route], self._activity.kinds_of_messages())
+
+    def _split(self) -> Iterator[Step]:
+        """Put other servers together than before, so that a leader or a candidate reaches a part of its peers."""
+        side = sum(self._rng.sample(self._roles, len(self._roles) // 2))
+        yield Step("stop_holding")
+        yield from disturb(self._rng, [("requests", side, all_but(side)), ("requests", all_but(side), side)])
+        yield Step("await_election", length=1)
 
     def _disturb_client(self) -> Iterator[Step]:
         client, server = self._rng.choice(self._clients), self._someone()
