@@ -205,11 +205,11 @@ class ClerkConfig(Cluster):
 
     def check_answers(self) -> None:
         """Fail the test if an open operation does not return. A majority of each group must be up and connected."""
-        operations = [(user, call) for user in self._clerk_users if (call := user.call)]
+        operations = [(user, user.call) for user in self._clerk_users]
         deadline = self.seconds() + MAX_DELAY
         with self._checks.begin("the clerks get their answers from the majority"):
             for user, call in operations:
-                while user.call is call:
+                while call is not None and user.call is call:
                     if self.seconds() > deadline:
                         facts = f"client {user.number} has reached a connected majority for {MAX_DELAY:g} s"
                         self.fail(f"{call.as_call} has not returned", facts, kind="duty", cause="duty")

@@ -53,7 +53,8 @@ class DenseSteps:
 
     def around(self, steps: Sequence[Step], timeouts: float) -> Iterator[Step]:
         """Yield steps that take about so many election timeouts, with the given `steps` among them."""
-        rng, given = self._rng, iter(steps)
+        rng = self._rng
+        given = iter(steps)
         weights = {
             self._isolate: 1,
             self._disturb_link: 1.5,
@@ -65,17 +66,18 @@ class DenseSteps:
             self._slow_service: 0.3,
             self._change_stalls: 0.3,
             self._disturb_client: 2 if self._clients else 0,
-            lambda: itertools.islice(given, 1): 1,
+            lambda: itertools.islice(given, 1): 1,  # the next one of the given steps
         }
-        # Each scenario omits some kinds of faults, and has three times as many of others.
+        # Each scenario omits some kinds of faults, and has three times as many of others. But each deposes leaders.
         shares = [weight * rng.choice([0, 1, 1, 3]) for weight in weights.values()]
-        faults, pace = [*weights, self._depose_leader], rng.choice(PACES)
+        faults = [*weights, self._depose_leader]
+        pace = rng.choice(PACES)
         yield from self._beginning()
         while timeouts > 0:
             (fault,) = rng.choices(faults, [*shares, 0.5])
             *first, last = list(fault()) or [WAIT]
             for step in (*first, last._replace(timeouts=round(rng.expovariate(1 / pace), 2))):
-                timeouts -= step.timeouts + step.awaits_a_state
+                timeouts -= step.timeouts + (1 if step.awaits_a_state else 0)
                 yield step
         if rng.random() < LASTING_SHARE:
             yield from self._lasting_fault()
@@ -100,11 +102,9 @@ class DenseSteps:
         """Disturb a server's messages with all of its peers, or all but one."""
         server = self._someone()
         peers = all_but(server | self._rng.choice([0, 0, self._rng.choice(self._roles)]))
-        outgoing, incoming, replies = (
-            ("requests", server, peers),
-            ("requests", peers, server),
-            ("replies", peers, server),
-        )
+        outgoing = "requests", server, peers
+        incoming = "requests", peers, server
+        replies = "replies", peers, server
         routes = self._rng.choice([[outgoing, incoming], [outgoing, incoming], [outgoing], [incoming], [replies]])
         yield from disturb(self._rng, routes, self._activity.kinds_of_messages())
 
@@ -135,7 +135,8 @@ class DenseSteps:
 
     def _depose_leader(self) -> Iterator[Step]:
         """End the earlier faults, and keep the leader's requests from its followers until one of them leads."""
-        outgoing, incoming = ("requests", LEADER, all_but(LEADER)), ("requests", all_but(LEADER), LEADER)
+        outgoing = "requests", LEADER, all_but(LEADER)
+        incoming = "requests", all_but(LEADER), LEADER
         yield from self._mend()
         yield from disturb(self._rng, self._rng.choice([[outgoing], [outgoing, incoming]]))
         yield Step("await_election", length=2)

@@ -253,7 +253,7 @@ def test_shrinking_ends_in_time(monkeypatch: pytest.MonkeyPatch, amount: Amount,
     """Each run takes a second, and only the scenario that ends after 59 s fails."""
     runs = []
 
-    def run(target: Target, scenario: Scenario, seed: int, depth: str) -> Outcome:
+    def run(target: Target, scenario: Scenario, seed: int, **options: object) -> Outcome:
         runs.append(scenario)
         long = Scenario("2A", 3, tuple(Step("cut", target) for target in range(30)))
         return Outcome(long, seed, False, kind=("lab", "failed") if len(runs) == 59 else None)
