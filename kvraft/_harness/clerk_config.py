@@ -209,7 +209,7 @@ class ClerkConfig(Cluster):
         deadline = self.seconds() + MAX_DELAY
         with self._checks.begin("the clerks get their answers from the majority"):
             for user, call in operations:
-                while call is not None and user.call is call:
+                while user.call is call and call is not None:
                     if self.seconds() > deadline:
                         facts = f"client {user.number} has reached a connected majority for {MAX_DELAY:g} s"
                         self.fail(f"{call.as_call} has not returned", facts, kind="duty", cause="duty")

@@ -33,7 +33,7 @@ MAX_CALL_TIME = 7  # s: a Call to a disconnected server may take so long, even i
 MAX_STEP_TIME = 80_000  # ms for the pauses of all steps, so that the last check ends within the lab's two minutes
 SHORT_SCENARIO = 2000  # ms of pauses, during which a dense scenario asks the rules after each line
 FINAL_COMMAND = 100  # the steps' commands have greater numbers, and those of the duties smaller ones
-MAJORITY_COMMAND = 99
+MAJORITY_COMMAND = 99  # for the check while a minority is still down
 BEATS_PER_ENTRY = 2  # a leader may back up by one entry at each heartbeat, and then send one at each
 
 POLL = 20  # ms between two looks at the state for which a step waits
@@ -138,9 +138,8 @@ class ScenarioRun:
         if self._wait_for_calls:
             yield f"cfg.sleep({MAX_CALL_TIME})"
             entries = self._long_log + self._cfg.random_commands.accepted
-            if catching_up := min(
-                self._habits.pause_of(Step("wait", beats=BEATS_PER_ENTRY * entries)), self._time_left
-            ):
+            needed = self._habits.pause_of(Step("wait", beats=BEATS_PER_ENTRY * entries))
+            if catching_up := min(needed, self._time_left):
                 self._time_left -= catching_up
                 yield _sleep(catching_up)
         if self._wait_for_calls or not self._max_commands:

@@ -90,7 +90,7 @@ class ShardPlan(ServicePlan):
                 steps.append(self._random_step(rng, rng.choice([*CHANGES, "stop_holding"])))
         if rng.random() < LASTING_SHARE:
             fault = self._random_step(rng, rng.choice(["cut_leader", "cut_leader", "crash_one"]))
-            fault = fault._replace(roles=rng.choice(GROUPS), pause=250)
+            fault = fault._replace(roles=rng.choice(GROUPS), pause=250)  # of one group, and never of the controller
             steps += [Step("clients"), fault, self._random_step(rng, "move"), Step("check_majority", roles=fault.roles)]
         return replace(scenario, steps=tuple(steps))
 
