@@ -26,7 +26,7 @@ from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Target
-from labrun.hunt.plan import Outcome, situation_of
+from labrun.hunt.plan import Outcome, ScenarioTrial, situation_of
 from labrun.hunt.saved import from_saved, to_saved
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario
@@ -72,6 +72,7 @@ class HuntFailure(Exception):
 class HuntRunner(ItemRunner):
     """Runs a hunt. After a failure, `execution` is the trial that failed."""
 
+    execution: ScenarioTrial
     final_window: Window | None = Window()  # in which the failure's changes of fields are recorded
 
     def __init__(self, item: pytest.Item) -> None:
@@ -110,7 +111,7 @@ class HuntRunner(ItemRunner):
                 self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
         if found:
             self._repeat_with_journal(found.outcome, self.final_window)
-            self.execution.needs_stalls = found.needs_stalls
+            self.execution.try_without_stalls(LabTest(), self.error)
             failure = HuntFailure(found, self.details())
             self.explained.failure = diagnose(self.execution, failure if self.error is None else self.error)
             raise failure

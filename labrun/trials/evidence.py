@@ -118,7 +118,7 @@ def _evidence(
         has_endless_loop=error is not None and cause_of(error) == "spin",
         standstills=[(begin - journal.origin, end - journal.origin) for begin, end in run.findings.standstills],
         has_stalls=run.findings.has_stalls,
-        needs_stalls=run.needs_stalls,
+        needs_stalls=run.findings.needs_stalls,
         trusts_base=run.solutions.trusts_base,
         harness=run.trial,
     )

@@ -9,8 +9,8 @@ a stall with the lock held would stop the whole server, and nothing could change
 stalls, because the scenario's pauses would grow.
 
 Stalls add up: an event loop with a backlog, or an applier for which Kill waits, may stall once for each item. So no
-thread is stalled during the end of each CYCLE. Computing takes no virtual time, so a backlog clears then, and stalls
-never keep a call of the harness waiting for longer than one cycle.
+thread is stalled during the end of each CYCLE. Computing takes no virtual time, so a backlog clears then, unless
+the service is slow, too.
 
 A line is named by its function and its text, so a saved test still finds it after an edit has moved it. Looking at a
 line is no scheduling point, so counting the lines does not change a run.

@@ -67,6 +67,7 @@ class Findings:
     wake_ups: WakeUps | None = None  # only counted with a recording
     standstills: Sequence[tuple[float, float]] = ()  # see labrun.watchers.standstills
     has_stalls: bool = False  # whether a thread has stalled (labrun.trials.stalls)
+    needs_stalls: bool | None = None  # see VirtualTrial.try_without_stalls
     overload: str = ""  # why a busy machine has spoilt the trial (labrun.trials.busy_machine)
 
 
@@ -88,7 +89,6 @@ class TrialRun(ABC):
     extended_rules: ExtendedRules = "all"
     listed_rules: frozenset[str] = frozenset()  # see RuleCheck
     rules_first: bool = False  # report a broken rule instead of the test's failure, which follows from it
-    needs_stalls: bool = False  # see labwatch.findings.evidence
     part: str = ""  # by default the part with which the test's name ends
 
     trial: Trial | None = field(default=None, init=False)  # None until the test creates its servers

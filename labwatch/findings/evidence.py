@@ -35,7 +35,7 @@ class Evidence:
     has_endless_loop: bool = False  # whether the trial was stopped because a thread computed for seconds
     standstills: Sequence[tuple[float, float]] = ()  # periods (s) in which the machine did not let the process run
     has_stalls: bool = False  # whether the test has stalled a thread
-    needs_stalls: bool = False  # whether a hunt has tried in vain to get the failure without stalls
+    needs_stalls: bool | None = None  # whether the failure vanishes without them; None if that was not tried
     trusts_base: bool = False  # whether the first piece is the lab's reference solution, below a user's piece
     harness: Any = None  # the Trial of the lab's harness, whose records only that lab's detectors know
     group: range | None = None  # the servers to which the evidence is restricted (labwatch.groups)

@@ -29,28 +29,24 @@ from labwatch.state.values import ABSENT, path_text, value_text
 STALLED = "stalled thread"  # the kind of the finding
 MAX_FIELDS = 2  # that the cause names
 MAX_EFFECT_TIME = 0.005  # s from the end of a stall to an effect that another thread or server shows
+MAX_SERVICE_TIME = 0.1  # s that a slow service takes to reject a message
 
-Moment = tuple[float, int | None]
-"""The time of something wrong, and its server if that is known."""
+Moment = tuple[float, int]
+"""The time and the server of something wrong."""
 
 
 def explain_by_stall(trial: AnyTrial, findings: Sequence[Finding]) -> Iterator[Finding]:
     """Yield the first cause of a failure that needs a stall, given the trial's other findings.
 
-    Unless a hunt has just shown that it does, the failure may have another reason, as after an edit. Then a stall
-    counts only if it is suspect, and ended just before something went wrong on its server. If all threads stalled at
-    one line, something may also have gone wrong during the stall. With more lines, that is true of most failures.
+    --check does not try a scenario without its stalls, which are many. There, a stall counts only if it is suspect, and
+    ended just before something went wrong on its server.
     """
-    state = trial.state if trial.evidence.has_stalls else None
+    needs_stalls = trial.evidence.needs_stalls
+    state = trial.state if trial.evidence.has_stalls and needs_stalls is not False else None
     if state is None:
         return
-    deaths = [(e.time, e.server) for e in state.events.values() if isinstance(e, j.Died)][:1]
-    moments = [*deaths, *_moments([*findings, *trial.evidence.of_rules], state)]
-    stalls = list(_stalls_in(state))
-    if not trial.evidence.needs_stalls:
-        moments = [(time, server) for time, server in moments if server is not None]
-        is_one_line = len({stall.line for stall in stalls}) == 1 and not deaths
-        stalls = [s for s in stalls if (s.ends_at(moments) or (is_one_line and s.contains(moments))) and s.outdated]
+    moments = list(_moments([*findings, *trial.evidence.of_rules], state))
+    stalls = [stall for stall in _stalls_in(state) if needs_stalls or (stall.ends_at(moments) and stall.outdated)]
 
     def rank(stall: _Stall) -> tuple[bool, bool, bool, bool, float]:
         is_linked = stall.ends_at(moments) or stall.contains(moments)
@@ -62,13 +58,16 @@ def explain_by_stall(trial: AnyTrial, findings: Sequence[Finding]) -> Iterator[F
 
 
 def _moments(findings: Sequence[Finding], state: StateIndex[Any]) -> Iterator[Moment]:
-    if state.failure:
-        yield state.failure.time, None
+    """Yield the moments of the findings, and of a failure in the background: an exception, or a wrong message."""
+    if (failure := state.failure) and failure.background:
+        before = (e for e in reversed(state.events.values()) if e.number < failure.number)
+        cause = next((e for e in before if isinstance(e, j.Died | j.Applied | j.AppliedSnapshot)), None)
+        if cause and cause.server is not None and cause.time >= failure.time - MAX_SERVICE_TIME:
+            yield cause.time, cause.server
     for finding in findings:
         if finding.family not in (CONTEXT, HINT):
             yield from ((event.time, event.server) for event in finding.events[-1:] if isinstance(event, j.OfServer))
-            for fact in finding.facts[:1]:
-                yield fact.time, fact.owner.server if isinstance(fact.owner, Owner) else None
+            yield from ((fact.time, fact.owner.server) for fact in finding.facts[:1] if isinstance(fact.owner, Owner))
 
 
 def _stalls_in(state: StateIndex[Any]) -> Iterator[_Stall]:
@@ -117,7 +116,7 @@ class _Stall:
         return any(self.begin <= time <= self.end for time in self._own(moments))
 
     def _own(self, moments: Sequence[Moment]) -> list[float]:
-        return [time for time, server in moments if server in (None, self._server)]
+        return [time for time, server in moments if server == self._server]
 
     @functools.cached_property
     def _server(self) -> int | None:

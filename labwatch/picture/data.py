@@ -166,7 +166,7 @@ class Mark(msgspec.Struct):
     n: int
     time: int
     server: int
-    kind: str  # "applied", "accepted", "saved", "snapshot", "installed", "printed", "died"
+    kind: str  # "applied", "accepted", "saved", "snapshot", "installed", "printed", "stalled", "died"
     text: str
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from pathlib import Path
 from random import Random
@@ -179,7 +180,7 @@ def test_saved_test_explains_its_stall_and_follows_the_line(tmp_path):
     status, output = run_test(tmp_path)
     assert (status, "nothing has stalled" in output) == (pytest.ExitCode.OK, False)
 
-    edit(file, "self.nextIndex[peer] = self.matchIndex[peer] + 1", "self.nextIndex[peer] = self.match_index[peer] + 1")
+    edit(file, SECOND_CHECK, SECOND_CHECK.replace("self.state", "self.role"))
     status, output = run_test(tmp_path)
     assert (status, "as a real thread can" in output) == (pytest.ExitCode.TESTS_FAILED, False)
 
@@ -187,6 +188,47 @@ def test_saved_test_explains_its_stall_and_follows_the_line(tmp_path):
     status, output = run_test(tmp_path)
     assert status == pytest.ExitCode.OK
     assert "nothing has stalled before `with self.mu:` (number 2) in Raft.Start" in output
+
+
+PUTS_IN_TWO_THREADS = f"""
+    def applier(self):
+        self.go(self.deliver)
+        self.deliver()
+
+    def deliver(self):
+        while not self.dead:
+            with self.mu:
+                self.lastApplied = index = min(self.commitIndex, self.lastApplied + 1)
+                is_new, self.delivered = index > getattr(self, "delivered", 0), index
+                message = ApplyMsg(True, self.log[index].Command, index)
+            if is_new:
+                self.applyCh.put(message){MARK}
+            time.sleep(0.005)
+"""
+TWO_STALLS = """
+import pytest
+
+@pytest.mark.hunt(seed=1)
+def TestHunt2B(make_config):
+    with make_config(3) as cfg:
+        cfg.one(1, 3, True)
+        cfg.stalls.before("Raft.sendEntries", "with self.mu:", 0.02)
+        cfg.stalls.before("Raft.deliver", "self.applyCh.put(message)", 0.5)
+        for command in range(2, 12):
+            cfg.one(command, 1, True)
+        cfg.stalls.stop()
+"""
+
+
+@pytest.mark.slow
+def test_cause_names_the_stall_during_which_its_server_went_wrong(tmp_path):
+    file = write_raft(tmp_path, changed(PLAIN, methods=PUTS_IN_TWO_THREADS))
+    (tmp_path / "test_scenario.py").write_text(TWO_STALLS)
+    _, output = run_test(tmp_path)
+    server = re.search(r"server (\d) apply out of order", output)[1]
+    cause = output.rpartition("likely causes")[2].lstrip("- ").partition("?")[0]
+    assert re.match(rf"a thread of server {server} waited \S+ s before myraft.py:{marked_line(file)}, ", cause)
+    assert cause.endswith("can another thread get ahead of it")
 
 
 @pytest.mark.slow
