@@ -48,11 +48,27 @@ class Change:
     line: int  # of the first statement whose effect may differ, in the unchanged file
     unchanged: str  # the source of the file
     write: Callable[[], str]
+    old: ast.AST
+    new: ast.AST | list[ast.stmt]
 
     @property
     def source(self) -> str:
         """The source of the changed file."""
         return self.write()
+
+    @property
+    def edited(self) -> str:
+        """The source of the changed file, with the comments and the layout of the unchanged one."""
+        old, new = self.old, self.new
+        lines = self.unchanged.encode().splitlines(keepends=True)
+        before = b"".join(lines[: old.lineno - 1]) + lines[old.lineno - 1][: old.col_offset]
+        after = lines[old.end_lineno - 1][old.end_col_offset :] + b"".join(lines[old.end_lineno :])
+        if isinstance(new, list):  # a statement is added before the old one
+            texts = [f"{ast.unparse(new[0])}\n{' ' * old.col_offset}{ast.get_source_segment(self.unchanged, old)}"]
+        else:
+            texts = [ast.unparse(new), f"({ast.unparse(new)})"]
+        sources = (before.decode() + text + after.decode() for text in texts)
+        return next(source for source in sources if ast.unparse(ast.parse(source)) == self.source)
 
     @property
     def name(self) -> str:
@@ -71,7 +87,7 @@ def find_changes(source: str) -> list[Change]:
             for kind, old, new in _edits(function, statement):
                 write = functools.partial(_unparse_with, tree, old, new)
                 line = old.lineno if isinstance(old, ast.stmt) else statement.lineno
-                change = Change(name, text, _numbered(kinds, name, kind), line, source, write)
+                change = Change(name, text, _numbered(kinds, name, kind), line, source, write, old, new)
                 changes.setdefault((name, _unparse_with(function, old, new)), change)
     return list(changes.values())
 

@@ -1,0 +1,113 @@
+"""A failure of a changed solution, with the last screen that a student sees of it at 80 by 24.
+
+Its file has the solution's path, the changes, the command and the screen:
+
+    tools/correct_rafts/plain_raft.py
+    @@ plain_raft.py
+             if self.role != LEADER:
+    -            return
+    +            pass
+    $ pytest -m 2B -k TestBasicAgree2B --raft plain_raft.py --sim --seed 1
+    ================= lab: first failure, TestBasicAgree2B =================
+    ...
+
+The path is relative to tests/harness. The old lines of a change, with their context, must occur once in their file.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import NamedTuple
+from unittest import mock
+
+from support.fork_server import run_module
+
+HARNESS = Path(__file__).parents[1]
+STORED = HARNESS / "screens"
+TERMINAL = {"COLUMNS": "80", "LINES": "24"}
+
+KEEP_KIND = """
+import json, pathlib
+
+def pytest_runtest_logreport(report):
+    if report.failed and hasattr(report, "lab") and not pathlib.Path("kind.json").exists():
+        causes = [each.kind for each in getattr(report.lab, "all_findings", ()) if each.found_by == "diagnosis"]
+        pathlib.Path("kind.json").write_text(json.dumps(causes[0] if causes else ""))
+"""
+"""A plugin that keeps the kind of the first likely cause, which the screen does not name."""
+
+
+class Hunk(NamedTuple):
+    """A change in one file. Each of its `rows` begins with " ", "-" or "+", as in a diff."""
+
+    file: str
+    rows: tuple[str, ...]
+
+    def without(self, sign: str) -> str:
+        """Return the old lines for "+", and the new ones for "-"."""
+        return "".join(f"{row[1:]}\n" for row in self.rows if not row.startswith(sign))
+
+
+@dataclass(frozen=True)
+class Failure:
+    solution: str  # a file or a folder
+    hunks: tuple[Hunk, ...]
+    command: str
+    screen: str = ""  # empty if no test has failed
+    kind: str = ""  # of the first likely cause; it is not stored
+
+    @classmethod
+    def read(cls, file: Path) -> Failure:
+        head, command, screen = re.split(r"^\$ (.*)\n", file.read_text("utf-8"), maxsplit=1, flags=re.MULTILINE)
+        solution, *hunks = (part.splitlines() for part in re.split(r"^@@ ", head, flags=re.MULTILINE))
+        return cls(solution[0], tuple(Hunk(name, tuple(rows)) for name, *rows in hunks), command, screen)
+
+    def write(self, file: Path) -> None:
+        rows = [row for hunk in self.hunks for row in (f"@@ {hunk.file}", *hunk.rows)]
+        file.write_text("\n".join([self.solution, *rows, f"$ {self.command}", self.screen]), "utf-8", newline="\n")
+
+    def changed_files(self) -> dict[str, str]:
+        """Return all files of the changed solution, by their paths beside the command."""
+        place = HARNESS / self.solution
+        files = sorted(place.glob("*.py")) if place.is_dir() else [place]
+        sources = {file.relative_to(place.parent).as_posix(): file.read_text("utf-8") for file in files}
+        for hunk in self.hunks:
+            old = f"\n{hunk.without('+')}"
+            assert sources[hunk.file].count(old) == 1, f"{hunk.file} must have these lines once:{old}"
+            sources[hunk.file] = sources[hunk.file].replace(old, f"\n{hunk.without('-')}")
+        return sources
+
+    def run(self, python: str | None = None) -> Failure:
+        """Return the failure with today's screen. `python` belongs to an environment with another version."""
+        arguments = [*shlex.split(self.command)[1:], "-p", "keep_kind", "-p", "no:hypothesispytest"]
+        with tempfile.TemporaryDirectory() as name, mock.patch.dict(os.environ, TERMINAL):
+            folder = Path(name)
+            for path, source in {**self.changed_files(), "keep_kind.py": KEEP_KIND}.items():
+                (folder / path).parent.mkdir(exist_ok=True)
+                (folder / path).write_text(source, "utf-8")
+            if python:
+                command = [shutil.which(python) or python, "-m", "pytest", *arguments]
+                output = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False).stdout
+            else:
+                output = run_module("pytest", *arguments, cwd=folder).stdout
+            kind = json.loads((folder / "kind.json").read_text()) if (folder / "kind.json").exists() else ""
+        return replace(self, screen="".join(_last_screen(output)), kind=kind)
+
+
+def _last_screen(output: str) -> Iterator[str]:
+    """Yield the lines from the title of the first failure up to pytest's own last lines, which have a duration."""
+    lines = output.splitlines(keepends=True)
+    title = next((n for n, line in enumerate(lines) if "lab: first failure" in line), len(lines))
+    for line in lines[title:]:
+        if line.startswith("!!!") or re.search(r"\d+ failed.* in \d+\.\d+s", line):
+            return
+        yield line

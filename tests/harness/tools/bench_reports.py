@@ -1,0 +1,152 @@
+"""Count how often the last screen leads to a random change: `cd tests/harness; python -m tools.bench_reports FOLDER`.
+
+The first run draws changes of single statements (mutation/changes.py) until enough of them fail one of the quicker
+tests of their lab, and keeps each failure in FOLDER. Later runs repeat these failures, also with another version.
+
+A screen names the function if it has FILE:LINE of a line in the changed function. It shows the line if it quotes it.
+A deleted statement becomes `pass`.
+"""
+
+from __future__ import annotations
+
+import argparse
+import ast
+import difflib
+import multiprocessing
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import islice
+from pathlib import Path
+from random import Random
+from typing import NamedTuple
+
+from labrun.trials_table import table
+from support.screens import HARNESS, Failure, Hunk
+
+from .mutation.changes import find_changes, functions
+
+
+class Piece(NamedTuple):
+    share: float  # of the failures
+    default: str
+    parts: str
+    tests: str  # the quicker ones, because a harmless change runs them all
+
+
+PIECES = {
+    "raft": Piece(
+        0.55,
+        "tools/correct_rafts/plain_raft.py",
+        "2A or 2B or 2C or 2D",
+        "Election Agree2B Failure2B Rejoin Count2B TestPersist SnapshotBasic InstallCrash AllCrash",
+    ),
+    "service": Piece(
+        0.2, "staff/solutions/service_styles/one_condition.py", "3A or 3B", "OneKey OnePartition SnapshotRPC Recover3B"
+    ),
+    "shardctrler": Piece(0.1, "staff/solutions/plain_shards/shardctrler", "4A", "Test"),
+    "shardkv": Piece(0.15, "staff/solutions/plain_shards/shardkv", "4B", "Static JoinLeave TestSnapshot"),
+}
+
+
+class Score(NamedTuple):
+    names_function: bool
+    shows_line: bool
+
+
+def draw_changes(option: str, solution: str, rng: Random) -> Iterator[Failure]:
+    """Yield all changes of a solution in a random order, each with a command that ends at the first failure."""
+    piece = PIECES[option]
+    selection = f"-m '{piece.parts}' -k '{' or '.join(piece.tests.split())}'"
+    unchanged = Failure(solution, (), f"pytest {selection} --{option} {Path(solution).name} --sim --seed 1 -x")
+    changes = [(file, change) for file, source in unchanged.changed_files().items() for change in find_changes(source)]
+    for file, change in rng.sample(changes, len(changes)):
+        yield replace(unchanged, hunks=(hunk_of(file, change.unchanged, change.edited),))
+
+
+def hunk_of(file: str, before: str, after: str) -> Hunk:
+    """Return a single change with as much context as it needs to be unique."""
+    context = 2
+    while True:
+        diff = difflib.unified_diff(before.splitlines(), after.splitlines(), n=context, lineterm="")
+        hunk = Hunk(file, tuple(diff)[3:])
+        if before.count(f"\n{hunk.without('+')}") == 1:
+            return hunk
+        context += 1
+
+
+def first_failure(change: Failure) -> Failure | None:
+    """Return a change with the command for its first failing test alone, or None if the tests pass."""
+    command = re.search(r"^pytest .*", change.run().screen, re.MULTILINE)
+    return replace(change, command=command[0]) if command else None
+
+
+def draw_failures(options: argparse.Namespace) -> None:
+    options.folder.mkdir(parents=True)
+    with multiprocessing.Pool() as pool:
+        for option, piece in PIECES.items():
+            changes = draw_changes(option, getattr(options, option), Random(options.seed))
+            wanted = round(piece.share * options.failures)
+            failures: list[Failure] = []
+            while batch := list(islice(changes, wanted - len(failures))):
+                failures += filter(None, pool.imap(first_failure, batch))
+            for number, failure in enumerate(failures):
+                failure.write(options.folder / f"{option}-{number:02}.txt")
+
+
+def score(failure: Failure) -> Score:
+    (hunk,) = failure.hunks
+    source = failure.changed_files()[hunk.file]
+    first = source[: source.index(f"\n{hunk.without('-')}")].count("\n") + 2
+    new_rows = (row for row in hunk.rows if not row.startswith("-"))
+    changed = {number: row[1:].strip() for number, row in enumerate(new_rows, first) if row.startswith("+")}
+    spans = (range(node.lineno, (node.end_lineno or 0) + 1) for _, node in functions(ast.parse(source)))
+    span = next(span for span in spans if min(changed) in span)
+    named = re.findall(rf"\b{re.escape(Path(hunk.file).name)}:(\d+)", failure.screen)
+    quoted = (rf"\b{number} \| +{re.escape(code[:12])}" for number, code in changed.items())
+    shows_line = any(re.search(row, failure.screen) for row in quoted)
+    return Score(shows_line or any(int(number) in span for number in named), shows_line)
+
+
+def repeat(file: Path, python: str | None) -> Failure:
+    failure = Failure.read(file).run(python)
+    if python is None:
+        failure.write(file)
+    return failure
+
+
+def row_of(title: str, scores: Sequence[Score]) -> list[str]:
+    return [title, str(len(scores)), *(str(sum(column)) for column in zip(*scores, strict=True))]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("folder", type=Path, metavar="FOLDER")
+    parser.add_argument("--python", help="of an environment with another version of the lab")
+    parser.add_argument("--failures", type=int, default=100, help="to draw (default: 100)")
+    parser.add_argument("--seed", type=int, default=1, help="for drawing (default: 1)")
+    for option, piece in PIECES.items():
+        parser.add_argument(f"--{option}", default=piece.default, help=f"to change; relative to {HARNESS.name}/")
+    options = parser.parse_args()
+    if not options.folder.exists():
+        draw_failures(options)
+    files = sorted(options.folder.glob("*.txt"))
+    by_piece, by_kind = defaultdict(list), defaultdict(list)
+    with multiprocessing.Pool() as pool:
+        for file, failure in zip(files, pool.imap(partial(repeat, python=options.python), files), strict=True):
+            if failure.screen:
+                by_piece[file.stem.partition("-")[0]].append(score(failure))
+                by_kind[f"first cause: {failure.kind or 'none'}"].append(score(failure))
+    rows = [
+        ["", "failures", "function named", "line shown"],
+        *(row_of(kind, scores) for kind, scores in sorted(by_kind.items(), key=lambda pair: -len(pair[1]))),
+        *(row_of(piece, scores) for piece, scores in by_piece.items()),
+        row_of("all", [each for scores in by_piece.values() for each in scores]),
+    ]
+    print(*table(rows), sep="\n")
+
+
+if __name__ == "__main__":
+    main()

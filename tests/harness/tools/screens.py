@@ -1,0 +1,34 @@
+"""Rewrite the stored last screens: `cd tests/harness; python -m tools.screens [FILE ...]`.
+
+Read the result with `git diff`. To add a failure, write its file in screens/ without a screen (support/screens.py).
+"""
+
+from __future__ import annotations
+
+import argparse
+import multiprocessing
+from pathlib import Path
+
+from support.screens import STORED, Failure
+
+
+def rewrite(file: Path) -> str:
+    """Store the screen of today, and return a line for the user if it differs."""
+    before = Failure.read(file)
+    after = before.run()
+    after.write(file)
+    if not after.screen:
+        return f"no test fails: {file.name}"
+    return f"changed: {file.name}" if after.screen != before.screen else ""
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("files", nargs="*", type=Path, default=sorted(STORED.glob("*.txt")), metavar="FILE")
+    with multiprocessing.Pool() as pool:
+        for line in filter(None, pool.imap(rewrite, parser.parse_args().files)):
+            print(line, flush=True)
+
+
+if __name__ == "__main__":
+    main()
