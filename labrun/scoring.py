@@ -18,7 +18,7 @@ from labrun.record import Record
 Rule = Literal["all", "share"]
 NotRun = Literal["fail", "leave out"]
 ExtendedRules = Literal["off", "list", "count", "all"]
-"""The effect of labrun.labs.lab2.rules.EXTENDED_RULES. "all" adds NEWEST_RULES and the servers' duties to "count"."""
+"""Which rules count (labrun.labs.lab2.rules.table), from the mildest policy on. "all" adds the servers' duties."""
 POINTS = 10.0  # for each test, unless the policy says otherwise
 
 

@@ -7,8 +7,8 @@ after the test has passed. Otherwise the findings are warnings, or explain a fai
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Sequence
-from typing import NamedTuple
+from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple, get_args
 
 from labrpc.harness.wording import time_of
 from labrun.scoring import ExtendedRules
@@ -33,10 +33,14 @@ class RuleSet(NamedTuple):
     """The rules of a protocol."""
 
     make: Callable[..., Rules]  # takes `durable`, `virtual` and `extended`, as labwatch.Monitor does
-    extended: frozenset[str]  # the rules that a policy may forgive
-    newest: frozenset[str]  # the extended rules that count only with --extended-rules all
-    unscored: frozenset[str] = frozenset()  # the kinds of warnings that count under no policy
+    counts_from: Mapping[str, str]  # by rule: the mildest value of --extended-rules with which it counts, or "never"
     joint: frozenset[str] = frozenset()  # the rules about several servers, and not about one server's own decision
+
+    def forgiven(self, policy: ExtendedRules) -> frozenset[str]:
+        """Return the rules that count only with a stricter value of --extended-rules."""
+        policies = get_args(ExtendedRules)
+        stricter = policies[policies.index(policy) + 1 :]
+        return frozenset(rule for rule, mildest in self.counts_from.items() if mildest in stricter)
 
 
 class RuleCheck:
@@ -59,8 +63,8 @@ class RuleCheck:
         make = functools.partial(rules.make, durable=durable, virtual=virtual, extended=extended_rules != "off")
         self._journal = journal
         self._rules = RulesOfGroups(journal, make)
-        self._forgiven = {"list": rules.extended, "count": rules.newest}.get(extended_rules, frozenset())
-        self.unscored = rules.unscored
+        self._forgiven = rules.forgiven(extended_rules)
+        self.unscored = {rule for rule, mildest in rules.counts_from.items() if mildest == "never"}
         self._listed = listed
         self._is_incomplete = False
 

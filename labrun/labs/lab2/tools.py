@@ -17,9 +17,10 @@ if TYPE_CHECKING:
 
 class RaftTools(Tools):
     def rules(self) -> RuleSet:
-        from labrun.labs.lab2.rules import EXTENDED_RULES, JOINT_RULES, NEWEST_RULES, UNSCORED_WARNINGS, Monitor
+        from labrun.labs.lab2.rules import RULES, Monitor
 
-        return RuleSet(Monitor, EXTENDED_RULES, NEWEST_RULES, UNSCORED_WARNINGS, JOINT_RULES)
+        counts_from = {kind: rule.counts_from for kind, rule in RULES.items()}
+        return RuleSet(Monitor, counts_from, frozenset(kind for kind, rule in RULES.items() if rule.is_joint))
 
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.lab2.diagnoses import DETECTORS, INSPECTIONS

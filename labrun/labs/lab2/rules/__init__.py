@@ -10,6 +10,7 @@
 `dispatcher` passes each event to the modules with rules: `elections`, `terms`, `logs`, `commitment`, `acknowledged`,
 `applying` and `storage`; with warnings: `timers`, `random_timeouts`, `refused_votes`, `catching_up` and `storage`;
 and with hints: `traffic`. They share a Cluster (labrun.labs.lab2.model), and report to `findings`.
+`table` says under which policies each one counts.
 
 **Soundness.** The monitor must never report or warn of a correct Raft, however it is written and scheduled.
 Where this conflicts with finding more mistakes, the monitor finds fewer. In particular:
@@ -52,20 +53,17 @@ receiver of RequestVote.
 
 from labrun.labs.lab2.model.cluster import PAPER_KINDS
 from labrun.labs.lab2.model.message_fields import UNUSED_FIELDS
-from labrun.labs.lab2.rules.findings import EXTENDED_RULES, JOINT_RULES, NEWEST_RULES, UNSCORED_WARNINGS
 from labrun.labs.lab2.rules.monitor import Monitor
 from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
+from labrun.labs.lab2.rules.table import RULES
 from labrun.labs.lab2.rules.traffic import MAX_HEARTBEATS
 from labwatch.findings.finding import Broken
 
 __all__ = [
-    "EXTENDED_RULES",
-    "JOINT_RULES",
     "MAX_HEARTBEATS",
-    "NEWEST_RULES",
     "PAPER_KINDS",
     "REACTION_TIME",
-    "UNSCORED_WARNINGS",
+    "RULES",
     "UNUSED_FIELDS",
     "Broken",
     "Monitor",

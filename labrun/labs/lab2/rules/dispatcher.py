@@ -12,7 +12,7 @@ from labrun.labs.lab2.rules.applying import Applying
 from labrun.labs.lab2.rules.catching_up import CatchingUp
 from labrun.labs.lab2.rules.commitment import Commitment
 from labrun.labs.lab2.rules.elections import Elections
-from labrun.labs.lab2.rules.findings import EXTENDED_RULES, UNSCORED_WARNINGS, Findings
+from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import OTHER_INDICES, Logs
 from labrun.labs.lab2.rules.methods import Methods
 from labrun.labs.lab2.rules.storage import SavedSnapshots, Storage
@@ -31,7 +31,7 @@ class Dispatcher:
     """Checks the rules on one trial, with the names in `vocabulary`. Monitor describes the other arguments."""
 
     def __init__(self, vocabulary: Vocabulary, *, durable: bool, virtual: bool, extended: bool) -> None:
-        self.findings = findings = Findings(frozenset() if extended else EXTENDED_RULES | UNSCORED_WARNINGS)
+        self.findings = findings = Findings(extended=extended)
         self.methods = Methods(vocabulary, findings)
         self.cluster = cluster = LearningCluster(vocabulary, durable=durable, virtual=virtual)
         self.bytes = 0  # of the messages so far

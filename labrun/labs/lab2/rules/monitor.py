@@ -21,8 +21,8 @@ class Monitor:
     durable   whether servers must survive crashes with their state (parts 2C and 2D)
     virtual   whether the trial ran in virtual time. In real time, threads on a busy machine can need longer than
               REACTION_TIME
-    extended  if false, check as earlier releases did: without EXTENDED_RULES and conventions, and only with the
-              names that they knew
+    extended  if false, check as earlier releases did: without the extended rules and conventions, and only with
+              the names that they knew
 
     The values in a trial can show the meaning of a method or field with an unknown name, and the solution's
     conventions. So the monitor keeps the events, as many as a journal does, and checks them again when it has learned

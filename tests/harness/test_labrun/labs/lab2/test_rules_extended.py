@@ -12,7 +12,7 @@ import pytest
 from conftest import REPOSITORY
 from labrun.labs.lab2.diagnoses.rules import broken_rule
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
-from labrun.labs.lab2.rules import EXTENDED_RULES
+from labrun.labs.lab2.rules import RULES
 from labwatch import Monitor
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.present import present
@@ -268,6 +268,9 @@ GALLERY = {
     "refusal without the term": ("../student_mistakes/refuses_without_its_term", "TestReElection2A", 2),
     "commits an unsaved entry": ("../student_mistakes/counts_unsaved_entries", "TestPersist12C", 1),
 }
+
+
+EXTENDED_RULES = {kind for kind, rule in RULES.items() if rule.counts_from in ("count", "all")}
 
 
 @pytest.mark.parametrize("rule", sorted(EXTENDED_RULES))

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from labrun.labs.lab2.rules import UNSCORED_WARNINGS
+from labrun.labs.lab2.rules import RULES
 from labrun.labs.lab2.tools import RaftTools
 from labrun.watchers.rule_check import RuleCheck
 from raft.raft import RequestVoteArgs, RequestVoteReply
@@ -33,7 +33,7 @@ def after_timeouts(timeouts):
 def test_no_policy_counts_them(extended_rules):
     journal = FakeTrial().journal
     rules = RuleCheck(journal, RaftTools().rules(), durable=True, virtual=True, extended_rules=extended_rules)
-    assert not any(map(rules.counts, UNSCORED_WARNINGS))
+    assert not any(rules.counts(kind) for kind, rule in RULES.items() if rule.counts_from == "never")
     assert rules.counts("postponed election")
 
 
