@@ -36,6 +36,8 @@ class Stuck(SimulationError):
 class Spin(SimulationError):
     """A thread has computed for seconds without reaching the scheduler through a lock, a sleep or a clock."""
 
+    stack: tuple[Place, ...] = ()  # in the program, innermost first
+
 
 class Unsupported(SimulationError):
     """The program has used something that cannot be virtual: a socket, a process, a signal or an event loop."""

@@ -23,7 +23,7 @@ from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_trial import AnyTrial, PlainTrial
 from labwatch.findings.finding import Detector, Finding
 from labwatch.findings.locate import functions_of, locate
-from labwatch.groups import GroupView, in_group, is_in_group
+from labwatch.groups import GroupView, in_group
 
 MAX_LOCATED = 50  # facts of a finding, from which a few are shown
 
@@ -58,7 +58,7 @@ class GroupedTrial(PlainTrial, Generic[OfGroup]):
             whole,
             group=servers,
             events_of_group=GroupView(servers).of(whole.events),
-            of_rules=[finding for finding in whole.of_rules if is_in_group(finding, servers, groups[servers])],
+            of_rules=[finding for finding in whole.of_rules if finding.group == servers],
             threads=[thread for thread in whole.threads if thread.server in servers],
         )
 
@@ -83,4 +83,7 @@ def _time_of(finding: Finding) -> float:
 def _located(finding: Finding, model: AnyTrial) -> Finding:
     """Replace the events and variables of a finding by its places and facts, which only its group's model can find."""
     facts = list(islice(locate(finding, model), MAX_LOCATED))
-    return replace(finding, events=(), variables=(), places=functions_of(finding, model), facts=facts)
+    places = functions_of(finding, model)
+    return replace(
+        finding, events=(), times=finding.period or (), variables=(), places=places, facts=facts, recorded=()
+    )

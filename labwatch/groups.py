@@ -46,17 +46,12 @@ class GroupView:
 
 def in_group(finding: Finding, servers: range, name: str) -> Finding:
     """Return a finding from a group's view, with the group in its text."""
-    if not finding.observation or is_in_group(finding, servers, name):
+    if not finding.observation or finding.group is not None:
         return finding
-    return replace(finding, observation=_where(servers, name) + finding.observation)
-
-
-def is_in_group(finding: Finding, servers: range, name: str) -> bool:
-    return _where(servers, name) in finding.observation
-
-
-def _where(servers: range, name: str) -> str:
-    return f"in {name} (servers {servers[0]} to {servers[-1]}): " if len(servers) > 1 else f"in {name}: "
+    where = f"in {name} (servers {servers[0]} to {servers[-1]})" if len(servers) > 1 else f"in {name}"
+    if finding.preamble:
+        return replace(finding.after(where), group=servers)
+    return replace(finding, observation=f"{where}: {finding.observation}", group=servers)  # as a rule's message has it
 
 
 class Rules(Protocol):

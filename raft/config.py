@@ -206,6 +206,7 @@ class Config(shared.Config, RaftGroup):
                     self.fail(
                         f"expected no leader among connected servers, but {i} claims to be leader",
                         f"server {i} says that it leads term {term}",
+                        servers=[i],
                     )
 
     def _states(self) -> dict[int, tuple[int, bool]]:
@@ -306,7 +307,10 @@ class Config(shared.Config, RaftGroup):
                 f"server {leader} accepted it at index {index}; {self._applied_facts(index)}; wanted {expectedServers}"
             )
         self.fail(
-            f"one({describe_command(cmd)}) failed to reach agreement", facts, kind="no agreement" if retry else ""
+            f"one({describe_command(cmd)}) failed to reach agreement",
+            facts,
+            kind="no agreement" if retry else "",
+            servers=[] if index == -1 else [leader],
         )
 
     def _applied_facts(self, index: int) -> str:

@@ -220,10 +220,13 @@ class Config(ClerkConfig):
         for group in self.groups:
             if self.maxraftstate >= 0 and (size := group.LogSize()) > 8 * self.maxraftstate:
                 message = f"persister.RaftStateSize() {size}, but maxraftstate {self.maxraftstate}"
-                self.fail(message, f"in {group.name}", kind="log too large")
+                self.fail(message, f"in {group.name}", kind="log too large", servers=group.numbers)
             if self.maxraftstate < 0 and group.SnapshotSize() > 0:
                 self.fail(
-                    "maxraftstate is -1, but snapshot is non-empty!", f"in {group.name}", kind="snapshot too large"
+                    "maxraftstate is -1, but snapshot is non-empty!",
+                    f"in {group.name}",
+                    kind="snapshot too large",
+                    servers=group.numbers,
                 )
 
     def saved_bytes(self) -> int:

@@ -62,7 +62,7 @@ class ServiceDuties(Duties):
             call, newest = waiting[0].call, self._newest_leader()
             if call and newest and newest[1] in servers:
                 facts = f"client {call.client} reaches server {newest[1]}, which leads term {newest[0]} with a majority"
-                yield Due(f"{call.as_call} has not returned", facts)
+                yield Due(newest[1], f"{call.as_call} has not returned", facts)
             else:
                 yield None
 

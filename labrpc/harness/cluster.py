@@ -17,7 +17,7 @@ import threading
 import time
 import traceback
 import types
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import NoReturn, Protocol, Self, TypeVar
 
 from labrpc.harness.check_events import Checks
@@ -174,10 +174,12 @@ class Cluster:
         """Print a line of the test."""
         self._trial.out(line)
 
-    def fail(self, message: str, facts: str = "", *, kind: FailureKind = "", cause: str = "") -> NoReturn:
+    def fail(
+        self, message: str, facts: str = "", *, kind: FailureKind = "", cause: str = "", servers: Sequence[int] = ()
+    ) -> NoReturn:
         """End the test with the lab's message and the facts of this run, like Fatalf in Go."""
         facts = f"{facts or 'the test failed'} at {self.seconds():.2f} s"
-        failure = LabFailure(message, facts, cause=cause, kind=kind)
+        failure = LabFailure(message, facts, cause=cause, kind=kind, servers=servers)
         self._log(f"FAILED {failure}", "failure")
         self._report(failure, background=False)
         raise failure

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Literal
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -31,21 +32,30 @@ class LabFailure(AssertionError):
 
     `message` is the lab's own sentence, without the facts of this run. `cause` is a word for programs: "lab" for a
     check of the lab, or "died", "exit", "memory", "deadlock" and others (see labrun.record). `kind` is a FailureKind.
+    `servers` are those that the failure is about, the main one first.
     """
 
     __module__ = "labrpc.harness"  # where tests find it
     cause = "lab"
 
-    def __init__(self, message: str, facts: str = "", *, cause: str = "", kind: FailureKind = "") -> None:
+    def __init__(
+        self, message: str, facts: str = "", *, cause: str = "", kind: FailureKind = "", servers: Sequence[int] = ()
+    ) -> None:
         # Some of Go's messages end in a line break, and others in a value that may be empty.
         sentence = f"{message}''" if message.endswith(":\n") else message.removesuffix("\n")
         super().__init__(f"{sentence}: {facts}" if facts else message)
         self.message = message
         self.cause = cause or self.cause
         self.kind = kind
+        self.servers = tuple(servers)
 
 
 def kind_of(error: BaseException | None) -> FailureKind:
     """Return the kind of a LabFailure, also of a simulated world's copy of the class. Other errors have the kind ""."""
     kind: FailureKind = vars(error).get("kind", "") if isinstance(error, AssertionError) else ""
     return kind
+
+
+def servers_of(error: BaseException) -> tuple[int, ...]:
+    """Return the servers of a LabFailure, in the same way."""
+    return tuple(vars(error).get("servers", ())) if isinstance(error, AssertionError) else ()

@@ -8,7 +8,6 @@ its own.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Protocol
@@ -98,12 +97,6 @@ def named_servers(servers: Iterable[int]) -> str:
     return f"{'server' if len(in_order) == 1 else 'servers'} {joined(in_order)}"
 
 
-def servers_named_in(text: str) -> list[int]:
-    """Return the servers that a sentence names, in its order. This is the inverse of `named_servers`."""
-    lists = re.findall(r"\bserver[ =]\d+|\bservers (?:\d+, )*\d+ and \d+", text)
-    return [int(number) for names in lists for number in re.findall(r"\d+", names)]
-
-
 def shown_seeds(seeds: Iterable[int]) -> str:
     """List seeds: "seed 5" or "seeds 5, 7". Of many seeds, list the lowest ones and add "..."."""
     numbers = [str(seed) for seed in sorted(seeds)]
@@ -123,11 +116,6 @@ class Timed(Protocol):
 def time_of(event: Timed | None) -> str:
     """Return the time of an event in a trial, as in "0.605 s"."""
     return "an unknown time" if event is None else f"{event.time:.3f} s"
-
-
-def times_named_in(text: str) -> list[float]:
-    """Return the times that a sentence names. This is the inverse of `time_of`, and also reads "(1.000 to 1.200 s)"."""
-    return [float(time) for time in re.findall(r"(?:(?:\b(?:at|by|from|since|to|until)|,) |\()(\d+\.\d{3})\b", text)]
 
 
 def describe_fields(fields: Mapping[str, object]) -> str:

@@ -13,11 +13,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from labrpc.harness.cluster import TIME_LIMIT
-from labrpc.harness.failures import kind_of
+from labrpc.harness.failures import kind_of, servers_of
 from labrpc.harness.stacks.threads import describe_exception, is_of_program
 from labrpc.harness.wording import shown
 from labrun import released_names
-from labrun.record import cause_of
+from labrun.record import cause_of, message_of
 from labsim.modules.time_shims import CLOCK_STARTS
 from labwatch import Journal
 from labwatch.findings.evidence import Evidence
@@ -131,6 +131,9 @@ def _line_of(source: Source, place: Any) -> Line:
 
 def _raised(source: Source, error: BaseException) -> Raised:
     """Describe an exception, or the exception that ended a thread and thus the trial."""
+    message, servers = message_of(error), servers_of(error)
+    stack = (source.line(*place) for place in getattr(error, "stack", ())) if cause_of(error) == "spin" else ()
+    spinning = tuple(line for line in stack if source.has_file(line.file))
     if getattr(error, "cause", "") == "died" and error.__cause__ is not None:
         error = error.__cause__
     lines = [
@@ -139,7 +142,7 @@ def _raised(source: Source, error: BaseException) -> Raised:
         if is_of_program(frame)
     ]
     line = lines[-1] if lines else None
-    return Raised(describe_exception(error), line, _caller_in(lines, source))
+    return Raised(describe_exception(error), line, _caller_in(lines, source), message, servers, spinning)
 
 
 def _caller_in(stack: list[Line], source: Source) -> Line | None:

@@ -25,7 +25,7 @@ from typing import Any
 from labsim.errors import Spin
 from labsim.scheduler.core import Scheduler
 from labsim.scheduler.python_versions import stop_monitoring
-from labsim.scheduler.thread_dump import describe_stack, frame_of, place_in_program
+from labsim.scheduler.thread_dump import describe_stack, frame_of, frames_of_program, place_in_program
 from labsim.scheduler.thread_exit import QUIET, Interrupt, interrupt_repeatedly, post
 
 LIMIT_AFTER_CTRL_C = 0.2  # s
@@ -91,16 +91,16 @@ class _Watchdog:
                 return
             self.target = None  # `interrupt_repeatedly` needs to be called only once
             place, source = place_in_program(frame)
-            scheduler.end_world(
-                Spin(
-                    f"{scheduler.current.name} has run for {spin:g} s of processor time at {place}\n"
-                    f"    {source}\n"
-                    "without reaching a lock, a sleep, a queue or a clock, so that no other thread could run. A loop "
-                    "that waits for something must do so with a Condition or an Event, or at least time.sleep. Its "
-                    "stack:\n\n"
-                    f"{describe_stack(frame)}"
-                )
+            error = Spin(
+                f"{scheduler.current.name} has run for {spin:g} s of processor time at {place}\n"
+                f"    {source}\n"
+                "without reaching a lock, a sleep, a queue or a clock, so that no other thread could run. A loop "
+                "that waits for something must do so with a Condition or an Event, or at least time.sleep. Its "
+                "stack:\n\n"
+                f"{describe_stack(frame)}"
             )
+            error.stack = tuple((f.f_code.co_filename, f.f_lineno, f.f_code.co_name) for f in frames_of_program(frame))
+            scheduler.end_world(error)
             del frame  # before `watched` can return: a closed world must leave nothing in memory
             interrupt_repeatedly(scheduler.os_thread)
 

@@ -44,7 +44,7 @@ def endless_loop(trial: AnyTrial) -> Iterator[Finding]:
     """
     evidence = trial.evidence
     if evidence.has_endless_loop and evidence.error:
-        lines = evidence.source.lines_named_in(evidence.error.text)
+        lines = evidence.error.spinning
         yield Finding(quoted=next(iter(lines), None), places=lines)
 
 

@@ -36,19 +36,20 @@ def exception(trial: AnyTrial) -> Iterator[Finding]:
     if died and line is None:  # isolated servers send no traceback
         line = _line_in(died.where, source)
     facts = list(_state_at(state, raised, error.text)) if state and raised else []
-    found = Finding(facts=facts, quoted=line or source.first(starts), caller=error.caller, explains=(STAGE,))
+    found = Finding(facts=facts, quoted=line or source.first(starts), lines=[error.caller], explains=(STAGE,))
     if starts and line is None and "argument after * must be an iterable" in error.text:
         question = "is `args` a tuple, which with one argument needs a comma, as in `args=(peer,)`?"
         observation = f"the thread was started at {joined(starts[:MAX_LINES], 'or')}"
-        found = replace(found, observation=observation, question=question)
+        found = replace(found, observation=observation, question=question, lines=starts[:MAX_LINES])
     yield found
 
 
 def _line_in(place: str, source: Source) -> Line | None:
     """The solution's line in a text that ends with PATH:NUMBER. A sandbox has the file in another folder."""
-    parts = place.split("/")
-    tails = ("/".join(parts[start:]) for start in range(len(parts)))
-    return next((line for tail in tails for line in source.lines_named_in(tail)), None)
+    path, _, number = place.rpartition(":")
+    lines = (source.line(file, int(number)) for file in source.paths) if number.isdecimal() else ()
+    named = (line for line in lines if path.endswith((f" {line.name}", f"/{line.name}")) or path == line.name)
+    return next(map(source.enclosed, named), None)
 
 
 def _starts_of_thread(source: Source, died: j.Died) -> list[Line]:

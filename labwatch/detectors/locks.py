@@ -53,6 +53,8 @@ def call_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
             f"{' and '.join(call.held)}: a Call can take seconds, and every thread that needs the lock waits as long",
             blamed=call.line if trial.evidence.source.has_run(call.line) else None,
             facts=list(_facts_of(_longest(at_line))) if at_line else (),
+            servers=[call.server],
+            lines=[call.line],
         )
 
 
@@ -79,6 +81,8 @@ def call_blocks_handlers(trial: AnyTrial) -> Iterator[Finding]:
                 certainty="warning",
                 blamed=origin.line,
                 facts=[Fact(origin.time, j.name_of(sent.server), f"called server {sent.to}", origin.stack)],
+                servers=[sent.server, sent.to],
+                lines=[locked.section.line],
             )
 
 
@@ -95,6 +99,7 @@ def lock_taken_twice(trial: AnyTrial) -> Iterator[Finding]:
             f"{own.held_at.function} took it, and is at {own.held_at}",
             places=between,
             quoted=[*between, own.held_at][0],
+            lines=[own.at, own.held_at],
         )
 
 
@@ -166,13 +171,23 @@ def _held_lock(blockage: Blockage, state: StateIndex[Any]) -> Finding:
     )
     question = "can it release the lock while it waits?"
     facts = list(_facts_of(blockage))
+    lines = []
     if awaited := _behind(holder, state):
         other = awaited.holder
         if awaited.lock:
             said += f"; {describe_wait(other)} while it holds {awaited.lock}, which {holder.name} needs"
             question = "do all threads take the two locks in the same order?"
+            lines.append(other.line)
         facts.append(wait_fact(other, f"is the thread for which {holder.line.function} waits"))
-    return Finding(said, question, blamed=holder.line, facts=facts)
+    return Finding(
+        said,
+        question,
+        blamed=holder.line,
+        facts=facts,
+        servers=[holder.owner.server] if holder.owner else (),
+        times=[blockage.since, min(blockage.until, state.end)],
+        lines=lines,
+    )
 
 
 def _facts_of(blockage: Blockage) -> Iterator[Fact]:
@@ -202,7 +217,12 @@ def _locks_held_at_failure(trial: AnyTrial) -> Iterator[Finding]:
             if waiters:
                 waiter = wait_of(waiters[0])
                 observation += f", and {waiter.name} needs that lock at {waiter.line}"
-            yield Finding(observation, "can it release the lock while it waits?", blamed=wait_of(holder).line)
+            yield Finding(
+                observation,
+                "can it release the lock while it waits?",
+                blamed=wait_of(holder).line,
+                lines=[line_of(trial, waiter) for waiter in waiters[:1]],
+            )
 
 
 def _is_blocked(thread: ThreadFacts) -> bool:

@@ -84,6 +84,7 @@ def unreleased_lock(trial: AnyTrial) -> Iterator[Finding]:
             yield Finding(
                 f"{effect}; {left.function} acquires {lock} at {acquired}, and returns without releasing it at {left}",
                 blamed=left,
+                lines=[acquired],
             )
 
 

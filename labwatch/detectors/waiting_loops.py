@@ -58,6 +58,8 @@ def loop_waits_in_call(trial: AnyTrial) -> Iterator[Finding]:
                 "does each Call have a thread of its own, since a lost message can hold it up for seconds?",
                 blamed=origin.line,
                 facts=[Fact.at(origin, state.owner_of(sent), f"began to wait in a Call to server {sent.to}")],
+                servers=[sent.server, sent.to],
+                times=[sent.time, until],
             )
 
 
@@ -83,4 +85,6 @@ def loop_joins_call(trial: AnyTrial) -> Iterator[Finding]:
                     wait_fact(blockage.holder, "began to wait in a Call"),
                     wait_fact(wait, "began to join that thread"),
                 ],
+                times=[since, min(until, state.end)],
+                lines=[blockage.holder.line],
             )

@@ -111,7 +111,8 @@ def with_waiting_thread(found: Finding, trial: AnyTrial, servers: Container[int]
     graph = CallGraph(trial.source, "")
     for wait in waits_for_signals(trial) if found.observation else ():
         if wait.owner and wait.owner.server in servers and any(graph.way_from(wait.stack[-1], at) for at in lines):
-            return replace(found, observation=f"{found.observation}; {describe_sleep(wait)}")
+            observation = f"{found.observation}; {describe_sleep(wait)}"
+            return replace(found, observation=observation, lines=[*found.lines, wait.line])
     return found
 
 

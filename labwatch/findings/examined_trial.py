@@ -10,7 +10,6 @@ import math
 from collections.abc import Hashable, Iterator
 from typing import Any
 
-from labrpc.harness.wording import servers_named_in
 from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.fact import Fact
@@ -31,8 +30,8 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
             self.errors.insert(0, evidence.error.text)
 
     def rank_of(self, server: int) -> float:
-        """Return a sort key for choosing whose facts to show. The servers that the messages name come first."""
-        named = [*self.named_servers, *servers_named_in(self.evidence.error.text if self.evidence.error else "")]
+        """Return a sort key for choosing whose facts to show. The servers of the causes and of the failure come first."""
+        named = [*self.named_servers, *(self.evidence.error.servers if self.evidence.error else ())]
         return named.index(server) if server in named else math.inf
 
     @property

@@ -19,11 +19,15 @@ from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
 if TYPE_CHECKING:
     from labwatch.findings.fact import Fact
-    from labwatch.journal import Event
+    from labwatch.journal import Event, Saved
     from labwatch.source.lines import Line
+    from labwatch.state.recording import Change, Decision
 
 Certainty = Literal["proved", "warning", "suspected"]
-"""A broken rule is proved. A warning is safe behaviour that no correct solution shows. Only these can cost points."""
+"""The level of a finding. A broken rule is proved. A warning is safe behaviour that no correct solution shows.
+
+Only these two can cost points.
+"""
 
 
 class Family(Enum):
@@ -51,6 +55,9 @@ CONSEQUENCES: dict[Family, Iterable[Family]] = {
 }
 """The families that may follow from each finding of a family."""
 
+FORBIDDEN = "the paper forbids this"
+"""The preamble of a broken rule."""
+
 STRICT = "this rule is stricter than safety"
 """A remark for a rule that the protocol requires, although a server can break it without a wrong result."""
 
@@ -60,7 +67,11 @@ FLOOD = "flood"
 
 @dataclass(frozen=True)
 class Finding:
-    """Something that a detector has seen in a trial. Without an observation, it only has facts or consequences."""
+    """Something that a rule, an invariant or a detector has seen in a trial.
+
+    Code reads only the fields, never the words of the observation. So a finding lists the servers, times and lines that
+    its words name, unless its events have them. Without an observation, it only has facts or consequences.
+    """
 
     observation: str = ""  # true of this trial
     question: str = ""  # a guess at the mistake
@@ -68,15 +79,36 @@ class Finding:
     kind: str = ""  # a short name, such as "two votes"
     family: Family = DEFECT
     certainty: Certainty = "suspected"
+    preamble: tuple[str, ...] = ()  # phrases before the observation, such as "in the Raft"
+    group: range | None = None  # its servers, if the trial has several groups
     has_effect: bool = False  # of a wrong step: whether the run went on in a way that lets it explain later trouble
     explains: tuple[str | Family, ...] = ()  # what follows from it, besides the CONSEQUENCES of its family
     events: Sequence[Event] = ()  # the first and the last one contradict each other; those in between are context
+    servers: Sequence[int] = ()  # the main one first
+    times: Sequence[float] = ()  # s
     variables: Sequence[str] = ()  # the lab's names for the fields that the events depend on, the main one first
     places: Sequence[Line | None] = ()  # lines in the functions to look at
     blamed: Line | None = None  # a line that looks wrong in the source; it explains nothing unless it has run
     quoted: Line | None = None  # a line whose code the report shows, if none is blamed
-    caller: Line | None = None  # of the quoted line, if the report should show it, too
+    lines: Sequence[Line | None] = ()  # further lines to show
     facts: Sequence[Fact] = ()  # if the detector has read the recording itself
+    recorded: Sequence[Change | Decision | Saved | Fact] = ()  # of a wrong step: the step itself, and then its context
+
+    def __post_init__(self) -> None:
+        if not self.servers:
+            servers = (getattr(event, "server", None) for event in reversed(self.events))
+            object.__setattr__(self, "servers", tuple(dict.fromkeys(s for s in servers if s is not None)))
+
+    @property
+    def period(self) -> tuple[float, float] | None:
+        """The first and the last time (s) that the finding is about."""
+        times = [*self.times, *(event.time for event in self.events)]
+        times = times or [fact.time for fact in self.facts if not fact.is_routine]
+        return (min(times), max(times)) if times else None
+
+    def after(self, phrase: str) -> Finding:
+        """Return the finding with a phrase before its sentence."""
+        return replace(self, preamble=(phrase, *self.preamble))
 
     @property
     def consequences(self) -> set[str | Family]:
@@ -140,7 +172,7 @@ def earliest(*detectors: Detector[Model]) -> Detector[Model]:
 
 @dataclass(frozen=True)
 class Broken:
-    """A violation of a rule. `events` are the journal numbers of the two events that contradict each other."""
+    """The released view of a broken rule. `events` are the numbers of the two events that contradict each other."""
 
     rule: str  # a short name, such as "two votes"
     message: str

@@ -19,7 +19,7 @@ from labwatch.findings.state_index import StateIndex, concerns, is_constant, quo
 from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.source.lines import distinct
-from labwatch.state.recording import Change, Owner
+from labwatch.state.recording import Change, Decision, Owner
 from labwatch.state.values import Object
 from labwatch.trial_model import Call
 
@@ -79,13 +79,27 @@ def locate(finding: Finding, trial: AnyTrial) -> Iterator[Fact]:
     state = trial.state
     if state is None:
         return
-    yield from finding.facts
+    if finding.facts or finding.recorded:
+        yield from finding.facts or _describe_recorded(finding, state)
+        return
     actions = [_action_in(state, event) for event in finding.events if isinstance(event, j.OfServer)]
     if actions and not finding.variables and all(isinstance(event, j.Sent) for event in finding.events):
         yield from busiest_senders(state, [event for event in finding.events if isinstance(event, j.Sent)])
     elif actions:
         fields = list(filter(None, map(trial.field, finding.variables))) or _likely_fields(trial, state, actions)
         yield from _changes_behind(trial, state, actions, fields)
+
+
+def _describe_recorded(finding: Finding, state: StateIndex[Any]) -> Iterator[Fact]:
+    for each in finding.recorded:
+        if isinstance(each, Change):
+            yield state.fact(each)
+        elif isinstance(each, Decision):
+            yield state.decided(each)
+        elif isinstance(each, j.Saved):
+            yield from state.save(each, "saved for the last time before that")
+        else:
+            yield each
 
 
 def _action_in(state: StateIndex[Any], event: j.OfServer) -> Action:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from itertools import chain
 from typing import TypeVar
 
-from labrpc.harness.wording import one_line, servers_named_in, times_named_in
+from labrpc.harness.wording import one_line
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.explanation import Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
@@ -50,7 +50,7 @@ def _facts_and_code(findings: Sequence[Finding], causes: Sequence[Finding], tria
     facts = in_order_of_time(ranked_facts)
     error = trial.evidence.error
     raised = [finding for finding in findings if error and error.line and finding.quoted == error.line]
-    about_a_line = [finding for finding in causes[:1] if _has_line(finding, trial)]
+    about_a_line = [finding for finding in causes[:1] if finding.blamed or finding.quoted or any(finding.lines)]
     leading = next(chain(about_a_line, raised, causes, (finding for finding in findings if finding.quoted)), None)
     line = leading and (leading.blamed or leading.quoted)
     return Explanation(
@@ -61,19 +61,8 @@ def _facts_and_code(findings: Sequence[Finding], causes: Sequence[Finding], tria
         code=quote(line, trial, str(line)) if line else "",
         leads=find_leads(leading, ranked_facts, trial),
         mistake=_name_mistake(findings, trial),
-        period=_period_of(causes[0]) if causes else None,
+        period=causes[0].period if causes else None,
     )
-
-
-def _has_line(finding: Finding, trial: AnyTrial) -> bool:
-    return bool(finding.blamed or finding.quoted or trial.evidence.source.lines_named_in(finding.observation))
-
-
-def _period_of(finding: Finding) -> tuple[float, float] | None:
-    """Return the first and the last time that the user reads in a cause, or else those of its events and facts."""
-    times = times_named_in(finding.observation) or [event.time for event in finding.events]
-    times = times or [fact.time for fact in finding.facts if not fact.is_routine]
-    return (min(times), max(times)) if times else None
 
 
 def _code_of(fact: Fact, trial: AnyTrial) -> str:
@@ -130,9 +119,8 @@ def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> 
                 if finding.family is Family.STAGE and Family.SYMPTOM in explained:
                     finding = replace(finding, observation="")
                 yield finding
-                # Later facts should be about the servers that the user has just read about. So the wording counts
-                # here, and not the finding's events, which also have servers that its text leaves out.
-                trial.named_servers += servers_named_in(finding.observation)
+                if finding.observation:  # later facts should be about the servers that the user has just read about
+                    trial.named_servers += finding.servers
                 explained |= finding.consequences if _has_happened(finding, trial) else {finding.kind}
 
 
@@ -149,7 +137,7 @@ def _has_happened(finding: Finding, trial: AnyTrial) -> bool:
 
 def word(finding: Finding, trial: AnyTrial) -> str:
     """Say what was observed, ask the finding's question, and name the functions to look at."""
-    text = f"{finding.observation}: {finding.question}" if finding.question else finding.observation
+    text = ": ".join(filter(None, [*finding.preamble, finding.observation, finding.question]))
     if not _has_happened(finding, trial):
         is_question = text.endswith("?")
         text = f"{text[:-1]}, and does that line run?" if is_question else f"{text}: does that line run?"

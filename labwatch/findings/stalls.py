@@ -187,7 +187,14 @@ class _Stall:
         facts = [Fact(self.begin, owner, f"{waited} here", self._origin.stack, heading="stall")]
         tests = (d for d in reversed(self._before) if shown and self._reads(d, shown[0][0]))
         facts += [*map(state.decided, list(tests)[:1]), *(state.fact(changes[0]) for changes in shown)]
-        return Finding(observation, _question(state.source.statement(line)), quoted=line, facts=facts)
+        return Finding(
+            observation,
+            _question(state.source.statement(line)),
+            quoted=line,
+            facts=facts,
+            servers=[] if self._server is None else [self._server],
+            times=[self.begin, self.end],
+        )
 
     def _reads(self, decision: Decision, change: Change) -> bool:
         return any(variable[0] == change.field for variable in self._state.code.variables_read(decision.line))

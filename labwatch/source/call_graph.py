@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import ast
 from collections import defaultdict
+from typing import NamedTuple
 
 from labrpc.harness.stacks.source_files import name_of
 from labwatch.messages import plainly
@@ -20,6 +21,16 @@ from labwatch.source.lines import Line, describe
 from labwatch.source.liveness import computes_a_name, may_run_unmentioned, mentioned
 
 MAX_WAY = 4  # functions
+
+
+class Reason(NamedTuple):
+    """Why no thread gets to some code, in words that name `lines`."""
+
+    text: str
+    lines: list[Line]
+
+    def __str__(self) -> str:
+        return self.text
 
 
 class CallGraph:
@@ -69,17 +80,19 @@ class CallGraph:
         """The shortest way from the function of `start` to a line, as in `way_to`; [] if there is none."""
         return self._ways_to(line).get(self.enclosed(start).function, [])
 
-    def why_unreached(self, lines: list[Line]) -> str:
-        """A reason in the source why no thread gets to any of these lines, or ""."""
+    def why_unreached(self, lines: list[Line]) -> Reason | None:
+        """A reason in the source why no thread gets to any of these lines."""
         if reason := self.why_uncalled(lines):
             return reason
-        threads = list(map(self.unstarted_before, lines))
-        return f"no line starts the Thread that {describe(threads[:1])} creates" if all(threads) else ""
+        threads = list(filter(None, map(self.unstarted_before, lines)))
+        if len(threads) < len(lines):
+            return None
+        return Reason(f"no line starts the Thread that {describe(threads[:1])} creates", threads[:1])
 
-    def why_uncalled(self, lines: list[Line]) -> str:
+    def why_uncalled(self, lines: list[Line]) -> Reason | None:
         """The same, if the reason is an unused function."""
-        unused = list(map(self.unused_before, lines))
-        return f"no line calls or starts {describe(unused)}" if all(unused) else ""
+        unused = list(filter(None, map(self.unused_before, lines)))
+        return Reason(f"no line calls or starts {describe(unused)}", unused) if len(unused) == len(lines) else None
 
     def unused_before(self, line: Line) -> Line | None:
         """The `def` of a function that leads to a line and is never used, if certainly nothing else leads there."""

@@ -14,7 +14,6 @@ from __future__ import annotations
 import ast
 import functools
 import os
-import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -41,7 +40,7 @@ class Source:
 
     def __init__(self, *pieces: Iterable[Path], ran: Ran | None = None, seen: Iterable[tuple[str, int]] = ()) -> None:
         self._pieces = [[os.path.abspath(file) for file in piece] for piece in pieces]
-        self._paths = list(dict.fromkeys(path for piece in self._pieces for path in piece))
+        self.paths = list(dict.fromkeys(path for piece in self._pieces for path in piece))
         self.whole = self  # of which this source is a piece
         self._ran, self._seen = ran, list(seen)
         self._names: dict[str, tuple[str, str]] = {}  # by a path in any spelling: the index's path, and the short name
@@ -57,34 +56,25 @@ class Source:
         return next((piece for piece in self.pieces if piece.has_file(line.file)), self)
 
     def has_file(self, path: str) -> bool:
-        return path in self._paths
+        return path in self.paths
 
     def line(self, path: str, number: int, function: str = "") -> Line:
         """Return a line of any file, such as one on a stack, with a name that no other file of the solution has."""
         whole = self.whole
         if path not in whole._names:
-            known = (each for each in whole._paths if os.path.realpath(each) == os.path.realpath(path))
-            own = path if path in whole._paths else next(known, path)
-            whole._names[path] = own, short_name(own, whole._paths)
+            known = (each for each in whole.paths if os.path.realpath(each) == os.path.realpath(path))
+            own = path if path in whole.paths else next(known, path)
+            whole._names[path] = own, short_name(own, whole.paths)
         own, name = whole._names[path]
         return Line(own, number, function, name)
-
-    def lines_named_in(self, text: str) -> list[Line]:
-        """Return the lines that a message names as FILE:LINE, so that a report can show each line that it speaks of."""
-        lines = []
-        for path in self._paths:
-            name = re.escape(self.line(path, 0).name)
-            for number in re.findall(rf"(?<![\w/]){name}:(\d+)", text):
-                lines.append(self.enclosed(self.line(path, int(number))))
-        return lines
 
     # --- nodes ---
 
     @functools.cached_property
     def _files(self) -> dict[str, SourceFile]:
         if self.whole is self:
-            return {path: without_match(read_source(path)) for path in self._paths}
-        return {path: self.whole._files[path] for path in self._paths}
+            return {path: without_match(read_source(path)) for path in self.paths}
+        return {path: self.whole._files[path] for path in self.paths}
 
     @functools.cached_property
     def lines(self) -> dict[ast.AST, Line]:
@@ -143,7 +133,7 @@ class Source:
 
     @functools.cached_property
     def _live(self) -> set[ast.stmt]:
-        loaded = self._paths if self._ran is None else {self.line(path, 0).file for path in self._ran}
+        loaded = self.paths if self._ran is None else {self.line(path, 0).file for path in self._ran}
         files = [file for path, file in self._files.items() if path in loaded]
         return live_statements(files, self._known_to_have_run, is_complete=self._ran is not None)
 

@@ -58,6 +58,9 @@ class Raised(NamedTuple):
     text: str
     line: Line | None
     caller: Line | None = None
+    message: str = ""  # as in the trial's record
+    servers: tuple[int, ...] = ()  # that a check of the lab has failed for
+    spinning: tuple[Line, ...] = ()  # the stack of a thread that has computed for too long, innermost first
 
 
 def distinct(lines: Iterable[Line | None]) -> list[Line]:

@@ -36,8 +36,9 @@ POLL = 0.05  # s
 
 
 class Due(NamedTuple):
-    """A step that a server owes. Its time counts for as long as both fields stay the same."""
+    """A step that a server owes. Its time counts for as long as all fields stay the same."""
 
+    server: int
     message: str
     facts: str
 
@@ -89,7 +90,7 @@ class Duties:
                     self._warn_if_slow(last, since)
                     last, since = due, now
                 if due and now > since + MAX_DELAY:
-                    self._fail(due.message, f"{due.facts}; unchanged for {MAX_DELAY:g} s")
+                    self._fail(due.server, due.message, f"{due.facts}; unchanged for {MAX_DELAY:g} s")
                 if (since if due else now) > began + MAX_WAIT_FOR_CHANCE or now > LAST_MOMENT:
                     check.success = "ended"
                     return False
@@ -104,8 +105,8 @@ class Duties:
             self.warnings.setdefault("slow duty", warning)
             self._cluster.print(f"  warning: {warning}")
 
-    def _fail(self, message: str, facts: str) -> NoReturn:
-        self._cluster.fail(message, facts, kind="duty", cause="duty")
+    def _fail(self, server: int, message: str, facts: str) -> NoReturn:
+        self._cluster.fail(message, facts, kind="duty", cause="duty", servers=[server])
 
     def _states(self) -> dict[int, tuple[int, bool]]:
         return {i: self._group.GetState(i) for i in range(self._group.n)}
@@ -140,9 +141,9 @@ class Duties:
                 break
         if len(late) == self._group.n:
             facts = f"it leads term {term}, and no server has applied its entry {first}"
-            return Due(f"server {leader} leads, but gets no agreement", facts)
+            return Due(leader, f"server {leader} leads, but gets no agreement", facts)
         facts = f"{named_servers(everyone.difference(late))} applied entry {first}, and term {term} has a leader"
-        return Due(f"server {late[0]} does not apply a committed entry", facts)
+        return Due(late[0], f"server {late[0]} does not apply a committed entry", facts)
 
     # --- leading ---
 
@@ -168,7 +169,7 @@ class Duties:
         """
         server = network.server
         elections: list[int] = []  # their terms
-        silence = Due(f"server {server} starts no election", "it hears no leader, and sends no request")
+        silence = Due(server, f"server {server} starts no election", "it hears no leader, and sends no request")
         states = self._states()
         senders: set[int] = set()  # since the previous look
         while not states[server][1]:
@@ -180,7 +181,7 @@ class Duties:
             if len(elections) > MAX_WASTED_ELECTIONS and not states[server][1] and self._has_whole_log(server):
                 terms = ", ".join(map(str, elections[:-1]))
                 facts = f"it was the first candidate in the terms {terms}, and had a complete log; checked"
-                self._fail(f"server {server} wins no election", facts)
+                self._fail(server, f"server {server} wins no election", facts)
         return states[server][0]
 
     def _has_whole_log(self, server: int) -> bool:
@@ -192,7 +193,7 @@ class Duties:
         peers = [i for i in range(self._group.n) if i != server]
         while neglected := [i for i in peers if network.sent[server, i] == before[server, i]]:
             facts = f"it says that it leads term {term}, and {named_servers(neglected)} got no request"
-            yield Due(f"server {server} leads, but sends no heartbeats", facts)
+            yield Due(server, f"server {server} leads, but sends no heartbeats", facts)
 
     def _committing(self, server: int, term: int, command: Any) -> Looks:
         if command is None:
@@ -200,7 +201,7 @@ class Duties:
         rf = self._group.rafts[server]
         assert rf is not None
         while not (answer := rf.Start(command))[2]:
-            yield Due(f"server {server} leads, but refuses commands", f"it says that it leads term {term}")
+            yield Due(server, f"server {server} leads, but refuses commands", f"it says that it leads term {term}")
         while due := self._unapplied(server, term, answer[0]):
             yield due
 

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 import pytest
 
 from conftest import REPOSITORY
-from labrpc.harness.wording import servers_named_in
 from labrun.catalog import DEFAULT_LAB
 from labrun.trials.tools import tools_of
 from labrun.watchers.rule_check import RuleCheck
@@ -79,7 +78,7 @@ def test_only_the_broken_group_breaks_a_rule(first, second, name, servers):
     for finding in rules.findings:
         assert finding.observation.startswith(name)
         assert all(event == events[event.number] and event.server in servers for event in finding.events)
-        assert set(servers_named_in(finding.observation)) <= set(servers)
+        assert set(finding.servers) <= set(servers)
 
 
 @dataclass

@@ -178,7 +178,9 @@ def _describe_gap(trial: TrialIndex, put: j.Applied, previous_index: int, snapsh
     if previous_index:
         starters = trial.places.starters(puts[-1]) if puts else []
         question = f"can the threads from {joined(starters[:2])} put at once?" if len(starters) > 1 else ""
-        return Finding(f"{observation} after index {previous_index}", question, places=puts)
+        return Finding(
+            f"{observation} after index {previous_index}", question, places=puts, lines=starters[:2] if question else ()
+        )
 
     if snapshots and snapshots[-1].index == index - 1 and index - 1 not in snapshot_ends:
         return Finding(

@@ -36,10 +36,14 @@ def unsent(trial: TrialIndex, kind: str, observation: str, facts: Sequence[Fact]
     if not lines:
         return Finding(observation, "which line makes that Call, and is it reached?", facts=facts)
     if reason := trial.places.why_unreached(lines):
-        return Finding(f"{observation}: the Call at {lines[0]} is not reached, because {reason}")
+        return Finding(
+            f"{observation}: the Call at {lines[0]} is not reached, because {reason}", lines=[lines[0], *reason.lines]
+        )
     question = with_hidden_errors(f"is the Call at {lines[0]} reached?", trial)
     way = trial.places.way_to_call(kind)
-    return Finding(observation, question, places=way[1:], facts=facts, quoted=_last_executed(trial, way))
+    return Finding(
+        observation, question, places=way[1:], facts=facts, quoted=_last_executed(trial, way), lines=lines[:1]
+    )
 
 
 def _last_executed(trial: TrialIndex, way: Sequence[Line]) -> Line | None:

@@ -36,6 +36,8 @@ def asks_for_votes(phase: LastPhase) -> Iterator[Finding]:
             "does the election timer run out within a second or so, also for a candidate and a former leader?",
             places=trial.places.way_to_call("vote"),
             facts=facts,
+            servers=phase.actors,
+            times=[since, phase.end],
         )
     yield with_waiting_thread(found, trial, phase.actors, trial.places.call_sites("vote"))
 
@@ -68,7 +70,9 @@ def gets_votes(phase: LastPhase) -> Iterator[Finding]:
             observation = ""  # a reply that the lab cannot read may be a vote
         facts = recorded(phase, StageFacts.new_election, phase.votes[-1].sent)
         way = trial.places.way_to_call("vote")
-        yield Finding(observation, "does a candidate ask all peers?", places=way, facts=facts)
+        yield Finding(
+            observation, "does a candidate ask all peers?", places=way, facts=facts, times=[phase.calm, phase.end]
+        )
         return
     if any(map(trial.has_incomplete_reply, refusals)):  # the voter may have agreed
         yield Finding()
@@ -102,7 +106,14 @@ def gets_votes(phase: LastPhase) -> Iterator[Finding]:
         observation += ", although it had not voted in that term"
         question = "is votedFor cleared for a newer term, and does a log that is as up-to-date get the vote?"
         places += trial.places.term_adopters()
-    yield Finding(observation, question, places=places, facts=recorded(phase, StageFacts.vote_refused, refusal))
+    yield Finding(
+        observation,
+        question,
+        places=places,
+        facts=recorded(phase, StageFacts.vote_refused, refusal),
+        servers=[voter, refusal.sent.server],
+        times=[phase.calm, phase.end],
+    )
 
 
 @detects("winner does not lead", STAGE)
@@ -119,6 +130,8 @@ def leads(phase: LastPhase) -> Iterator[Finding]:
             "does it count its own vote, is it still a candidate, and does it become leader and send at once?",
             places=[*trial.places.users("votes"), *trial.places.after_call("vote"), trial.places.election()],
             facts=recorded(phase, StageFacts.winner_does_not_lead, requests),
+            servers=[server],
+            times=[*map(answered_at, granted)],
         )
         return
     for said in reversed(trial.servers[leader.server].states):
@@ -133,6 +146,8 @@ def leads(phase: LastPhase) -> Iterator[Finding]:
                 "must it send AppendEntries to itself?" if is_own else "does it step down only for a newer term?",
                 places=[trial.source.head("GetState"), trial.places.call_site("append"), *trial.places.term_adopters()],
                 facts=recorded(phase, StageFacts.answer, said),
+                servers=[said.server],
+                times=[began.time, said.time],
             )
 
 
@@ -153,6 +168,8 @@ def tells_its_state(phase: LastPhase) -> Iterator[Finding]:
                 "does GetState return the current term, and whether the server leads?",
                 places=[trial.source.head("GetState")],
                 facts=list(trial.action(said)),
+                servers=[server],
+                times=[requests[0].sent.time, said.time],
             )
 
 
@@ -182,6 +199,8 @@ def sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
         "does each new leader send heartbeats to every peer, without waiting for an earlier Call?",
         places=trial.places.way_to_call("append"),
         facts=facts,
+        servers=[leader.server, *neglected],
+        times=[phase.since],
     )
     yield with_waiting_thread(found, trial, [leader.server], trial.places.call_sites("append"))
 
@@ -234,4 +253,6 @@ def new_election(phase: LastPhase) -> Finding:
         question,
         places=[trial.places.handler("append"), *trial.places.way_to_call("append")],
         facts=recorded(phase, StageFacts.new_election, sent),
+        servers=[sent.server],
+        times=[phase.calm, sent.time],
     )

@@ -43,7 +43,13 @@ def wrong_return_value(trial: TrialIndex) -> Iterator[Finding]:
     ):
         if event is not None:
             said = f"{name}{where(trial.source.head(name))} of server {event.server} did not return {expected}"
-            yield Finding(said, facts=list(trial.action(event)))
+            yield Finding(
+                said,
+                facts=list(trial.action(event)),
+                servers=[event.server],
+                times=[event.time],
+                lines=[trial.source.head(name)],
+            )
 
 
 @detects("wrong term from Start", DEFECT, explains=("Start on a follower", SYMPTOM))
@@ -60,6 +66,9 @@ def wrong_term_from_start(trial: TrialIndex) -> Iterator[Finding]:
                 f"Start{where(trial.source.head('Start'))} of server {took.server} returned term {took.term} at "
                 f"{time_of(took)}, but the server was in term {term}",
                 facts=list(trial.action(took)),
+                servers=[took.server],
+                times=[took.time],
+                lines=[trial.source.head("Start")],
             )
 
 
@@ -87,6 +96,7 @@ def start_on_a_follower(trial: TrialIndex) -> Iterator[Finding]:
                 f"though the server had not asked for votes in term {took.term}: only a leader may accept commands",
                 events=[took],
                 variables=("role",),
+                lines=[trial.source.head("Start")],
             )
 
 
@@ -105,6 +115,8 @@ def placeholder_sent(trial: TrialIndex) -> Iterator[Finding]:
                 "is that the placeholder at index 0, or has Start left its entry empty?",
                 places=[trial.source.head("Start"), *trial.places.way_to_call("append")[:2]],
                 facts=list(request_built(trial.state, call.sent, trial.field("log"))) if trial.state else (),
+                servers=[call.sent.server],
+                times=[call.sent.time],
             )
 
 
@@ -118,6 +130,9 @@ def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
                 f"{time_of(took)}, but the first command must have index 1",
                 "is the result off by one" + (", or does a new leader append a no-op?" if took.index else "?"),
                 facts=list(trial.action(took)),
+                servers=[took.server],
+                times=[took.time],
+                lines=[trial.source.head("Start")],
             )
 
 
@@ -139,6 +154,8 @@ def ignored_message(trial: TrialIndex) -> Iterator[Finding]:
         f"{times} a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; the first "
         f"came from server {first.server} at {time_of(first)}, {index}",
         places=list(trial.places.invalid_messages()),
+        servers=[first.server],
+        times=[first.time],
     )
 
 
@@ -151,7 +168,7 @@ def unknown_names(trial: TrialIndex) -> Iterator[Finding]:
         for name in FIGURE[kind]
         if name in SPELT and not fields.has(name)
     ]
-    if missing and trial.started and not any("Error: " in error for error in trial.errors):
+    if missing and trial.started and not (trial.evidence.error and trial.evidence.error.line):
         yield Finding(
             f"unknown, because messages differ from Figure 2: {'; '.join(missing)}",
             "can you use the paper's names, so that the lab can look for mistakes?",

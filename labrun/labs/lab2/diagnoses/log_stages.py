@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from labrpc.harness.wording import counted, named_servers, time_of
 from labrun.labs.lab2.diagnoses.common import unsent, with_hidden_errors
@@ -28,6 +29,7 @@ def accepts_commands(phase: LastPhase) -> Iterator[Finding]:
             "does Start append the command to a leader's log, and return its index, the term and True?",
             places=[trial.source.head("Start")],
             facts=recorded(phase, StageFacts.answer, took),
+            servers=[took.server],
         )
 
 
@@ -72,6 +74,8 @@ def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
             kind="snapshot not installed",
             places=[trial.places.handler("install"), trial.places.call_site("install")],
             facts=facts,
+            servers=[peer, leader.server],
+            times=[installs[0].sent.time],
         )
     if last_call.yes is False and (has_sent_entries or last_call.previous is not None):
         return _refusals(phase, appends or [last_call], facts)
@@ -88,6 +92,7 @@ def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
         kind="no entries sent",
         places=[*trial.places.way_to_call("append")[:2], trial.source.head("Start")],
         facts=facts,
+        servers=[leader.server, peer],
     )
     return with_waiting_thread(finding, trial, [leader.server], trial.places.call_sites("append"))
 
@@ -115,7 +120,14 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
     else:
         question = "does the leader go back after a refusal, and do both compare the term at PrevLogIndex?"
     places = [trial.places.handler("append"), *trial.places.leader_setters("next"), trial.places.call_site("append")]
-    return Finding(said, question, places=places, facts=facts)
+    return Finding(
+        said,
+        question,
+        places=places,
+        facts=facts,
+        servers=[last.sent.to, last.sent.server],
+        times=[refused[0].sent.time],
+    )
 
 
 @detects("majority not committed", STAGE)
@@ -148,7 +160,14 @@ def commits(phase: LastPhase) -> Iterator[Finding]:
     else:
         observation += "no field of AppendEntries is recognised as LeaderCommit"
     facts = recorded(phase, StageFacts.not_committed, leader, index)
-    yield Finding(observation, with_hidden_errors(question, trial), places=places, facts=facts)
+    yield Finding(
+        observation,
+        with_hidden_errors(question, trial),
+        places=places,
+        facts=facts,
+        servers=[leader.server, *followers],
+        times=[phase.newest.sent.time],
+    )
 
 
 @detects("entry of an older term waits", STAGE)
@@ -160,6 +179,7 @@ def has_entry_of_its_term(phase: LastPhase) -> Iterator[Finding]:
             f"server {newest.sent.server}, leader of term {phase.term}, may not commit the entries up to {newest.last} "
             "before an entry of its own term (section 5.4.2), and has none",
             "why did the leader change?" if trial.serves_the_test else "does the service start an empty command then?",
+            servers=[newest.sent.server],
         )
 
 
@@ -176,7 +196,9 @@ def applies(phase: LastPhase) -> Iterator[Finding]:
     if not trial.source.uses("put"):
         found = Finding(said, "which thread calls applyCh.put?", facts=facts)
     elif puts and (reason := trial.places.why_unreached(puts)):
-        found = Finding(f"{said}; applyCh is used at {puts[0]}, but {reason}", facts=facts)
+        found = Finding(
+            f"{said}; applyCh is used at {puts[0]}, but {reason}", facts=facts, lines=[puts[0], *reason.lines]
+        )
     elif owner == phase.leader:
         question = with_hidden_errors("is the thread that applies running, and woken after each commit?", trial)
         found = Finding(said, question, places=[*puts, *trial.writers("commit")], facts=facts)
@@ -184,4 +206,4 @@ def applies(phase: LastPhase) -> Iterator[Finding]:
         question = "does AppendEntries store the entries, update commitIndex, and wake the thread that applies?"
         places = [trial.places.handler("append"), *puts]
         found = Finding(f"{said}, unlike its leader", question, places=places, facts=facts)
-    yield with_waiting_thread(found, trial, [owner.server], puts)
+    yield with_waiting_thread(replace(found, servers=[owner.server]), trial, [owner.server], puts)

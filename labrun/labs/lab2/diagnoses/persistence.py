@@ -23,6 +23,8 @@ def nothing_saved(trial: TrialIndex) -> Iterator[Finding]:
             yield Finding(
                 f"server {server} was restarted at {time_of(known.starts[1])}, and no server has ever saved anything",
                 places=trial.places.saves(),
+                servers=[server],
+                times=[known.starts[1].time],
             )
 
 
@@ -47,7 +49,10 @@ def _ask_about_saving(trial: TrialIndex, start: j.Start, said: str) -> Finding:
         return Finding(said, question, places=[trial.source.head("Make")])
     said += f"; it had saved before, last at {max(saves):.3f} s"
     if reason := trial.places.why_uncalled(lines):
-        return Finding(f"{said}: Make does not reach {lines[0]}, which reads the saved state, because {reason}")
+        return Finding(
+            f"{said}: Make does not reach {lines[0]}, which reads the saved state, because {reason}",
+            lines=[lines[0], *reason.lines],
+        )
     if function := _last_change(trial, start.server, max(saves), start.time):
         return Finding(said, "does it save after every change?", places=[function])
     question = "does it save after every change, and does Make restore all that it has saved?"

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labwatch import journal as j
-from labwatch.findings.finding import WARNING, WRONG_STEP, Finding, detects
+from labwatch.findings.finding import FORBIDDEN, WARNING, WRONG_STEP, Finding, detects
 from labwatch.source import Line
 
 PERSISTENT = ("term", "vote", "log")
@@ -19,9 +19,7 @@ def broken_rule(trial: TrialIndex) -> Iterator[Finding]:
     """The first rule that was broken. If one event breaks two rules, a question of the rule knows more."""
     findings = (finding for finding in trial.evidence.of_rules if finding.family is WRONG_STEP)
     for finding in sorted(findings, key=lambda finding: (finding.events[-1].number, not finding.question)):
-        observation = finding.observation
-        if finding.certainty == "proved":
-            observation = f"the paper forbids this: {observation}"
+        preamble = (FORBIDDEN,) if finding.certainty == "proved" else ()
         question = _ask_about_restart(trial, finding) or finding.question
         places = _readers_of_newer_term(trial, finding)
         if finding.kind == "leader lacks a committed entry" and not trial.has_field("vote", "lastlogterm"):
@@ -30,7 +28,7 @@ def broken_rule(trial: TrialIndex) -> Iterator[Finding]:
         elif finding.kind == "two leaders in GetState" and not _have_asked_for_votes(trial, finding.events):
             question = "one of them had never asked for votes; is GetState right?"
             places = [trial.source.head("GetState")]
-        yield replace(finding, observation=observation, question=question, places=places)
+        yield replace(finding, preamble=preamble, question=question, places=places)
 
 
 def _have_asked_for_votes(trial: TrialIndex, events: Sequence[j.Event]) -> bool:

@@ -77,5 +77,7 @@ def untrimmed_log(trial: TrialIndex) -> Iterator[Finding]:
             + "does Snapshot discard the log up to its index, and save?",
             places=[trial.source.head("Snapshot")],
             facts=facts,
+            servers=[saved.server],
+            times=[made.time],
         )
     yield Finding(facts=facts)

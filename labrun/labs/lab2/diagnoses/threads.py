@@ -34,6 +34,9 @@ def slow_handlers(trial: TrialIndex) -> Iterator[Finding]:
         f"{len(slow)} of {requests} RPC handlers took longer than {SLOW_HANDLER} s: {call.sent.request.method} at "
         f"server {call.sent.to}, from {time_of(call.began)} on, {duration}",
         f"does a thread wait while it holds the lock{f', such as at {line}' if line else ''}?",
+        servers=[call.sent.to],
+        times=[call.sent.time],
+        lines=[line],
     )
 
 
@@ -76,12 +79,17 @@ def waits_for_a_call(trial: TrialIndex) -> Iterator[Finding]:
             yield Finding(
                 f"server {server} waited for a Call: {observed}",
                 f"has the thread pool ({pools[0]}) enough workers if a Call to an unreachable server takes 7 s?",
+                servers=[server],
+                times=[first.sent.time, second.sent.time],
+                lines=pools[:1],
             )
         else:
             yield Finding(
                 f"server {server} calls one peer after another: {observed}",
                 "does each Call have a thread of its own?",
                 places=trial.places.way_to_call(first.kind),
+                servers=[server],
+                times=[first.sent.time, second.sent.time],
             )
 
 
@@ -106,6 +114,8 @@ def long_sleep(trial: TrialIndex) -> Iterator[Finding]:
                 "should it wait so long, given that Python counts seconds?",
                 blamed=wait.line,
                 facts=[wait_fact(wait, "began to wait")],
+                servers=[wait.owner.server],
+                times=[wait.since or 0.0, state.end],
             )
 
 
@@ -133,6 +143,9 @@ def uncancelled_timers(trial: TrialIndex) -> Iterator[Finding]:
                     f"and no line cancels the Timers of {joined(timers)}",
                     "does an old Timer still start an election?",
                     blamed=timers[0],
+                    servers=[server],
+                    times=[first, last],
+                    lines=timers,
                 )
 
 

@@ -3,7 +3,7 @@
     confirmation       trusts a field if it has a usual name (`named_fields`), and if the messages agree with it
                        (`agreement`, `log_indices`)
     instances          each incarnation of a server, with its messages and the history of these fields
-    the other modules  an invariant is a function that yields the WrongSteps of one Instance
+    the other modules  an invariant is a function that yields the wrong steps of one Instance
 
 An invariant is silent if it needs a field that is not confirmed. It must never accuse a correct Raft, so it judges
 the state that a step leaves behind or that a message relies on, and no state in between. If the messages allow several
@@ -17,9 +17,10 @@ from collections.abc import Callable, Iterable
 from labrun.labs.lab2.steps import commit_index, entries, match_index, newer_terms, restarts, storage, terms
 from labrun.labs.lab2.steps.confirmation import Reading
 from labrun.labs.lab2.steps.instances import Instance
-from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labwatch.findings.finding import Finding
+from labwatch.state.recording import Change
 
-Invariant = Callable[[Instance], Iterable[WrongStep]]
+Invariant = Callable[[Instance], Iterable[Finding]]
 
 INVARIANTS: list[Invariant] = [
     terms.older_request_changes_nothing,
@@ -46,7 +47,7 @@ OF_SAVED_STATE: list[Invariant] = [
 ]
 
 
-def find_wrong_steps(reading: Reading, *, durable: bool) -> list[WrongStep]:
+def find_wrong_steps(reading: Reading, *, durable: bool) -> list[Finding]:
     """Return the wrong steps of a trial, in order. `durable` says whether the servers must save their state."""
     saves = durable and any(server.saves for server in reading.history.servers.values())
     invariants = [*INVARIANTS, *(OF_SAVED_STATE if saves else ())]
@@ -54,18 +55,19 @@ def find_wrong_steps(reading: Reading, *, durable: bool) -> list[WrongStep]:
     if not wrong_steps:
         return []
     for alternative in reading.alternatives():
-        places = {(wrong.kind, wrong.event.number) for wrong in _check(invariants, alternative)}
-        wrong_steps = [wrong for wrong in wrong_steps if (wrong.kind, wrong.event.number) in places]
+        places = {(wrong.kind, wrong.events[0].number) for wrong in _check(invariants, alternative)}
+        wrong_steps = [wrong for wrong in wrong_steps if (wrong.kind, wrong.events[0].number) in places]
     return wrong_steps
 
 
-def _check(invariants: list[Invariant], reading: Reading) -> list[WrongStep]:
+def _check(invariants: list[Invariant], reading: Reading) -> list[Finding]:
     state = reading.state
-    found: dict[object, WrongStep] = {}
+    found: dict[object, Finding] = {}
     for invariant in invariants:
         for wrong in (wrong for instance in reading.instances for wrong in invariant(instance)):
-            if wrong.change and wrong.change.time > state.end:
+            change = wrong.recorded[0] if isinstance(wrong.recorded[0], Change) else None
+            if change and change.time > state.end:
                 continue  # the servers run on after a failure in the background, but instances lack those messages
-            step = state.step_of.get(wrong.change) if wrong.change else None
-            found.setdefault(step or wrong, wrong)
-    return sorted(found.values(), key=lambda wrong: wrong.event.number)
+            step = state.step_of.get(change) if change else None
+            found.setdefault(step or id(wrong), wrong)
+    return sorted(found.values(), key=lambda wrong: wrong.events[0].number)

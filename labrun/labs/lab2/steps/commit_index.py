@@ -7,14 +7,15 @@ from collections.abc import Iterator
 from labrun.labs.lab2.steps.entries import leader_with_log
 from labrun.labs.lab2.steps.instances import Instance
 from labrun.labs.lab2.steps.match_index import may_know_of
-from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labrun.labs.lab2.steps.wrong_step import wrong_step
+from labwatch.findings.finding import Finding
 from labwatch.findings.track import by_key
 from labwatch.state.recording import Change
 
 Trouble = tuple[str, str, str]  # the kind of a wrong step, the end of its sentence, and a question
 
 
-def commit_has_a_reason(server: Instance) -> Iterator[WrongStep]:
+def commit_has_a_reason(server: Instance) -> Iterator[Finding]:
     if server.may_know_more:
         return
     for edit in server.commit.edits:
@@ -28,8 +29,13 @@ def commit_has_a_reason(server: Instance) -> Iterator[WrongStep]:
         if trouble:
             kind, why, question = trouble
             said = f"{server} committed index {index} at {change.time:.3f} s, {why}"
-            yield WrongStep(
-                kind, said, question, event=server.event_before(change), change=change, shows_condition=True
+            yield wrong_step(
+                kind,
+                said,
+                question,
+                event=server.event_before(change),
+                change=change,
+                context=server.state.with_reason(change, change.time),
             )
             return  # later commits may build on this one
 

@@ -7,12 +7,13 @@ from collections.abc import Iterator
 from labrpc.harness.wording import counted
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.steps.instances import Instance, Log
-from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labrun.labs.lab2.steps.wrong_step import wrong_step
+from labwatch.findings.finding import Finding
 from labwatch.findings.track import Edit
 from labwatch.state.recording import Change
 
 
-def index_keeps_its_entry(server: Instance) -> Iterator[WrongStep]:
+def index_keeps_its_entry(server: Instance) -> Iterator[Finding]:
     for edit in server.log.edits:
         if edit.before is None or edit.after is None:
             continue
@@ -25,7 +26,7 @@ def index_keeps_its_entry(server: Instance) -> Iterator[WrongStep]:
             yield kept
 
 
-def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> WrongStep | None:
+def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
     """The log has become longer than any request or command explains."""
     if new.last <= old.last or len(new.items) <= 1:  # a snapshot may end after the log
         return None
@@ -34,7 +35,7 @@ def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> 
     if edit.step.handling and requests and requests[0].previous is not None and new.last > requests[0].last:
         if _may_have_kept_a_request(server, edit.change, new):
             return None
-        return WrongStep(
+        return wrong_step(
             "entries at wrong indices",
             f"at {change.time:.3f} s {server} got entries up to index {requests[0].last}, and its log grew from "
             f"index {old.last} to {new.last}",
@@ -45,7 +46,7 @@ def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> 
     may_get_entries = requests or any(call.is_unreadable for call in server.requests_in(edit.step))
     has_same_end = old.items and new.items[-1] == old.items[-1]
     if new.first > old.first and has_same_end and not may_get_entries and not any(map(_adds, edit.changes)):
-        return WrongStep(
+        return wrong_step(
             "snapshot moves entries",
             f"at {change.time:.3f} s {server} removed {counted(len(old.items) - len(new.items), 'item')} from its log "
             f"for a snapshot that replaces {new.first - old.first}, so entry {old.last} moved to index {new.last}",
@@ -66,7 +67,7 @@ def _may_have_kept_a_request(server: Instance, change: Change, new: Log) -> bool
     return False
 
 
-def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> WrongStep | None:
+def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
     """The log has lost an entry that its leader has, so nothing conflicts with this entry."""
     if new.has(old.last, old) or (server.completed(server.log, edit.change) or new).has(old.last, old):
         return None  # by Log Matching, the earlier entries are the same, too
@@ -82,7 +83,7 @@ def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Wrong
     question = "does it remove entries only after a conflict, even if a request comes late?"
     if new.first != old.first:
         question = "does it keep all entries after the snapshot?"
-    return WrongStep(
+    return wrong_step(
         "removes an entry",
         f"at {change.time:.3f} s {server} removed entry {index} of term {old.term(index)!r}, {whose}",
         question,
@@ -92,7 +93,7 @@ def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Wrong
     )
 
 
-def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> WrongStep | None:
+def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
     """Figure 13, rules 6 and 7: the entries after a snapshot stay only if the log has the snapshot's last entry."""
     for call in server.requests_in(edit.step) if new.first > old.first else ():
         index, term = call.args.lastincludedindex, call.args.lastincludedterm
@@ -102,14 +103,14 @@ def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log)
             continue  # the item may only stand for the snapshot
         conflicts = old.term(index) != term and (index, term) in {(e.index, e.term) for e in server.history.accepted}
         if conflicts and (server.completed(server.log, edit.change) or new).term(old.last) == old.term(old.last):
-            return WrongStep(
+            return wrong_step(
                 "keeps a conflict",
                 f"at {edit.change.time:.3f} s {server} installed a snapshot that ends with entry {index} of term "
                 f"{term}, and kept its log from its own entry {index} of term {old.term(index)!r} on (Figure 13)",
                 "does it discard its whole log if the terms differ?",
                 event=server.event_before(edit.changes[0]),
                 change=edit.changes[0],
-                shows_condition=True,
+                context=server.state.with_reason(edit.changes[0], edit.changes[0].time),
             )
     return None
 

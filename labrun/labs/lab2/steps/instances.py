@@ -12,6 +12,7 @@ from typing import Any, NamedTuple, TypeVar
 from labrun.labs.lab2.model.cluster import PAPER_KINDS, RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.model.message_fields import AS_IN_THE_PAPER
+from labrun.labs.lab2.places import Places
 from labrun.labs.lab2.variables import Variables
 from labwatch import journal as j
 from labwatch.findings.state_index import MAX_STEP, StateIndex, Step
@@ -120,6 +121,10 @@ class Instance:
 
     def __str__(self) -> str:
         return f"server {self.me}"
+
+    @functools.cached_property
+    def places(self) -> Places:
+        return Places(self.state.source.pieces[0], self.variables, self.history)
 
     @functools.cached_property
     def steps(self) -> list[Step[RaftCall]]:

@@ -8,13 +8,14 @@ from collections.abc import Iterator
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.steps.instances import Instance
-from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labrun.labs.lab2.steps.wrong_step import wrong_step
 from labwatch import journal as j
+from labwatch.findings.finding import Finding
 from labwatch.findings.track import Edit, by_key
 from labwatch.state.values import Value
 
 
-def match_is_acknowledged(server: Instance) -> Iterator[WrongStep]:
+def match_is_acknowledged(server: Instance) -> Iterator[Finding]:
     """A leader counts at most what a follower has acknowledged in this term.
 
     A committed index is harmless, so a leader may begin with one. It may reset an item until it first calls that peer.
@@ -36,7 +37,7 @@ def match_is_acknowledged(server: Instance) -> Iterator[WrongStep]:
                 yield from _check_edit(server, peer, term, edit)
 
 
-def _check_start(server: Instance, peer: int, term: int, sent: j.Sent) -> Iterator[WrongStep]:
+def _check_start(server: Instance, peer: int, term: int, sent: j.Sent) -> Iterator[Finding]:
     index = by_key(server.match.at(sent)).get(peer)
     if type(index) is not int or index <= may_know_of(server, peer, term, sent):
         return
@@ -49,7 +50,7 @@ def _check_start(server: Instance, peer: int, term: int, sent: j.Sent) -> Iterat
     won = server.role.last_change(sent) if set_in < term else edit.change
     source = f", from term {set_in}" if set_in < term else ""
     value = server.match_numbering.to_value
-    yield WrongStep(
+    yield wrong_step(
         "matchIndex not reset",
         f"{server} began to lead term {term} at {time_of(sent)} with matchIndex {value(index)} for server "
         f"{peer}{source}",
@@ -81,7 +82,7 @@ def _has_reset(server: Instance) -> bool:
     return any(state.source.has_run(line) and line.location not in usual_locations for line in writers)
 
 
-def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> Iterator[WrongStep]:
+def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> Iterator[Finding]:
     index = by_key(edit.after)[peer]  # without a lock, a step may begin in an earlier term, so its last change counts
     change = next(c for c in reversed(edit.changes) if by_key(server.match.before(c)).get(peer) != index)
     event = server.event_before(change)
@@ -94,7 +95,7 @@ def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> It
         question = f"the reply belongs to a request of term {call.term}; are such replies dropped?"
     acknowledged = max(acknowledged_by(server, peer, term, event), default=0)
     value = server.match_numbering.to_value
-    yield WrongStep(
+    yield wrong_step(
         "matchIndex too high",
         f"{server} set matchIndex of server {peer} to {value(index)} at {change.time:.3f} s, but had its "
         f"acknowledgement only up to {value(acknowledged)} in term {term}",

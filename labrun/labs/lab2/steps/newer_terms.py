@@ -8,9 +8,9 @@ from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Exchange, Instance
-from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labrun.labs.lab2.steps.wrong_step import wrong_step
 from labwatch import journal as j
-from labwatch.findings.finding import STRICT
+from labwatch.findings.finding import STRICT, Finding
 from labwatch.state.recording import Change, Decision
 
 LEADS_ON = "leads on in a newer term"
@@ -19,7 +19,7 @@ REACTION_TIME = 0.3  # s after which a server that has not adopted a term has ig
 MIN_LEASE = 1.5  # s for which any server may ignore candidates, however short its election timeout is
 
 
-def leader_steps_down(server: Instance) -> Iterator[WrongStep]:
+def leader_steps_down(server: Instance) -> Iterator[Finding]:
     """A server acts as leader of a term that it has only learned from another server."""
     for term, sent in server.led.items():
         adopted = next((edit.change for edit in server.term.edits if edit.after == term), None)
@@ -34,11 +34,11 @@ def leader_steps_down(server: Instance) -> Iterator[WrongStep]:
         if server.roles and server.role.after(step.changes[-1]) != server.role.before(step.changes[0]):
             question = "does it check its role before each request, under the lock?"
             context = [adopted, server.role.last_change(sent)]
-            yield WrongStep(LEADS_ON, said, question, event=sent, line=server.line_of(sent), context=context)
+            yield wrong_step(LEADS_ON, said, question, event=sent, line=server.line_of(sent), context=context)
         else:
             question = "does it become a follower whenever it adopts a term?"
             event, context = server.event_before(adopted), [server.role.last_change(sent)]
-            yield WrongStep(LEADS_ON, said, question, event=event, change=adopted, context=context)
+            yield wrong_step(LEADS_ON, said, question, event=event, change=adopted, context=context)
 
 
 def _has_learned(server: Instance, term: int, change: Change) -> bool:
@@ -48,7 +48,7 @@ def _has_learned(server: Instance, term: int, change: Change) -> bool:
     return any(event and event.number <= change.origin.event for event in arrivals)
 
 
-def term_of_request_is_adopted(server: Instance) -> Iterator[WrongStep]:
+def term_of_request_is_adopted(server: Instance) -> Iterator[Finding]:
     """A handler may leave it to another thread to adopt the term, unless it grants a vote or accepts entries."""
     for exchange in server.handled:
         call, began, ended = exchange
@@ -58,7 +58,7 @@ def term_of_request_is_adopted(server: Instance) -> Iterator[WrongStep]:
         obeys = exchange.is_accepted and (call.asks_for_vote or bool(call.entries))
         if obeys or (_is_seen(server, exchange) and _stays_below(server, call.term, ended.time + REACTION_TIME)):
             remark = "" if obeys else f" ({STRICT})"
-            yield WrongStep(
+            yield wrong_step(
                 "ignores a newer term",
                 f"{server} stayed in term {term} after {call.sent.method_name} of term {call.term} at "
                 f"{time_of(began)}{remark}",
@@ -100,7 +100,7 @@ def _stays_below(server: Instance, term: int, until: float) -> bool:
     return until < server.end and server.term.at_time(until) < term
 
 
-def term_of_reply_is_adopted(server: Instance) -> Iterator[WrongStep]:
+def term_of_reply_is_adopted(server: Instance) -> Iterator[Finding]:
     """A server may put a reply aside, or drop the reply to a request from an earlier term or role.
 
     So a reply counts only if its thread has acted on it, or has tested the term or role and nothing has followed.
@@ -114,7 +114,7 @@ def term_of_reply_is_adopted(server: Instance) -> Iterator[WrongStep]:
         change, decision = _reaction_to(server, call), _test_after(server, arrival)
         is_lasting = _stays_below(server, call.reply_term, arrival.time + REACTION_TIME)
         if change or (decision and is_lasting):
-            yield WrongStep(
+            yield wrong_step(
                 "ignores a newer term",
                 f"{server} stayed in term {call.term} after a reply of term {call.reply_term} at {time_of(arrival)} "
                 f"({STRICT})",
@@ -122,7 +122,7 @@ def term_of_reply_is_adopted(server: Instance) -> Iterator[WrongStep]:
                 event=arrival,
                 change=change,
                 decision=decision,
-                ignored_reply=call.kind if call.kind in HANDLERS else "",
+                places=server.places.after_call(call.kind)[1:] if call.kind in HANDLERS else (),
                 certainty="proved" if change else "warning",
                 has_effect=is_lasting,
             )

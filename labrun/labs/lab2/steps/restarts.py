@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from typing import TypeVar
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.places import Places
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Log
-from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labrun.labs.lab2.steps.wrong_step import wrong_step
 from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
+from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import MAX_STEP
 from labwatch.findings.track import Track
 from labwatch.source import Line
@@ -24,7 +24,7 @@ T = TypeVar("T")
 KINDS = {"term": "term not restored", "vote": "vote not restored", "log": "log not restored"}
 
 
-def state_is_restored(server: Instance) -> Iterator[WrongStep]:
+def state_is_restored(server: Instance) -> Iterator[Finding]:
     """A server may restart in a later term, or with a vote for itself, which keeps it from voting again."""
     old = server.predecessor
     saved = _last_save(old) if old else None
@@ -39,7 +39,7 @@ def state_is_restored(server: Instance) -> Iterator[WrongStep]:
     yield from _check_log(server, old, saved)
 
 
-def _check_log(server: Instance, old: Instance, saved: j.Saved) -> Iterator[WrongStep]:
+def _check_log(server: Instance, old: Instance, saved: j.Saved) -> Iterator[Finding]:
     log, at_save, at_crash = _saved(old, old.log, saved), old.log.at(saved), old.log.at_time(old.crash)
     logs = [each for each in _restored(server, server.log) if each]
     if not (log and at_save and at_crash and server.log.first):
@@ -68,7 +68,7 @@ def _other_command(server: Instance, one: Log, other: Log) -> int | None:
     return None
 
 
-def _check_vote(server: Instance, old: Instance, saved: j.Saved, term: int) -> Iterator[WrongStep]:
+def _check_vote(server: Instance, old: Instance, saved: j.Saved, term: int) -> Iterator[Finding]:
     vote, votes = _saved(old, old.vote, saved), _restored(server, server.vote)
     has_voted = any(call.term == term for call, _, _ in old.grants) or term in old.led
     no_vote = [other.vote.first for other in server.others if other.owner.incarnation == 1]
@@ -78,7 +78,7 @@ def _check_vote(server: Instance, old: Instance, saved: j.Saved, term: int) -> I
         yield _forgotten("vote", server, old, saved, "without a vote", before, has_effect=has_effect)
 
 
-def snapshot_is_restored(server: Instance) -> Iterator[WrongStep]:
+def snapshot_is_restored(server: Instance) -> Iterator[Finding]:
     """A field with a copy of the snapshot may stay empty, until the server sends or saves that copy."""
     old = server.predecessor
     saved = _last_save(old) if old else None
@@ -91,7 +91,7 @@ def snapshot_is_restored(server: Instance) -> Iterator[WrongStep]:
             uses.append((call.sent, "sent"))
     for event, act in uses:
         if not any(server.snapshot.until(event)):
-            yield WrongStep(
+            yield wrong_step(
                 "snapshot not restored",
                 f"{server} had saved a snapshot of {saved.snapshot} bytes, restarted at {time_of(_start(server))}, "
                 f"and {act} an empty one at {time_of(event)}",
@@ -105,7 +105,7 @@ def snapshot_is_restored(server: Instance) -> Iterator[WrongStep]:
 
 def _forgotten(
     name: Name, server: Instance, old: Instance, saved: j.Saved, after: str, before: str, *, has_effect: bool = True
-) -> WrongStep:
+) -> Finding:
     state, start, readers = server.state, _start(server), _readers(server)
     made, last = getattr(server, name).made, getattr(old, name).last_change(saved)
     said = f"{server} restarted at {time_of(start)} {after}, but {before} at its last Save"
@@ -117,9 +117,11 @@ def _forgotten(
     ]
     kind, question = KINDS[name], f"does the Save contain the {name}, and does Make restore it, in the same order?"
     change, line = made, state.source.head("Make")
+    lines = []
     if not any(map(state.source.has_run, readers)):
         kind, question, change = "nothing restored", "does Make call ReadRaftState of its persister?", None
-        if reason := readers and Places(state.source, server.variables, server.history).why_uncalled(readers):
+        if readers and (reason := server.places.why_uncalled(readers)):
+            lines = [readers[0], *reason.lines]
             question = f"Make does not reach {readers[0]}, which reads the saved state, because {reason}"
     elif made and made.old is ABSENT:  # no line has replaced the constructor's value
         idle = next(state.unchanged(server.owner, made.variable, start.time, start.time + MAX_STEP), None)
@@ -127,7 +129,7 @@ def _forgotten(
         if idle and idle.stack and idle.stack[0].location in writers:
             change, line = None, idle.stack[0]
         context.append(idle)
-    return WrongStep(
+    return wrong_step(
         kind,
         said,
         question,
@@ -136,6 +138,7 @@ def _forgotten(
         line=line,
         context=context,
         places=readers,
+        lines=lines,
         has_effect=has_effect,
     )
 

@@ -9,9 +9,9 @@ from typing import Any, TypeVar
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Log
 from labrun.labs.lab2.steps.match_index import acknowledged_by
-from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labrun.labs.lab2.steps.wrong_step import wrong_step
 from labwatch import journal as j
-from labwatch.findings.finding import Certainty
+from labwatch.findings.finding import Certainty, Finding
 from labwatch.findings.state_index import MAX_STEP
 from labwatch.findings.track import Track
 from labwatch.state.recording import Change
@@ -19,7 +19,7 @@ from labwatch.state.recording import Change
 T = TypeVar("T")
 
 
-def vote_is_saved(server: Instance) -> Iterator[WrongStep]:
+def vote_is_saved(server: Instance) -> Iterator[Finding]:
     """A candidate may ask for votes while it saves its own one, but it must have saved that before it leads."""
     if all(_follows_a_save(each, c) for each in server.others for c in each.vote.changes):
         return  # a single line tells nothing, because a voter has usually just saved the new term
@@ -47,7 +47,7 @@ def vote_is_saved(server: Instance) -> Iterator[WrongStep]:
         yield _unsaved(kind, server, f"{act} in term {term}", event, change, certainty)
 
 
-def entries_are_saved(server: Instance) -> Iterator[WrongStep]:
+def entries_are_saved(server: Instance) -> Iterator[Finding]:
     """A follower saves entries before it acknowledges them, and a leader before it counts its own copy.
 
     If a reply has fields of unknown meaning, only a commit shows that the leader took it for an acknowledgement.
@@ -89,7 +89,7 @@ def _may_have_saved(server: Instance, index: int, log: Log, event: j.Event) -> b
     return saved is None or saved.has(index, log)
 
 
-def term_is_saved(server: Instance) -> Iterator[WrongStep]:
+def term_is_saved(server: Instance) -> Iterator[Finding]:
     """A handler saves the term that it adopts before it replies. Only a vote or entries make this unsafe."""
     for exchange in server.handled:
         call, _, ended = exchange
@@ -110,11 +110,11 @@ def _unsaved_term(server: Instance, term: int, event: j.Event) -> Change | None:
 
 def _unsaved(
     kind: str, server: Instance, act: str, event: j.Event, change: Change | None, certainty: Certainty = "proved"
-) -> WrongStep:
+) -> Finding:
     is_lost = server.crash <= server.end and not _saves_after(server, event, server.end)
     crash = f", and its crash at {server.crash:.3f} s lost the change" if is_lost else ""
     field = ".".join(change.variable) if change else "its state"
-    return WrongStep(
+    return wrong_step(
         kind,
         f"{server} {act} at {time_of(event)} with no Save since it changed {field}{crash} (Figure 2, State)",
         event=event,

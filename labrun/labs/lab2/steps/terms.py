@@ -7,22 +7,22 @@ from collections.abc import Iterator
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance
-from labrun.labs.lab2.steps.wrong_step import WrongStep
+from labrun.labs.lab2.steps.wrong_step import wrong_step
 from labwatch import journal as j
-from labwatch.findings.finding import STRICT
+from labwatch.findings.finding import STRICT, Finding
 from labwatch.findings.state_index import MAX_STEP, Step, concerns
 from labwatch.state.recording import Change
 from labwatch.state.values import PRESENT, Value
 
 
-def term_never_decreases(server: Instance) -> Iterator[WrongStep]:
+def term_never_decreases(server: Instance) -> Iterator[Finding]:
     """Figure 2, State: currentTerm "increases monotonically". A server may take back a term that no message has."""
     for edit in server.term.edits:
         event = server.event_before(edit.change)
         if edit.after < edit.before and any(
             _shows_term_above(c, edit.after, event) for c in server.history.calls.values()
         ):
-            yield WrongStep(
+            yield wrong_step(
                 "term decreases",
                 f"{server} went back from term {edit.before} to term {edit.after} at {edit.change.time:.3f} s "
                 "(Figure 2: currentTerm increases monotonically)",
@@ -35,7 +35,7 @@ def _shows_term_above(call: RaftCall, term: int, event: j.Event) -> bool:
     return call.kind != "other" and call.term > term and call.sent.number <= event.number
 
 
-def vote_is_constant(server: Instance) -> Iterator[WrongStep]:
+def vote_is_constant(server: Instance) -> Iterator[Finding]:
     """Figure 2, State: votedFor is the "candidateId that received vote in current term".
 
     It is safe to note the term's leader instead, or for a candidate that never leads to withdraw its own vote.
@@ -51,7 +51,7 @@ def vote_is_constant(server: Instance) -> Iterator[WrongStep]:
         given = next((at for vote, at in votes if vote == edit.before and at.number <= event.number), None)
         is_for_leader = type(edit.after) is int and server.history.may_have_won(edit.after, term, event)
         if given and not is_for_leader:
-            yield WrongStep(
+            yield wrong_step(
                 "vote changes",
                 f"{server} voted for server {edit.before!r} in term {term}, and at {edit.change.time:.3f} s changed "
                 "its vote in that term",
@@ -63,7 +63,7 @@ def vote_is_constant(server: Instance) -> Iterator[WrongStep]:
             )
 
 
-def older_request_changes_nothing(server: Instance) -> Iterator[WrongStep]:
+def older_request_changes_nothing(server: Instance) -> Iterator[Finding]:
     """Figures 2 and 13, rule 1 of each RPC: "Reply false if term < currentTerm"."""
     tracks = (server.term, server.log, server.vote, server.role, server.commit)
     for edit in (edit for track in tracks for edit in track.edits):
@@ -72,7 +72,7 @@ def older_request_changes_nothing(server: Instance) -> Iterator[WrongStep]:
             # Even an old leader's snapshot has only committed entries.
             is_safe = call.kind == "install" and server.term.after(edit.step.changes[-1]) >= term
             remark = f" (Figure 13, rule 1; {STRICT})" if is_safe else ""
-            yield WrongStep(
+            yield wrong_step(
                 "obeys an older term",
                 f"{server} was in term {term}, and at {time_of(call.began)} {call.sent.method_name} of term "
                 f"{call.term} changed its {edit.changes[0].field}{remark}",
@@ -83,7 +83,7 @@ def older_request_changes_nothing(server: Instance) -> Iterator[WrongStep]:
             )
 
 
-def older_vote_does_not_count(server: Instance) -> Iterator[WrongStep]:
+def older_vote_does_not_count(server: Instance) -> Iterator[Finding]:
     """Section 5.2: a candidate needs votes "for the same term"."""
     for step in server.steps:
         call, first = step.answered, step.changes[0]
@@ -93,7 +93,7 @@ def older_vote_does_not_count(server: Instance) -> Iterator[WrongStep]:
         is_reaction = first.time < call.delivered.time + SETTLING_TIME and term == server.term.after(step.changes[-1])
         is_candidate = server.role.before(first) == server.roles.candidate
         if call.term < term and is_reaction and is_candidate and (change := _counting_in(server, step)):
-            yield WrongStep(
+            yield wrong_step(
                 "counts an older vote",
                 f"{server} was a candidate in term {term}, and at {first.time:.3f} s counted a vote for term "
                 f"{call.term}",
@@ -116,7 +116,7 @@ def _counting_in(server: Instance, step: Step[RaftCall]) -> Change | None:
     return next((change for change in roles if server.roles and change.new == server.roles.leader), None)
 
 
-def voter_is_no_candidate(server: Instance) -> Iterator[WrongStep]:
+def voter_is_no_candidate(server: Instance) -> Iterator[Finding]:
     """Figure 2, Candidates: "Vote for self". A candidate that votes for a rival must no longer count its own vote.
 
     The count may be a local variable, so this is only a warning. A candidate that asks itself counts only replies.
@@ -134,7 +134,7 @@ def voter_is_no_candidate(server: Instance) -> Iterator[WrongStep]:
         recounts = any(step.of(server.variables["votes"]) for step in server.steps if call in server.requests_in(step))
         stays = server.term.at(ended) == call.term and server.role.at(ended) == server.roles.candidate
         if stays and not recounts:
-            yield WrongStep(
+            yield wrong_step(
                 "candidate votes for a rival",
                 f"{server} voted for server {call.sent.server} at {time_of(ended)}, and stayed a candidate in term "
                 f"{call.term} (Figure 2, Candidates: vote for self)",
@@ -152,7 +152,7 @@ def _followers_look_like(server: Instance, role: Value) -> bool:
     return any(other.role.first == role for other in server.others)
 
 
-def candidate_yields(server: Instance) -> Iterator[WrongStep]:
+def candidate_yields(server: Instance) -> Iterator[Finding]:
     """Figure 2, Candidates: "If AppendEntries RPC received from new leader: convert to follower"."""
     if server.roles is None or _followers_look_like(server, server.roles.candidate):
         return
@@ -165,7 +165,7 @@ def candidate_yields(server: Instance) -> Iterator[WrongStep]:
         is_candidate = server.role.at(ended) == server.roles.candidate and not has_changed
         if is_seen and is_candidate and server.term.at_time(ended.time + MAX_STEP) == call.term:
             role, decisions = server.variables["role"], server.state.decisions_in_handler(call)
-            yield WrongStep(
+            yield wrong_step(
                 "stays a candidate",
                 f"{server} stayed a candidate in term {call.term} after AppendEntries from that term's leader at "
                 f"{time_of(began)} (Figure 2, Candidates: convert to follower; {STRICT})",

@@ -1,40 +1,53 @@
-"""A step that breaks an invariant."""
+"""Make the finding of a step that breaks an invariant."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import KW_ONLY, dataclass
+from collections.abc import Iterable, Sequence
 
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import Certainty
+from labwatch.findings.finding import WRONG_STEP, Certainty, Finding
 from labwatch.source import Line
 from labwatch.state.recording import Change, Decision
 
 
-@dataclass(frozen=True, eq=False)
-class WrongStep:
-    """A wrong change, or the lack of a change."""
+def wrong_step(
+    kind: str,
+    observation: str,
+    question: str = "",
+    *,
+    event: j.Event,
+    change: Change | None = None,
+    decision: Decision | None = None,
+    line: Line | None = None,
+    context: Iterable[Change | j.Saved | Fact | None] = (),
+    places: Sequence[Line | None] = (),
+    lines: Sequence[Line] = (),
+    certainty: Certainty = "proved",
+    has_effect: bool = True,
+) -> Finding:
+    """Return the finding of a wrong change, or of the lack of a change.
 
-    kind: str
-    observation: str
-    question: str = ""
-    _: KW_ONLY
-    event: j.Event  # the last one before the step, or the one that shows that the step was wrong
-    change: Change | None = None  # to blame
-    shows_condition: bool = False  # whether the condition that has allowed the change is the likely mistake
-    decision: Decision | None = None  # to blame, if nothing has changed
-    line: Line | None = None  # to blame, if there is neither
-    context: Sequence[Change | j.Saved | Fact | None] = ()  # worth showing with the step
-    places: Sequence[Line | None] = ()  # further functions to look at
-    ignored_reply: str = ""  # its kind of RPC; the functions that get its term are worth a look, too
-    certainty: Certainty = "proved"
-    has_effect: bool = True  # whether the run went on in a way that lets the step explain a failure
-
-    @property
-    def stack(self) -> tuple[Line, ...]:
-        """The blamed line and its callers."""
-        if self.change and self.change.origin.stack:
-            return self.change.origin.stack
-        line = self.decision.line if self.decision else self.line
-        return (line,) if line else ()
+    `event` is the last one before the step, or the one that shows that the step was wrong. The finding blames the line
+    of `change`, or else that of `decision`, or else `line`. `context` is worth showing with the step.
+    """
+    stack = change.origin.stack if change else ()
+    stack = stack or tuple(filter(None, [decision.line if decision else line]))
+    server = j.name_of(event.server) if isinstance(event, j.OfServer) else None
+    step = change or decision or Fact(event.time, server, kind, stack)
+    named = [each for each in stack if not each.function.startswith("<")] or stack  # such as <listcomp>
+    return Finding(
+        observation,
+        question,
+        kind=kind,
+        family=WRONG_STEP,
+        certainty=certainty,
+        has_effect=has_effect,
+        events=[event],
+        servers=[step.owner.server] if isinstance(step, Change | Decision) else (),
+        times=[step.time],
+        blamed=named[0] if named else None,
+        lines=lines,
+        places=[*named[:2], *places],
+        recorded=[step, *(each for each in context if each and each is not step)],
+    )

@@ -36,6 +36,7 @@ def changed_command(service: ServiceIndex) -> Iterator[Finding]:
                     "does the service change a command that has come out of applyCh, which Raft's log also contains?",
                     places=service.places.applying(),
                     facts=[fact for found in islice(changed_in_log(service.trial), 1) for fact in found.facts],
+                    servers=[first.server, applied.server],
                 )
 
 
@@ -60,6 +61,8 @@ def changed_in_log(trial: TrialIndex) -> Iterator[Finding]:
             certainty="warning",
             blamed=line,
             facts=list(state.facts([change, *islice(same, 1)])),
+            servers=[owner.server],
+            times=[change.time],
         )
 
 

@@ -102,11 +102,14 @@ def saved_data_grows(service: ServiceIndex) -> Iterator[Finding]:
             yield Finding(
                 f"the service of server {server} called Snapshot at {time_of(made[0])}: -1 means no snapshots at all",
                 places=service.places.trimming(),
+                servers=[server],
+                times=[made[0].time],
             )
         elif made and made[-1].size > 2 * made[0].size:
             yield Finding(
                 f"the snapshots of server {server} grew from {made[0].size} to {made[-1].size} bytes",
                 "does the service keep something for each operation, and not only for the last one of each clerk?",
+                servers=[server],
             )
 
 
@@ -123,4 +126,6 @@ def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[Finding]:
             f"{said}, and its service did not call Snapshot for {len(applied)} applied entries",
             "does every server compare RaftStateSize() with maxraftstate after each entry?",
             places=service.places.trimming(),
+            servers=[server],
+            times=[full.time],
         )

@@ -69,7 +69,8 @@ def contradicted_get(service: ServiceIndex) -> Iterator[Finding]:
     }
     if service.shows_operations():
         for explain, kind in explanations.items():
-            yield from (replace(found, kind=found.kind or kind) for found in explain(service, contradiction))
+            for found in explain(service, contradiction):
+                yield during(replace(found, kind=found.kind or kind), contradiction)
     harm = "was executed twice" if contradiction.kind == "repeated" else "has lost its effect"
     write = service.lost_write(contradiction) or contradiction.write
     if contradiction.kind == "repeated" or service.lost_write(contradiction):
@@ -78,6 +79,13 @@ def contradicted_get(service: ServiceIndex) -> Iterator[Finding]:
         yield replace(_repetition_has_passed(service, contradiction, f"{write.as_call} {harm}"), kind="executed twice")
     if not service.has_failed_with(contradiction):
         yield Finding(str(contradiction))
+
+
+def during(finding: Finding, contradiction: Contradiction) -> Finding:
+    """Give a finding the period from the write to the Get that contradicts it, unless it has another one."""
+    if finding.times:
+        return finding
+    return replace(finding, times=[contradiction.write.called, contradiction.get.returned])
 
 
 def executed_twice(service: ServiceIndex, contradiction: Contradiction) -> Iterator[Finding]:

@@ -135,4 +135,6 @@ def _describe_loss(
         kind="lost in a snapshot",
         places=service.places.first_readers("Encode", "dumps", "Decode", "loads"),
         facts=list(state.facts(assignments[-1:])),
+        servers=[restored.owner.server],
+        times=[restored.time],
     )

@@ -6,7 +6,6 @@ import ast
 import functools
 import math
 from collections.abc import Iterator
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from labrpc.harness.wording import counted, describe_fields, named_servers, time_of
@@ -61,7 +60,7 @@ class Hang:
 
 
 def in_the_raft(found: Finding) -> Finding:
-    return replace(found, observation=f"in the Raft: {found.observation}") if found.observation else found
+    return found.after("in the Raft")
 
 
 @detects("applyCh not read", STAGE)
@@ -75,8 +74,14 @@ def service_reads(hang: Hang) -> Iterator[Finding]:
         if server in blocked and since < hang.since:
             said = f"the service of server {server} has not read applyCh since {since:.3f} s, and its Raft waits for it"
             if reader and (reason := places.why_uncalled(reader[:1])):
-                yield Finding(f"{said}: {reason}")
-            yield Finding(said, "where does the thread that reads it wait, or has it ended?", places=reader)
+                yield Finding(f"{said}: {reason}", servers=[server], times=[since], lines=reason.lines)
+            yield Finding(
+                said,
+                "where does the thread that reads it wait, or has it ended?",
+                places=reader,
+                servers=[server],
+                times=[since],
+            )
         is_snapshot_last = known.applied_snapshots and known.applied_snapshots[-1] is known.messages[-1]
         if is_snapshot_last and (install := _unused_install(hang.service)):
             yield Finding(
@@ -84,6 +89,9 @@ def service_reads(hang: Hang) -> Iterator[Finding]:
                 f"calls its Raft's CondInstallSnapshot ({install})",
                 "should the service call it, or the Raft install a snapshot by itself?",
                 places=reader[:1],
+                servers=[server],
+                times=[since],
+                lines=[install],
             )
 
 
@@ -117,7 +125,9 @@ def handler_returns(hang: Hang) -> Iterator[Finding]:
             said += f", although entries up to {hang.phase.applied(call.server)} came out of applyCh"
             question = "is the handler woken, also for a repeated operation, or before it begins to wait?"
         places = [*hang.service.places.handler(call.method), *hang.service.places.applying()]
-        yield Finding(said, question, places=places, facts=hang.facts)
+        yield Finding(
+            said, question, servers=[call.server], times=[call.sent], lines=[line], places=places, facts=hang.facts
+        )
 
 
 def _waiting_line(service: ServiceIndex, call: ClerkCall) -> Line | None:
@@ -160,7 +170,9 @@ def clerk_accepts_the_reply(hang: Hang) -> Iterator[Finding]:
             said += f"; its entry {applied.index} came out of its applyCh at {time_of(applied)}"
             question = "is the handler told of the entry, also of a repeated one, and does the clerk accept its reply?"
             places += hang.service.places.applying()
-        yield Finding(said, question, places=places, facts=hang.facts)
+        yield Finding(
+            said, question, servers=[call.server], times=[call.sent, call.ended], places=places, facts=hang.facts
+        )
 
 
 OF_SERVERS = [service_reads, raft_works, handler_returns]

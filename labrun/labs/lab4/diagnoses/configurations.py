@@ -41,17 +41,18 @@ def wrong_configuration(trial: ShardedTrial) -> Iterator[Finding]:
     made = _MadeConfigurations(trial)
     history = trial.evidence.harness.controller_history
     found = [*violations(history), *wrong_changes(made.configs, history)]
+    reported = getattr(trial.evidence.harness, "violation", None)
     if trial.shard_groups:  # a controller that moves too many shards gives no Get a wrong result
-        found = [violation for violation in found if violation.message in error.text]
+        found = [violation for violation in found if violation == reported]
     if not found:
         return
     rejected = getattr(trial.evidence.harness, "rejected", ())
     numbers = {config.Num for config in rejected}
     violation = min(found, key=lambda each: each.subject == "moves" and each.number not in numbers)
-    observation = violation.message
-    if violation.facts not in error.text:
-        observation += f": {_without_repetition(violation.facts, rejected)}"
-    yield _with_code(Finding(observation, QUESTIONS[violation.subject]), violation, made, trial)
+    finding = Finding(violation.message, QUESTIONS[violation.subject])
+    if violation != reported:  # otherwise the failure's message has the facts
+        finding = replace(finding, observation=_without_repetition(violation.facts, rejected)).after(violation.message)
+    yield _with_code(finding, violation, made, trial)
 
 
 def _without_repetition(facts: str, rejected: Sequence[Config]) -> str:
@@ -105,10 +106,13 @@ def _with_code(finding: Finding, violation: Violation, made: _MadeConfigurations
         observation = (
             f"{finding.observation}; the stored configurations have the numbers {listed(list(map(str, numbers)))}"
         )
-        return Finding(observation, "does each change make a copy with the next Num?", quoted=made.storing)
+        question = "does each change make a copy with the next Num?"
+        return replace(finding, observation=observation, question=question, quoted=made.storing)
     if violation.subject == "disagreement" and state and (change := made.overwritten.get(violation.number)):
         question = f"{change.origin.line} changed it later; does each new configuration copy Shards and Groups?"
-        return replace(finding, question=question, facts=[state.fact(change)], quoted=made.storing)
+        return replace(
+            finding, question=question, facts=[state.fact(change)], quoted=made.storing, lines=[change.origin.line]
+        )
     if violation.subject == "surplus" and state and (change := made.stored.get(violation.number)):
         return replace(finding, facts=list(itertools.islice(state.with_reason(change), 2)))
     if violation.subject in ("number", "surplus", "stale"):

@@ -106,6 +106,7 @@ def _shard_has_stopped(
             f"{moves[-1]}, and {arrival}, but that group still refuses the key",
             "does the group install the shard through its log, and then serve it?",
             facts=[*_after_arrival(state, owner, writes[-1], arrival), *of_owner.facts] if state else (),
+            times=[arrival.time],
         )
     if any("wronggroup" in plainly(str(fields_of(call.reply))) for call in of_owner.to_leader):
         yield Finding(
@@ -160,7 +161,7 @@ def _not_sent(trial: ShardedTrial, way: ShardWay, move: Move) -> Finding:
     if not sites and not way.calls_of():
         return Finding(f"{move}, and no group has called another: next, write an RPC that moves the data of a shard")
     if sites and (reason := move.new.service.places.why_uncalled(sites)):
-        return Finding(f"{move}, but {reason}")
+        return Finding(f"{move}, but {reason}", lines=reason.lines)
     since = calls[-1].sent.time if calls else move.time
     facts: list[Fact] = []
     for group in (move.new, move.old):
@@ -171,6 +172,7 @@ def _not_sent(trial: ShardedTrial, way: ShardWay, move: Move) -> Finding:
         "does each new leader retry the move until it is done, with the servers that the old owner had before it left?",
         places=sites[:1],
         facts=facts,
+        times=[since],
     )
 
 
@@ -187,6 +189,8 @@ def _still_calling(trial: ShardedTrial, observation: str, calls: list[Call]) -> 
         "is that answer right, and does the sender act on it?",
         places=[trial.source.head(sent.method_name)],
         facts=list(_decision_of_handler(trial.state, call)) if trial.state else (),
+        servers=[sent.server, sent.to],
+        times=[sent.time],
     )
 
 

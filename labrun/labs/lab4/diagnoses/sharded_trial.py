@@ -47,7 +47,7 @@ class GroupTrial(ServiceTrial):
     def has_saved_too_much(self) -> bool:
         """Whether the test has failed because of the size of this group's log or snapshot."""
         error = self.evidence.error
-        is_named = error is not None and f"in {self.name}" in error.text
+        is_named = error is not None and error.servers == tuple(self.numbers)
         return is_named and self.evidence.failure in ("log too large", "snapshot too large")
 
 

@@ -114,7 +114,9 @@ def leads_again(make_config: Callable[..., Config]) -> None:
         cfg.delays.drop_requests([leader, other], [follower])
         cfg.delays.hold_requests([follower], [leader, other])
         if not scenario.happens(lambda: cfg.delays.has_held or not scenario.leads(follower), 2):
-            cfg.fail(f"server {follower} leads, but sends no heartbeats", "it has sent nothing for 2 s")
+            cfg.fail(
+                f"server {follower} leads, but sends no heartbeats", "it has sent nothing for 2 s", servers=[follower]
+            )
 
 
 SCENARIOS = [

@@ -143,7 +143,11 @@ def long_way_back(make_config: Callable[..., Config]) -> None:
                 return
             scenario.wait_until("the leader stays in office", lambda: scenario.leads(leader), 0)
             cfg.delays.release()
-        cfg.fail("the leader has not repaired a follower's log within 10 s", f"server {follower} has applied nothing")
+        cfg.fail(
+            "the leader has not repaired a follower's log within 10 s",
+            f"server {follower} has applied nothing",
+            servers=[follower],
+        )
 
 
 SCENARIOS = [

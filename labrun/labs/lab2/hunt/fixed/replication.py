@@ -225,7 +225,9 @@ def steady_commands(make_config: Callable[..., Config]) -> None:
             scenario.start(leader, command)
             cfg.delays.release()
         cfg.fail(
-            "an accepted command was not applied within 2 s", f"server {leader} gave it index {index}, and still leads"
+            "an accepted command was not applied within 2 s",
+            f"server {leader} gave it index {index}, and still leads",
+            servers=[leader],
         )
 
 

@@ -12,7 +12,6 @@ import pytest
 from conftest import REPOSITORY
 from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.stacks.threads import AwaitedLock, Place, ThreadFacts, number_of
-from labrpc.harness.wording import servers_named_in
 from labrun.catalog.lab4 import CONTROLLER_LAB, SHARDED_LAB
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
@@ -283,4 +282,4 @@ def test_wrong_step_of_a_raft_in_one_group_has_the_numbers_of_the_trial(tmp_path
     (finding,) = findings_of(trial_of(tmp_path, "TestNewLeader", raft=raft))
     assert finding.kind == "vote changes"
     assert finding.text.startswith("in group 101 (servers 6 to 8): in the Raft: ")
-    assert set(servers_named_in(" ".join([finding.text, *finding.facts]))) <= {6, 7, 8}
+    assert set(re.findall(r"server (\d+)", " ".join([finding.text, *finding.facts]))) <= set("678")
