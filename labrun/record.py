@@ -3,6 +3,8 @@
 The process that runs a trial makes the record from the exception (`cause_of`, `message_of`). The terminal, reports,
 grades and the gallery read its fields. They never parse a message.
 
+A trial has one list of findings, `all_findings`. `with_findings` derives the public fields for each sort of finding.
+
 Records are stored as lines of JSON (`to_line`, `from_line`). A change of the schema that removes a field or changes its
 meaning increases SCHEMA.
 """
@@ -12,6 +14,7 @@ from __future__ import annotations
 import re
 import traceback
 import zlib
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, get_args
 
@@ -21,11 +24,14 @@ import pytest
 from labrun import released_names
 from labrun.excerpt import ShownCode
 from labrun.trial_id import Key
+from labrun.worded_finding import LAB_WARNING as LAB_WARNING  # a released name of this module
+from labrun.worded_finding import FoundBy, from_public_fields
+from labrun.worded_finding import WordedFinding as WordedFinding  # the same
 
 SCHEMA = 2
 MAX_FACTS = 20_000  # characters
 MAX_FILE_NAME = 100  # characters of a test's name
-LAB_WARNING = "warning: term changed"  # begins the lab's only warning
+MAX_WARNINGS = 10  # in each of a record's public fields
 
 Cause = Literal[
     "",  # the trial has passed
@@ -54,30 +60,6 @@ CAUSES: tuple[Cause, ...] = get_args(Cause)
 
 COSTLY: frozenset[Cause] = frozenset({"spin", "timeout", "memory"})
 """Causes of failures that take seconds or minutes of processor time."""
-
-
-@dataclass(frozen=True)
-class WordedFinding:
-    """A wrong step or a warning that --inspect has found. It changes no verdict, and costs no points."""
-
-    kind: str  # such as "vote changed"
-    certainty: Literal["proved", "warning"]
-    place: str  # the blamed line, such as "myraft.py:194", or ""
-    text: str
-    facts: tuple[str, ...] = ()
-    code: str = ""  # the blamed line, as "FILE:LINE | CODE"
-    has_effect: bool = False  # whether later trouble in the trial may follow from it
-    shown_code: ShownCode | None = None
-
-    @property
-    def key(self) -> tuple[str, str]:
-        """A value that is equal for all findings of one mistake."""
-        return self.kind, self.place
-
-    @property
-    def headline(self) -> str:
-        label = "wrong step" if self.certainty == "proved" else "warning"
-        return f"{label} at {self.place}: {self.text}" if self.place else f"{label}: {self.text}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -131,6 +113,7 @@ class Record:
     similar: Record | None = None  # after a failure on real threads: a trial in virtual time that fails in the same way
     situation: str = ""  # of the fixed scenario in which a hunt has found this
     cause_period: tuple[float, float] | None = None  # s; the times of the first and last event of the first cause
+    all_findings: tuple[WordedFinding, ...] = ()  # read them with `found_by`; the grader does not store them
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")
@@ -142,7 +125,32 @@ class Record:
     @property
     def printed_warnings(self) -> list[str]:
         """The lines with warnings: the lab's own, and those about the paper's rules and busy loops."""
-        return [line for line in map(str.strip, self.lines) if line.startswith("warning: ")]
+        printed = (each for each in self.found_by("test", "rules") if each.cost or each.found_by == "test")
+        return [f"warning: {finding.as_warning}" for finding in printed]
+
+    def found_by(self, *finders: FoundBy) -> list[WordedFinding]:
+        """Return the trial's findings from some sources, or all."""
+        findings = self.all_findings or from_public_fields(self)
+        return [finding for finding in findings if not finders or finding.found_by in finders]
+
+    def with_findings(self, findings: Iterable[WordedFinding]) -> Record:
+        """Return the record with another list of findings, and with the fields that follow from it."""
+        found = tuple(dict.fromkeys(findings))
+        causes = [finding for finding in found if finding.found_by == "diagnosis"]
+        broken = [finding for finding in found if finding.is_broken_rule]
+        warnings = [finding for finding in found if finding.cost == "points"][:MAX_WARNINGS]
+        remarks = [finding for finding in found if finding.cost == "no points"][:MAX_WARNINGS]
+        return self.changed(
+            all_findings=found,
+            causes=tuple(finding.text for finding in causes),
+            cause_period=next((finding.period for finding in causes if finding.kind), None),
+            broken=tuple(finding.text for finding in broken),
+            broken_rules=tuple(finding.kind for finding in broken),
+            warnings=tuple(finding.as_warning for finding in warnings),
+            warning_kinds=tuple(finding.kind for finding in warnings),
+            remarks=tuple(finding.as_warning for finding in remarks),
+            findings=tuple(finding for finding in found if finding.found_by == "inspection"),
+        )
 
     @property
     def key(self) -> Key:

@@ -124,7 +124,7 @@ def execute(
     except Exception as e:
         error, outcome = e, trial.outcome()
         cause, outcome.message = cause_of(e), message_of(e)
-        outcome.kind = cause, e.broken[0].rule if isinstance(e, PaperBroken) else without_numbers(outcome.message)
+        outcome.kind = cause, e.rule if isinstance(e, PaperBroken) else without_numbers(outcome.message)
         failed_in_background = trial.trial is not None and trial.trial.failure is not None
         if outcome.has_reached_check and cause == "lab" and not failed_in_background and not wait_for_calls:
             return execute(target, scenario, seed, wait_for_calls=True, depth=depth, activity=activity)

@@ -31,6 +31,7 @@ from labrun.known_failures.old_releases import OldFailures
 from labrun.known_failures.store import KnownFailure, SavedScenario, StoredSolution, digest, has_tried_enough
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of
+from labrun.worded_finding import warning_of
 from labsim import Unsupported
 
 __tracebackhide__ = True
@@ -228,11 +229,10 @@ class CheckHunt(HuntRunner):
             record = plain_failure(self.item, self.settings, outcome.kind[0], outcome.message)
         else:
             record = ItemRunner.record(self, self.error)
-        record = record.changed(
+        warnings = (warning_of(kind, text) for kind, text in outcome.warnings.items())
+        record = record.with_findings([*(each for each in record.all_findings if not each.cost), *warnings]).changed(
             seed=self.hunt.seed,
             repeat=self.command(saved),
             situation=self.situation(outcome),
-            warnings=tuple(outcome.warnings.values()),
-            warning_kinds=tuple(outcome.warnings),
         )
         self._worker.report_scenario(record, "\n  ".join([record.message, *self.details()]), saved)

@@ -40,6 +40,7 @@ from labrun.record import Record, cause_of, facts_of, message_of
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_trial import no_output
+from labrun.worded_finding import warning_of
 from labwatch.findings.explanation import Mistake
 
 __tracebackhide__ = True
@@ -169,13 +170,13 @@ class HuntRunner(ItemRunner):
     def _show_warnings(self, shrunk: Outcome) -> None:
         """Show the warnings of the shrunk scenario with its test, and then those of other kinds."""
         for kind, warning in shrunk.warnings.items():
-            self.warn(kind, warning)
+            self.warn(warning_of(kind, warning))
         self.print_line("  to see this again, save these lines as test_scenario.py, and run it with the same solution:")
         for line in self._as_test(shrunk).splitlines():
             self.print_line(line)
         for kind, warning in self.hunt.warnings.items():
             if kind not in shrunk.warnings:
-                self.warn(kind, f"in another scenario: {warning}")
+                self.warn(warning_of(kind, f"in another scenario: {warning}"))
 
     def _as_test(self, outcome: Outcome) -> str:
         marker = f"seed={outcome.seed}"
@@ -274,10 +275,8 @@ class HuntRunner(ItemRunner):
             )
         if self.hunt.scenarios or self.hunt.fixed:
             settings = replace(self.settings, hunt=Amount(scenarios=self.hunt.scenarios or 1))  # a time would vary
-            return record.changed(
+            return record.with_findings(each for each in record.all_findings if not each.is_broken_rule).changed(
                 repeat=repeat_command(self.item.config, settings, self.node),
                 unchecked=(*map(shown, self.target.habits.unchecked), *self.explained.uninspected),
-                broken=(),
-                broken_rules=(),
             )
         return record

@@ -26,10 +26,12 @@ from labrun.items.trial.explaining import Explaining
 from labrun.items.trial.judging import Judging
 from labrun.items.trial.lab_item import LabItem
 from labrun.layout.sections import code_of, rows_of
-from labrun.record import LAB_WARNING, Record
+from labrun.record import Record
+from labrun.trials.evidence import worded
 from labrun.trials.excerpts import with_explanation
 from labrun.watchers.refused_calls import debugger_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
+from labrun.worded_finding import printed_warning, warning_of
 
 __tracebackhide__ = True
 
@@ -44,7 +46,7 @@ class LabTestRunner(ItemRunner):
         super().__init__(item, self._lab_item.node, self._lab_item.settings)
         pytest_internals.hide_frames(item, is_library)
         pytest_internals.shorten_tracebacks(item)
-        self._judging = Judging(self._lab_item, self.print_line)
+        self._judging = Judging(self._lab_item, self._print_for_test)
         self.execution = self._judging.run
 
     @contextmanager
@@ -68,7 +70,7 @@ class LabTestRunner(ItemRunner):
             verdict = self._judging.judge()
         finally:
             self.execution = self._judging.run
-        has_lab_warning = any(line.strip().startswith(LAB_WARNING) for line in self.lines)
+        has_lab_warning = any(warning.kind for warning in self.warnings)
         self.explained = Explaining(self._lab_item, self.execution, verdict).explain(has_lab_warning=has_lab_warning)
         if verdict.error is None:
             self._warn_after_pass()
@@ -88,12 +90,17 @@ class LabTestRunner(ItemRunner):
         elif report.failed and call.excinfo and self._judging.subtest_error is None:
             self._judging.subtest_error = call.excinfo.value
 
+    def _print_for_test(self, line: str) -> None:
+        self.print_line(line)
+        if warning := printed_warning(line):
+            self.warnings.append(warning)
+
     def _warn_after_pass(self) -> None:
         run = self.execution
         if run.rules and self.settings.paper_rules != "off":
             self._warn_of_rules(run.rules)
         if run.findings.busy_loop:
-            self.warn("busy loop", shown(run.findings.busy_loop.message(run.source())))
+            self.warn(warning_of("busy loop", shown(run.findings.busy_loop.message(run.source()))))
         if self.explained.warning.causes:
             self.print_line(f"    likely cause: {self.explained.warning.causes[0]}")
             record = with_explanation(self.record(None), self.explained.warning, run)
@@ -104,15 +111,15 @@ class LabTestRunner(ItemRunner):
     def _warn_of_rules(self, rules: RuleCheck) -> None:
         facts = self.explained.facts_of_rule
         for broken in rules.broken:
-            self.warn(broken.rule, shown(f"the paper forbids this: {broken.message}"), counts=rules.counts(broken.rule))
+            self.warn(worded(broken, broken.observation, "rules"), counts=rules.counts(broken.kind))
             for fact in facts:
                 self.print_line(f"    {fact}")
             facts = ()  # they belong to the first rule
         if self.settings.paper:
             for hint in rules.hints:
                 self.print_line(f"  paper: hint: {hint}")
-        for kind, warning in rules.warnings.items():
-            self.warn(kind, warning, counts=rules.counts(kind))
+        for kind, warning in {each.kind: each for each in rules.findings if each.certainty == "warning"}.items():
+            self.warn(worded(warning, warning.with_kind, "rules"), counts=rules.counts(kind))
 
     def _keep_warnings(self, caught: Iterable[warnings.WarningMessage]) -> None:
         """Keep those of Python's warnings that belong in the record."""
@@ -120,9 +127,9 @@ class LabTestRunner(ItemRunner):
             category = warning.category.__name__
             # These cost no points: isolated servers never get the first, and a solution may undo the second.
             if category == "SwallowedExitWarning" or getattr(warning.message, "kind", "") == "changed":
-                self.remarks += {shown(str(warning.message))}.difference(self.remarks)
+                self.warnings.append(warning_of(category, shown(str(warning.message)), "python", counts=False))
             elif category in RECORDED_WARNINGS:
-                self.recorded_warnings[shown(f"{category}: {warning.message}")] = category
+                self.warnings.append(warning_of(category, shown(f"{category}: {warning.message}"), "python"))
 
 
 def _option_that_started(config: pytest.Config) -> str:

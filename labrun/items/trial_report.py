@@ -29,7 +29,7 @@ from labrun.trials.tools import tools_of
 from labrun.trials.trial_run import RaceFound, TrialRun
 from labrun.version import digest_of
 from labrun.watchers.rule_check import PaperBroken
-from labwatch import Journal
+from labwatch import Broken, Journal
 from labwatch.views.step_log import shorten_log
 
 if TYPE_CHECKING:  # the views are imported where they are needed, because passing trials do without them
@@ -187,7 +187,7 @@ class TrialReport:
             "repeat": record.repeat,
             "broken": [
                 {"rule": broken.rule, "message": broken.message, "t": broken.time, "events": broken.events}
-                for broken in (self._rules.broken if self._rules else [])
+                for broken in map(Broken.of, self._rules.broken if self._rules else [])
             ],
             "races": [
                 {"summary": race.summary, "owner": race.owner, "t": race.time - origin, "report": str(race)}
@@ -240,7 +240,7 @@ class TrialReport:
         record, rules = self._record, self._rules
         if rules is None or not (self._settings.paper or rules.broken or rules.warnings):
             return []
-        return [*rules.lines(() if record.similar else record.causes), *rules.unchecked]
+        return [*rules.lines(() if record.similar else record.found_by("diagnosis")), *rules.unchecked]
 
     def _which_half_advice(self) -> str:
         """Mention --which-half if several pieces of the solution are the user's own."""

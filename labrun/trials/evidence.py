@@ -18,10 +18,12 @@ from labrpc.harness.stacks.threads import describe_exception, is_of_program
 from labrpc.harness.wording import shown
 from labrun import released_names
 from labrun.record import cause_of, message_of
+from labrun.worded_finding import FoundBy, WordedFinding
 from labsim.modules.time_shims import CLOCK_STARTS
 from labwatch import Journal
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.explanation import Explanation, Mistake, no_cause, no_facts
+from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
+from labwatch.findings.finding import Finding
 from labwatch.source import Complaint, Line, Raised, SelfDeadlock, Source
 
 if TYPE_CHECKING:
@@ -48,7 +50,7 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
         trial = examined_trial(run, seen, error)
         explanation = present(trial, run.tools.diagnostics().detectors)
     except Exception as e:
-        return Explanation(causes=(shown(no_cause(e)),))
+        return Explanation().with_first_cause(shown(no_cause(e)))
     if error is not None and cause_of(error) == "died":  # one line's exception is one mistake, whatever led to it
         line = trial.evidence.error.line
         explanation = replace(explanation, mistake=Mistake("exception", str(line)) if line else Mistake())
@@ -59,10 +61,26 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
     return replace(
         explanation,
         facts=shown_facts(explanation.facts, run.journal),
-        causes=tuple(map(shown, explanation.causes)),
+        found=tuple(Cause(found, shown(text), brief and shown(brief)) for found, text, brief in explanation.found),
         fact_code=tuple(map(shown, explanation.fact_code)),
         code=shown(explanation.code),
         mistake=Mistake(shown(explanation.mistake.kind), shown(explanation.mistake.place)),
+    )
+
+
+def worded(finding: Finding, text: str, found_by: FoundBy) -> WordedFinding:
+    """Return a finding for a record, without its facts and its code."""
+    lines = (finding.blamed, finding.quoted, *finding.lines, *finding.places)
+    return WordedFinding(
+        shown(finding.kind),
+        finding.certainty,
+        shown(str(finding.blamed or "")),
+        shown(text),
+        has_effect=finding.has_effect,
+        found_by=found_by,
+        servers=tuple(finding.servers),
+        period=finding.period,
+        lines=tuple(dict.fromkeys(shown(str(line)) for line in lines if line)),
     )
 
 

@@ -6,12 +6,13 @@ import ast
 import linecache
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from labrpc.harness.stacks.source_files import head_of, is_docstring
 from labrpc.harness.wording import one_line
 from labrun.excerpt import Excerpt, Note, ShownCode, Statement
-from labrun.trials.evidence import shown_facts
+from labrun.trials.evidence import shown_facts, worded
 
 if TYPE_CHECKING:
     from labrun.record import Record
@@ -34,13 +35,12 @@ def with_explanation(record: Record, explanation: Explanation, run: TrialRun) ->
     """Add the explanation of a trial to its record."""
     if explanation.leads and run.journal is not None:
         record = record.changed(shown_code=choose_code(explanation, run.source(), run.journal))
-    return record.changed(
+    causes = (replace(worded(found, text, "diagnosis"), brief=brief) for found, text, brief in explanation.found)
+    return record.with_findings([*causes, *record.all_findings]).changed(
         facts=explanation.facts,
         fact_ranks=explanation.fact_ranks,
         fact_code=explanation.fact_code,
-        causes=explanation.causes,
         code=explanation.code,
-        cause_period=explanation.period,
         mistake=str(explanation.mistake),
         mistake_kind=explanation.mistake.kind,
         mistake_place=explanation.mistake.place,

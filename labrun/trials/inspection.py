@@ -5,11 +5,12 @@ A mistake may take hundreds of trials to fail a test, but its wrong step is in t
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NamedTuple
 
 from labrpc.harness.wording import shown
 from labrun.record import WordedFinding
-from labrun.trials.evidence import examined_trial, has_facts, shown_facts
+from labrun.trials.evidence import examined_trial, has_facts, shown_facts, worded
 from labrun.trials.excerpts import choose_code
 from labrun.trials.trial_run import LabTest, TrialRun
 from labwatch.findings.examined_trial import AnyTrial
@@ -71,13 +72,9 @@ def _worded(finding: Finding, trial: AnyTrial) -> WordedFinding:
         facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
         leads=find_leads(finding, facts, trial),
     )
-    return WordedFinding(
-        finding.kind,
-        "proved" if finding.certainty == "proved" else "warning",
-        shown(str(finding.blamed or "")),
-        shown(word(finding, trial)),
-        explanation.facts,
-        shown(quote(finding.blamed, trial, str(finding.blamed))) if finding.blamed else "",
-        finding.has_effect,
-        choose_code(explanation, trial.evidence.source, journal),
+    return replace(
+        worded(finding, word(finding, trial), "inspection"),
+        facts=explanation.facts,
+        code=shown(quote(finding.blamed, trial, str(finding.blamed))) if finding.blamed else "",
+        shown_code=choose_code(explanation, trial.evidence.source, journal),
     )

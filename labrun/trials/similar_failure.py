@@ -19,7 +19,7 @@ SECONDS = 3.0  # of processor time, after which no further trial begins
 
 def symptom_of(error: BaseException) -> str:
     """Return a text that is equal for tests that fail in the same way."""
-    kind = error.broken[0].rule if isinstance(error, PaperBroken) else kind_of(error)
+    kind = error.rule if isinstance(error, PaperBroken) else kind_of(error)
     return f"{cause_of(error)}, {kind or without_numbers(message_of(error))}"
 
 

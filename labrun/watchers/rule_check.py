@@ -12,7 +12,8 @@ from typing import NamedTuple, get_args
 
 from labrpc.harness.wording import time_of
 from labrun.scoring import ExtendedRules
-from labwatch import Broken, Journal
+from labrun.worded_finding import WordedFinding
+from labwatch import Journal
 from labwatch.findings.finding import HINT, Finding
 from labwatch.groups import Rules, RulesOfGroups
 
@@ -24,9 +25,9 @@ class PaperBroken(Exception):
 
     cause = "paper"
 
-    def __init__(self, broken: list[Broken]) -> None:
-        super().__init__(broken[0].message)
-        self.broken = broken
+    def __init__(self, broken: Finding) -> None:
+        super().__init__(broken.observation)
+        self.rule = broken.kind
 
 
 class RuleSet(NamedTuple):
@@ -103,8 +104,8 @@ class RuleCheck:
         return tuple(sorted(proved & self._listed))
 
     @property
-    def broken(self) -> list[Broken]:
-        return [Broken.of(finding) for finding in self.findings if finding.certainty == "proved"]
+    def broken(self) -> list[Finding]:
+        return [finding for finding in self.findings if finding.certainty == "proved"]
 
     @property
     def warnings(self) -> dict[str, str]:
@@ -120,9 +121,9 @@ class RuleCheck:
         return rule not in self._forgiven and rule not in self.unscored
 
     @property
-    def failing(self) -> list[Broken]:
+    def failing(self) -> list[Finding]:
         """The broken rules that fail a trial with --paper."""
-        return [broken for broken in self.broken if self.counts(broken.rule)]
+        return [broken for broken in self.broken if self.counts(broken.kind)]
 
     @property
     def unchecked(self) -> list[str]:
@@ -132,9 +133,10 @@ class RuleCheck:
         reason = "not checked: the rest of the trial, because of an internal error; please report it"
         return [*self.monitor.unchecked, *(f"{reason}: {error!r}" for error in self._journal.failures)]
 
-    def lines(self, causes: Sequence[str] = ()) -> list[str]:
-        """Lines for the report: each broken rule, warnings and hints, unless one of the `causes` says the same."""
-        new = [finding for finding in self.findings if not any(finding.observation in cause for cause in causes)]
+    def lines(self, causes: Sequence[WordedFinding] = ()) -> list[str]:
+        """Lines for the report: each broken rule, warnings and hints, unless it is one of the likely `causes`."""
+        known = {(cause.kind, cause.period) for cause in causes}
+        new = [finding for finding in self.findings if (finding.kind, finding.period) not in known]
         return [
             *(f"broken: {f.observation} (at {time_of(f.events[-1])})" for f in new if f.certainty == "proved"),
             *(f"warning: {f.with_kind}" for f in new if f.certainty == "warning"),
@@ -148,4 +150,4 @@ class RuleCheck:
             error = self._journal.failures[0]
             raise RuntimeError("internal error in the paper's rules; please report it") from error
         if failing:
-            raise PaperBroken(failing)
+            raise PaperBroken(failing[0])

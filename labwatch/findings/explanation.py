@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import traceback
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
+
+from labwatch.findings.finding import Finding
 
 if TYPE_CHECKING:
     from labwatch.findings.leads import Lead
@@ -22,18 +24,40 @@ class Mistake:
         return f"{self.kind} at {self.place}" if self.place else self.kind
 
 
+class Cause(NamedTuple):
+    """A finding that a report shows, with its sentence."""
+
+    finding: Finding
+    text: str
+    brief: str | None = None  # without what the rest of the report says, if that differs
+
+    @classmethod
+    def of(cls, text: str) -> Cause:
+        """Return a cause that no detector has found, such as a busy machine."""
+        return cls(Finding(text), text)
+
+
 @dataclass(frozen=True)
 class Explanation:
     facts: tuple[str, ...] = ()  # in the order of time
-    causes: tuple[str, ...] = ()  # the most telling one first
-    kinds: tuple[str, ...] = ()  # of the causes
+    found: tuple[Cause, ...] = ()  # the most telling one first
     fact_ranks: tuple[int, ...] = ()  # for each fact: 0 for the most telling one, and so on
     fact_code: tuple[str, ...] = ()  # for each fact: its line as "LINE | CODE", or ""
     facts_with_line: tuple[str, ...] = ()  # a screen with code shows these only as notes
     code: str = ""  # the line that the main finding blames, as "FILE:LINE | CODE"
     leads: tuple[Lead, ...] = ()  # the lines to show
     mistake: Mistake = Mistake()
-    period: tuple[float, float] | None = None  # s; of the events behind the first cause
+
+    @property
+    def causes(self) -> tuple[str, ...]:
+        return tuple(cause.text for cause in self.found)
+
+    @property
+    def kinds(self) -> tuple[str, ...]:
+        return tuple(cause.finding.kind for cause in self.found if cause.finding.kind)
+
+    def with_first_cause(self, text: str) -> Explanation:
+        return replace(self, found=(Cause.of(text), *self.found)) if text else self
 
 
 def no_cause(error: Exception) -> str:

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from labrpc.harness.wording import one_line
 from labwatch.findings.examined_trial import AnyTrial
-from labwatch.findings.explanation import Explanation, Mistake, no_cause, no_facts
+from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
 from labwatch.findings.finding import Detector, Family, Finding
 from labwatch.findings.leads import find_leads
@@ -38,10 +38,10 @@ def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
     causes = []
     for finding in shown:
         try:
-            causes.append(word(finding, trial))
+            causes.append(Cause(finding, word(finding, trial), _without_message(finding, trial)))
         except Exception as e:
-            causes.append(no_cause(e))
-    return replace(explanation, causes=tuple(causes), kinds=tuple(finding.kind for finding in shown))
+            causes.append(Cause(finding, no_cause(e)))
+    return replace(explanation, found=tuple(causes))
 
 
 def _facts_and_code(findings: Sequence[Finding], causes: Sequence[Finding], trial: AnyTrial) -> Explanation:
@@ -61,7 +61,6 @@ def _facts_and_code(findings: Sequence[Finding], causes: Sequence[Finding], tria
         code=quote(line, trial, str(line)) if line else "",
         leads=find_leads(leading, ranked_facts, trial),
         mistake=_name_mistake(findings, trial),
-        period=causes[0].period if causes else None,
     )
 
 
@@ -133,6 +132,16 @@ def _run(detector: Detector[Trial], trial: Trial) -> Iterator[Finding]:
 
 def _has_happened(finding: Finding, trial: AnyTrial) -> bool:
     return finding.blamed is None or trial.evidence.source.has_run(finding.blamed)
+
+
+def _without_message(finding: Finding, trial: AnyTrial) -> str | None:
+    """Word the rest of a finding whose first phrases are the failure's message. Return None for any other finding."""
+    phrases = [*finding.preamble, finding.observation]
+    error = trial.evidence.error
+    if error is None or error.message not in phrases:
+        return None
+    rest = phrases[phrases.index(error.message) + 1 :]
+    return word(replace(finding, preamble=tuple(rest), observation=""), trial).removeprefix("; ")
 
 
 def word(finding: Finding, trial: AnyTrial) -> str:

@@ -64,15 +64,11 @@ def diagnose(run: TrialRun, error: BaseException, caught: Iterable[warnings.Warn
     """Return the facts and likely causes of a failure, from the evidence that the trial has by now."""
     run.check_rules()
     if isinstance(error, TooBusy):
-        return Explanation(causes=(run.findings.overload,))
+        return Explanation().with_first_cause(run.findings.overload)
     explanation = explain(run, caught, error)
     if loop := run.findings.busy_loop:
-        return _with_first_cause(explanation, shown(loop.message(run.source())))
+        return explanation.with_first_cause(shown(loop.message(run.source())))
     return explanation
-
-
-def _with_first_cause(explanation: Explanation, cause: str) -> Explanation:
-    return replace(explanation, causes=(cause, *explanation.causes)) if cause else explanation
 
 
 class Explaining:
@@ -96,13 +92,13 @@ class Explaining:
                 self._explain_failure(self._verdict.error)
         except Exception as e:
             self._explained.uninspected += (shown(no_cause(e)),)
-            self._explained.failure = _with_first_cause(self._explained.failure, shown(no_cause(e)))
+            self._explained.failure = self._explained.failure.with_first_cause(shown(no_cause(e)))
         return self._explained
 
     def _explain_pass(self, *, has_lab_warning: bool) -> None:
         run = self._run
         broken = run.rules.broken if run.rules and self._is_recordable else ()
-        if broken and self._claims.claim(self._item, f"rule {broken[0].rule}", in_all_processes=True):
+        if broken and self._claims.claim(self._item, f"rule {broken[0].kind}", in_all_processes=True):
             run.record_changes(self._lab_item.test(), None)
             self._explained.facts_of_rule = explain(run, self._verdict.warnings).facts
         if has_lab_warning and self._settings.trials == 1:
@@ -119,7 +115,7 @@ class Explaining:
                 self._inspect(error)
                 explanation = self._record_failure(error)
                 which_half = self._compare_pieces(error)
-        explanation = _with_first_cause(explanation or self._diagnose(error), which_half)
+        explanation = (explanation or self._diagnose(error)).with_first_cause(which_half)
         if not (explanation.facts or explanation.code):
             explanation = replace(explanation, facts=self._how_to_get_facts(error))
         self._explained.failure = explanation
@@ -225,4 +221,4 @@ class Explaining:
         explanation = explain(trial, self._verdict.warnings, failure)  # labgob's warnings are about the source
         settings = replace(self._settings, sim=True, seeds=Seeds(trial.seed - self._lab_item.node.trial))
         record = plain_failure(self._item, settings, cause_of(failure), whole_message(failure))
-        return with_explanation(record, _with_first_cause(explanation, which_half), trial)
+        return with_explanation(record, explanation.with_first_cause(which_half), trial)

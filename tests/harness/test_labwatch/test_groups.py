@@ -73,7 +73,7 @@ def test_two_correct_groups_break_no_rule_although_both_lead_the_same_term():
 )
 def test_only_the_broken_group_breaks_a_rule(first, second, name, servers):
     journal, rules = run_two_groups(first, second)
-    assert "two leaders" in [broken.rule for broken in rules.broken]
+    assert "two leaders" in [broken.kind for broken in rules.broken]
     events = {event.number: event for event in journal.events}
     for finding in rules.findings:
         assert finding.observation.startswith(name)

@@ -1,12 +1,14 @@
 """A report fits into its rows, and keeps its message and its cause whole."""
 
+from dataclasses import replace
+
 import pytest
 
 from labrpc.harness import LabFailure
 from labrun.excerpt import Excerpt, Note, ShownCode, Statement
 from labrun.layout.sections import fit_failure, rows_of
 from labrun.layout.wrapping import count_rows, wrap
-from labrun.record import Record
+from labrun.record import Record, WordedFinding
 
 WORDS = " ".join(f"word{n}" for n in range(30))
 
@@ -36,9 +38,10 @@ def test_tiny_terminal_keeps_the_whole_message_and_cause() -> None:
     assert (" ".join(screen.message).split(), screen.sections) == (WORDS.split(), [("likely causes", WORDS)])
 
 
-@pytest.mark.parametrize(("advice", "shown"), [("", []), ("; see f (raft.py:7)", ["see f (raft.py:7)"])])
-def test_broken_rule_is_not_repeated_as_a_likely_cause(advice: str, shown: list[str]) -> None:
-    record = failure(cause="paper", message="two votes", causes=(f"the paper forbids this: two votes{advice}", "other"))
+@pytest.mark.parametrize(("brief", "shown"), [("", []), ("see f (raft.py:7)", ["see f (raft.py:7)"])])
+def test_broken_rule_is_not_repeated_as_a_likely_cause(brief: str, shown: list[str]) -> None:
+    other = WordedFinding("", "suspected", "", "other", found_by="diagnosis")
+    record = failure(message="two votes").with_findings([replace(other, text="two votes, in full", brief=brief), other])
     assert fit_failure(record, record.message, 80, 20).sections == [("likely causes", "\n".join([*shown, "other"]))]
 
 

@@ -1,0 +1,93 @@
+"""A finding as a trial's record keeps it: with its sentence, and without the journal and the recording behind it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Literal
+
+from labrun.excerpt import ShownCode
+
+if TYPE_CHECKING:
+    from labrun.record import Record
+
+LAB_WARNING = "warning: term changed"  # begins the only warning that Go's tests print
+
+FoundBy = Literal[
+    "diagnosis",  # a likely cause of the failure
+    "rules",  # the paper's rules, and the checks for busy loops and slow duties
+    "inspection",  # --inspect, which changes no verdict
+    "test",  # a warning that the test has printed
+    "python",  # one of Python's warnings, such as labgob's
+]
+
+
+@dataclass(frozen=True)
+class WordedFinding:
+    """A likely cause, a broken rule, a wrong step or a warning (labwatch.findings.finding)."""
+
+    kind: str  # such as "vote changed"
+    certainty: Literal["proved", "warning", "suspected"]
+    place: str  # the blamed line, such as "myraft.py:194", or ""
+    text: str
+    facts: tuple[str, ...] = ()
+    code: str = ""  # the blamed line, as "FILE:LINE | CODE"
+    has_effect: bool = False  # whether later trouble in the trial may follow from it
+    shown_code: ShownCode | None = None
+    found_by: FoundBy = "inspection"
+    cost: Literal["", "points", "no points"] = ""  # if the lab has warned of it: whether a policy may take points
+    servers: tuple[int, ...] = ()
+    period: tuple[float, float] | None = None  # s
+    lines: tuple[str, ...] = ()  # that its text names, like `place`
+    brief: str | None = None  # of a likely cause: its text without what the rest of a report says, if that differs
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """A value that is equal for all findings of one mistake."""
+        return self.kind, self.place
+
+    @property
+    def headline(self) -> str:
+        label = "wrong step" if self.certainty == "proved" else "warning"
+        return f"{label} at {self.place}: {self.text}" if self.place else f"{label}: {self.text}"
+
+    @property
+    def is_broken_rule(self) -> bool:
+        return self.found_by == "rules" and self.certainty == "proved"
+
+    @property
+    def as_warning(self) -> str:
+        return f"the paper forbids this: {self.text}" if self.is_broken_rule else self.text
+
+
+def warning_of(kind: str, text: str, found_by: FoundBy = "rules", *, counts: bool = True) -> WordedFinding:
+    """Return a warning that has no line, servers or period."""
+    return WordedFinding(kind, "warning", "", text, found_by=found_by, cost="points" if counts else "no points")
+
+
+def printed_warning(line: str) -> WordedFinding | None:
+    """Return the finding for a line that a test prints, if it is a warning. As in Go, a test has no other way to warn."""
+    line = line.strip()
+    if not line.startswith("warning: "):
+        return None
+    kind = "needless election" if line.startswith(LAB_WARNING) else ""
+    return WordedFinding(kind, "warning", "", line.removeprefix("warning: "), found_by="test")
+
+
+def from_public_fields(record: Record) -> Iterator[WordedFinding]:
+    """Yield the findings of a record without `all_findings`: an earlier release or the grader has stored it."""
+    for text in record.causes:
+        yield WordedFinding("", "suspected", "", text, found_by="diagnosis")
+    for number, text in enumerate(record.broken):
+        yield WordedFinding("".join(record.broken_rules[number : number + 1]), "proved", "", text, found_by="rules")
+    printed = {finding.text: finding for finding in map(printed_warning, record.lines) if finding}
+    for number, text in enumerate(record.warnings):
+        kind = "".join(record.warning_kinds[number : number + 1])
+        found_by: FoundBy = "python" if kind.endswith("Warning") else "rules"
+        printed.pop(text, None)
+        yield warning_of(kind, text, found_by)
+    for text in record.remarks:
+        found_by = "rules" if printed.pop(text, None) else "python"
+        yield warning_of(text.partition(":")[0], text, found_by, counts=False)
+    yield from printed.values()
+    yield from record.findings
