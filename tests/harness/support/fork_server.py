@@ -97,6 +97,7 @@ def _serve() -> None:
 def _preload() -> None:
     """Import modules in a run without tests, so that pytest imports its plugins itself."""
     os.environ["PYTEST_ADDOPTS"] = "-p no:hypothesispytest -p no:terminal -p no:cacheprovider"
+    os.environ.pop("PYTEST_PLUGINS", None)  # those of the first request
     with tempfile.TemporaryDirectory() as empty:
         pytest.main([empty], [_Preloader()])
     # The lab's metadata can make all its packages count as plugins. A new process would not have imported them yet.

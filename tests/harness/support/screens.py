@@ -33,7 +33,8 @@ from support.fork_server import run_module
 
 HARNESS = Path(__file__).parents[1]
 STORED = HARNESS / "screens"
-TERMINAL = {"COLUMNS": "80", "LINES": "24"}
+ENVIRONMENT = {"COLUMNS": "80", "LINES": "24", "PYTEST_PLUGINS": "keep_kind"}
+MAX_SECONDS = 30  # for another version, which may need minutes for a hang
 
 KEEP_KIND = """
 import json, pathlib
@@ -88,15 +89,18 @@ class Failure:
 
     def run(self, python: str | None = None) -> Failure:
         """Return the failure with today's screen. `python` belongs to an environment with another version."""
-        arguments = [*shlex.split(self.command)[1:], "-p", "keep_kind", "-p", "no:hypothesispytest"]
-        with tempfile.TemporaryDirectory() as name, mock.patch.dict(os.environ, TERMINAL):
+        arguments = [*shlex.split(self.command)[1:], "-p", "no:hypothesispytest"]
+        with tempfile.TemporaryDirectory() as name, mock.patch.dict(os.environ, ENVIRONMENT):
             folder = Path(name)
             for path, source in {**self.changed_files(), "keep_kind.py": KEEP_KIND}.items():
                 (folder / path).parent.mkdir(exist_ok=True)
                 (folder / path).write_text(source, "utf-8")
             if python:
                 command = [shutil.which(python) or python, "-m", "pytest", *arguments]
-                output = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False).stdout
+                try:
+                    output = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=MAX_SECONDS).stdout
+                except subprocess.TimeoutExpired:
+                    output = ""
             else:
                 output = run_module("pytest", *arguments, cwd=folder).stdout
             kind = json.loads((folder / "kind.json").read_text()) if (folder / "kind.json").exists() else ""
