@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from labrpc.harness.wording import counted as counted  # a released name of this module
 from labrpc.harness.wording import shown_seeds as shown_seeds  # a released name of this module
-from labrun.mistakes import by_mistake
+from labrun.mistakes import failures_by_mistake
 from labrun.record import Kind, Record, without_numbers
 from labrun.tally import Tally
 
@@ -86,7 +86,7 @@ def repeat_lines(records: Sequence[Record]) -> list[str]:
         return f"{len(failures)} of {totals[failures[0].test]} trials; {shown_seeds(r.seed for r in failures)}"
 
     lines = []
-    for mistake in by_mistake(r for kind in grouped(records) for r in kind if r.cause != "load"):
+    for mistake in failures_by_mistake(r for kind in grouped(records) for r in kind if r.cause != "load"):
         failures, *others = grouped(mistake)
         first = min(failures, key=lambda r: r.seed)
         lines += [f"{first.test}: {first.message}", f"    {share(failures)}", f"    repeat with: {first.repeat}"]

@@ -36,6 +36,7 @@ from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted, listed, shown, shown_path, whole_path
 from labrun.catalog import part_in_name
 from labrun.catalog.record import Piece
+from labrun.mistakes import failures_by_mistake
 from labrun.record import Cause, Record, without_numbers
 from labrun.scoring import cost_of_hunt
 from labrun.trial_id import Key
@@ -418,16 +419,16 @@ def _for_students(repeat: str) -> str:
 
 
 def _failures(records: Sequence[Record]) -> Iterable[Failure]:
-    """Group the failed trials by kind."""
-    for kind in grouped(records):
-        first = next((r for r in kind if r.log), kind[0])
+    """Group the failed trials by their likely mistake, the most frequent kind of failure first."""
+    for failed in failures_by_mistake(record for kind in grouped(records) for record in kind):
+        first = next((r for r in failed if r.log), failed[0])
         yield Failure(
             first.message,
-            seeds=sorted(r.seed for r in kind),
+            seeds=sorted(r.seed for r in failed),
             repeat=_for_students(first.repeat),
             cause=first.cause,
-            causes=next((list(r.causes) for r in kind if r.causes), []),
-            code=next((r.code for r in kind if r.causes), first.code),
+            causes=next((list(r.causes) for r in failed if r.causes), []),
+            code=next((r.code for r in failed if r.causes), first.code),
             log=first.log or "",
-            picture=next((r.picture for r in kind if r.picture), ""),
+            picture=next((r.picture for r in failed if r.picture), ""),
         )

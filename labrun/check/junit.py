@@ -13,11 +13,11 @@ WIDTH = 120  # characters
 
 def junit_reports(screen: Screen) -> Iterator[pytest.TestReport]:
     """Yield the cases. The verdict passes only with "Done", and is skipped after another check with status 0."""
-    for number, finding in enumerate(screen.mistakes, 1):
-        if finding.level != "warning":
-            report = _passed(title_of(number, finding))
+    for number, entry in enumerate(screen.mistakes, 1):
+        if entry.level != "warning":
+            report = _passed(title_of(number, entry))
             report.outcome = "failed"
-            report.longrepr = "\n".join(entry_lines(finding, screen.mistakes, WIDTH))
+            report.longrepr = "\n".join(entry_lines(entry, screen.mistakes, WIDTH))
             yield report
     if screen.is_wrong:
         return

@@ -205,7 +205,7 @@ class Planner:
                 else None
             )
         tried = [t for t in self._possible(part, check) if self.results.trials(check, t) and t not in part.scenarios]
-        failures = [finding.record for finding in self.results.findings_in(part) if finding.level == "failure"]
+        failures = [finding.record for finding in self.results.entries_in(part) if finding.level == "failure"]
         failed = {record.test for record in failures if record.cause != "paper"}  # a listed rule hides nothing
         tried = [test for test in tried if test not in failed]
         costs = {test: cost for test in tried if (cost := self.cost(part, check, test)) <= time_left}

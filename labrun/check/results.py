@@ -1,7 +1,7 @@
 """The results of --check for one version of a solution.
 
-pytest's cache keeps the counts for the next check. It keeps no finding, because the cause may lie outside the solution
-and be gone by then. The next check repeats the finding's trial instead (labrun.check.repetitions).
+pytest's cache keeps the counts for the next check. It keeps no entry, because the cause may lie outside the solution
+and be gone by then. The next check repeats the entry's trial instead (labrun.check.repetitions).
 """
 
 from __future__ import annotations
@@ -14,9 +14,10 @@ import msgspec
 import pytest
 
 from labrun.check.checks import HUNT, ORDER, TESTS, Check, Part
-from labrun.check.findings import Finding, Level, findings_of, one_for_each_mistake
+from labrun.check.entries import Entry, entries_of
 from labrun.hunt.rounds import Tries
 from labrun.items.trial.claims import Answer
+from labrun.mistakes import Level, by_mistake
 from labrun.tally import FAILURES, Tally, Verdict
 from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome
@@ -47,7 +48,7 @@ class Passes:
 
 @dataclass
 class Results:
-    """The findings of this check, and the trials of all checks of one version of a solution."""
+    """The entries of this check, and the trials of all checks of one version of a solution."""
 
     version: str  # a digest of the code of the solution, the tests and the lab
     first_seed: int
@@ -56,7 +57,7 @@ class Results:
     addresses: dict[str, str] = field(default_factory=dict)  # of the tests, by their names
     tallies: dict[str, Tally] = field(default_factory=dict)  # by check; a trial's number is its seed
     efforts: dict[str, dict[str, Effort]] = field(default_factory=dict)  # by check and test
-    findings: list[Finding] = field(default_factory=list)  # the first one with each key
+    entries: list[Entry] = field(default_factory=list)  # the first one with each key
     recorded: dict[str, dict[str, Answer]] = field(default_factory=dict)  # by part; see Job
     unchecked_rules: dict[str, list[str]] = field(default_factory=dict)  # by part, with the reasons
     coverage: dict[str, dict[str, Tries]] = field(default_factory=dict)  # by part and situation, of all hunts
@@ -76,15 +77,15 @@ class Results:
         """Return the number of a test's trials with a verdict, or of a hunt's scenarios."""
         return self.effort(check, test).scenarios or len(self.tally(check).verdicts.get(test, ()))
 
-    def add_findings(self, part: Part, check: Check, outcome: Outcome) -> list[Finding]:
-        """Return the findings of a trial, a hunt or a scenario, and keep the new ones."""
+    def add_entries(self, part: Part, check: Check, outcome: Outcome) -> list[Entry]:
+        """Return the entries of a trial, a hunt or a scenario, and keep the new ones."""
         self.recorded.setdefault(part.name, {}).update(outcome.recorded)
         if outcome.record.cause == "load" or self._is_reported(part, check, outcome):
             return []
-        findings = list(findings_of(outcome, part, check))
-        known = {finding.key for finding in self.findings}
-        self.findings += [finding for finding in findings if finding.key not in known]
-        return findings
+        entries = list(entries_of(outcome, part, check))
+        known = {entry.key for entry in self.entries}
+        self.entries += [entry for entry in entries if entry.key not in known]
+        return entries
 
     def count(self, part: Part, check: Check, outcome: Outcome) -> None:
         """Count a trial or a whole hunt. The verdict replaces an earlier pass with the same seed."""
@@ -125,7 +126,7 @@ class Results:
         """Whether this is the end of a hunt that has reported its scenarios one by one."""
         if check != HUNT or outcome.scenario:
             return False
-        has_failure = any((f.part, f.check, f.level) == (part.name, HUNT.name, "failure") for f in self.findings)
+        has_failure = any((f.part, f.check, f.level) == (part.name, HUNT.name, "failure") for f in self.entries)
         return outcome.record.passed or (has_failure and bool(outcome.record.story))
 
     def _add_limits(self, part: Part, outcome: Outcome) -> None:
@@ -157,31 +158,32 @@ class Results:
         """Return the parts up to the first one that is not written yet. The later ones build on it."""
         return parts[: next((n + 1 for n, part in enumerate(parts) if self.is_unwritten(part)), None)]
 
-    def findings_in(self, part: Part) -> list[Finding]:
-        """Return a part's findings: the worst first, then those of cheaper checks, and then by their tests."""
+    def entries_in(self, part: Part) -> list[Entry]:
+        """Return a part's entries: the worst first, then those of cheaper checks, and then by their tests."""
         tests = [*part.tests, *part.tests_of(HUNT)]
 
-        def rank(finding: Finding) -> tuple[int, int, int]:
-            return get_args(Level).index(finding.level), ORDER.index(finding.check), tests.index(finding.record.test)
+        def rank(entry: Entry) -> tuple[int, int, int]:
+            return get_args(Level).index(entry.level), ORDER.index(entry.check), tests.index(entry.record.test)
 
-        findings = [finding for finding in self.findings if finding.part == part.name and finding.record.test in tests]
-        findings.sort(key=rank)
-        return findings[:1] if self.is_unwritten(part) else findings
+        entries = [entry for entry in self.entries if entry.part == part.name and entry.record.test in tests]
+        entries.sort(key=rank)
+        return entries[:1] if self.is_unwritten(part) else entries
 
     def listed_rules(self, part: Part) -> frozenset[str]:
         """Return the rules for which a part has a failure."""
         rules: set[str] = set()
-        for finding in self.findings_in(part):
-            if finding.level == "failure" and finding.record.cause == "paper":
-                rules.update(finding.record.broken_rules[:1])  # the first one has failed the trial
+        for entry in self.entries_in(part):
+            if entry.level == "failure" and entry.record.cause == "paper":
+                rules.update(entry.record.broken_rules[:1])  # the first one has failed the trial
         return frozenset(rules)
 
     def has_failed(self, *parts: Part) -> bool:
-        return any(finding.level == "failure" for part in parts for finding in self.findings_in(part))
+        return any(entry.level == "failure" for part in parts for entry in self.entries_in(part))
 
-    def mistakes(self, parts: Sequence[Part]) -> list[Finding]:
-        """Return a finding for each mistake, the earliest part first."""
-        return one_for_each_mistake([finding for part in self.reached(parts) for finding in self.findings_in(part)])
+    def mistakes(self, parts: Sequence[Part]) -> list[Entry]:
+        """Return an entry for each mistake, the earliest part first."""
+        entries = (entry for part in self.reached(parts) for entry in self.entries_in(part))
+        return [best for best, *_ in by_mistake(entries)]
 
     def note_outputs(self, data: dict[str, str]) -> None:
         """Compare the data files at the end of a check with those at its beginning."""
@@ -225,4 +227,4 @@ def load(cache: pytest.Cache | None, key: str, fresh: Results) -> Results:
 
 def save(cache: pytest.Cache | None, key: str, results: Results) -> None:
     if cache is not None:
-        cache.set(key, msgspec.to_builtins(replace(results, findings=[], recorded={}), str_keys=True))
+        cache.set(key, msgspec.to_builtins(replace(results, entries=[], recorded={}), str_keys=True))

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 from labrun.layout.sections import about_finding, fit_failure, rows_of
-from labrun.record import Record, WordedFinding
+from labrun.mistakes import Occurrence, by_mistake
+from labrun.record import Record
 
 MAX_LINES = 8  # about rules that were not checked
 MAX_CODE = 14  # rows for the code of one finding
@@ -38,22 +39,15 @@ def counts_for_last_line(records: Sequence[Record]) -> dict[str, list[Record]]:
     return {label: trials for label, trials in trials_by_label.items() if trials}
 
 
-def distinct_findings(records: Iterable[Record]) -> list[tuple[WordedFinding, Record]]:
-    """Return the first finding of each kind and line, with its trial. Wrong steps come before warnings."""
-    first: dict[object, tuple[WordedFinding, Record]] = {}
-    for record in records:
-        for finding in record.findings:
-            first.setdefault(finding.key, (finding, record))
-    return sorted(first.values(), key=lambda pair: pair[0].certainty != "proved")
-
-
 def inspection_lines(records: Sequence[Record], width: int) -> Iterator[str]:
     """Yield the lines below INSPECTION_TITLE: each mistake once, with its code and a command that shows it."""
-    found = distinct_findings(records)
+    occurrences = (Occurrence(finding, record) for record in records for finding in record.findings)
+    found = sorted((best for best, *_ in by_mistake(occurrences)), key=lambda best: best.level == "warning")
     if not found:
         yield "no wrong step and no warning"
     yield from dict.fromkeys(reason for record in records if not record.passed for reason in record.unchecked)
-    for finding, record in found:
+    for best in found:
+        finding, record = best.finding, best.record
         yield finding.headline
         screen = fit_failure(about_finding(record, finding).changed(repeat=""), "", width, MAX_CODE)
         yield from rows_of(screen.sections, width)

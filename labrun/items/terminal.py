@@ -34,7 +34,7 @@ from labrun.items.unexplained import unexplained_reports
 from labrun.layout.code_rows import colour_code
 from labrun.layout.sections import Screen, Section, explanation_of, fit_failure, is_explanation, own_run
 from labrun.layout.wrapping import count_rows, wrap, wrap_traceback
-from labrun.mistakes import Mistakes
+from labrun.mistakes import failures_by_mistake
 from labrun.record import Kind, Record
 
 if TYPE_CHECKING:
@@ -394,10 +394,11 @@ def _one_report_of_each_mistake(
 
 def _first_of_each_mistake(failed: list[pytest.TestReport]) -> list[pytest.TestReport]:
     """Return the reports to print in full. Each names the other tests that likely failed for the same reason."""
-    mistakes = Mistakes(report.lab for report in failed if hasattr(report, "lab"))
-    groups: dict[object, list[pytest.TestReport]] = {}
+    mistakes = failures_by_mistake(report.lab for report in failed if hasattr(report, "lab"))
+    first_of = {id(record): id(records[0]) for records in mistakes for record in records}
+    groups: dict[int, list[pytest.TestReport]] = {}
     for report in failed:
-        groups.setdefault(mistakes.key(report.lab) if hasattr(report, "lab") else id(report), []).append(report)
+        groups.setdefault(first_of[id(report.lab)] if hasattr(report, "lab") else id(report), []).append(report)
     for first, *others in groups.values():
         if names := dict.fromkeys(report.lab.test for report in others if report.lab.test != first.lab.test):
             text = f"also in {', '.join(names)}; for a full report, run one alone with the same --seed"

@@ -34,7 +34,6 @@ from support.fork_server import run_module
 HARNESS = Path(__file__).parents[1]
 STORED = HARNESS / "screens"
 ENVIRONMENT = {"COLUMNS": "80", "LINES": "24", "PYTEST_PLUGINS": "keep_kind"}
-MAX_SECONDS = 30  # for another version, which may need minutes for a hang
 
 KEEP_KIND = """
 import json, pathlib
@@ -97,10 +96,7 @@ class Failure:
                 (folder / path).write_text(source, "utf-8")
             if python:
                 command = [shutil.which(python) or python, "-m", "pytest", *arguments]
-                try:
-                    output = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=MAX_SECONDS).stdout
-                except subprocess.TimeoutExpired:
-                    output = ""
+                output = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False).stdout
             else:
                 output = run_module("pytest", *arguments, cwd=folder).stdout
             kind = json.loads((folder / "kind.json").read_text()) if (folder / "kind.json").exists() else ""

@@ -14,6 +14,7 @@ import ast
 import difflib
 import multiprocessing
 import re
+import signal
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -27,6 +28,8 @@ from labrun.trials_table import table
 from support.screens import HARNESS, Failure, Hunk
 
 from .mutation.changes import find_changes, functions
+
+MAX_SECONDS = 25  # for one run. A few changes flood the network, and take minutes
 
 
 class Piece(NamedTuple):
@@ -77,9 +80,25 @@ def hunk_of(file: str, before: str, after: str) -> Hunk:
         context += 1
 
 
+def run_briefly(failure: Failure, python: str | None = None) -> Failure:
+    """Run a failure. After MAX_SECONDS, return it without a screen."""
+
+    def give_up(*_: object) -> None:
+        raise TimeoutError
+
+    signal.signal(signal.SIGALRM, give_up)
+    signal.alarm(MAX_SECONDS)
+    try:
+        return failure.run(python)
+    except TimeoutError:
+        return replace(failure, screen="")
+    finally:
+        signal.alarm(0)
+
+
 def first_failure(change: Failure) -> Failure | None:
     """Return a change with the command for its first failing test alone, or None if the tests pass."""
-    command = re.search(r"^pytest .*", change.run().screen, re.MULTILINE)
+    command = re.search(r"^pytest .*", run_briefly(change).screen, re.MULTILINE)
     return replace(change, command=command[0]) if command else None
 
 
@@ -111,8 +130,8 @@ def score(failure: Failure) -> Score:
 
 
 def repeat(file: Path, python: str | None) -> Failure:
-    failure = Failure.read(file).run(python)
-    if python is None:
+    failure = run_briefly(Failure.read(file), python)
+    if python is None and failure.screen:
         failure.write(file)
     return failure
 

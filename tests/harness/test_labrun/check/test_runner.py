@@ -202,7 +202,7 @@ def test_job_that_is_killed_twice_is_reported_and_leaves_no_finding() -> None:
     machine = Machine(meanwhile=kill_race_detector)
     text = text_of(machine.check())
     assert "could not run 2A, race: its process got SIGKILL" in text
-    assert (machine.results.findings, "Done" in text) == ([], False)
+    assert (machine.results.entries, "Done" in text) == ([], False)
 
 
 @pytest.mark.parametrize(("times", "is_finding"), [(1, False), (2, True)])
@@ -222,7 +222,7 @@ def test_trials_that_end_after_a_file_has_changed_do_not_count(tmp_path: Path) -
         meanwhile=lambda machine: file.write_text("half typed") if machine.now == 1.5 else None,
     )
     text = text_of(machine.check())
-    assert (machine.now, machine.open, machine.results.findings) == (1.5, [], [])
+    assert (machine.now, machine.open, machine.results.entries) == (1.5, [], [])
     assert "my.py changed during the check" in text
     assert text.endswith("check them again:\npytest --raft my.py --check")
 
@@ -409,7 +409,7 @@ TWO_VOTES = {"cause": "paper", "broken_rules": ("two votes",), "mistake_kind": "
 
 def listed(scenarios: dict[str, list[dict[str, Any]]]) -> list[tuple[str, str, str]]:
     screen = Machine(scenarios=lambda job: scenarios.get(job.part.name, [])).check(40)
-    return [(finding.part, finding.level, finding.place) for finding in screen.mistakes]
+    return [(entry.part, entry.level, entry.finding.place) for entry in screen.mistakes]
 
 
 def test_each_line_is_listed_once_in_its_earliest_part() -> None:
@@ -446,7 +446,7 @@ def test_failure_with_facts_stands_for_one_that_only_refers_to_it() -> None:
 
 def test_failed_hunt_is_listed_even_if_it_has_reported_no_scenario() -> None:
     results = Results("version", 1)
-    results.add_findings(PARTS[0], HUNT, Outcome(record_of("TestHunt2A", cause="lab", story="..."), scenarios=50))
+    results.add_entries(PARTS[0], HUNT, Outcome(record_of("TestHunt2A", cause="lab", story="..."), scenarios=50))
     assert "Not done: 1 failure" in text_of(Machine(results=results).check(30))
 
 
@@ -471,8 +471,8 @@ def test_rule_that_is_always_broken_after_a_listed_one_has_an_entry() -> None:
         "TestY2A", cause="paper", broken_rules=("older term",), mistake_kind="older term", mistake_place="my.py:9"
     )
     for outcome in (Outcome(both), Outcome(second, listed_rules=("two votes",))):
-        results.add_findings(PARTS[0], TESTS, outcome)
-    assert [finding.kind for finding in results.mistakes(PARTS)] == ["two votes", "older term"]
+        results.add_entries(PARTS[0], TESTS, outcome)
+    assert [entry.finding.kind for entry in results.mistakes(PARTS)] == ["two votes", "older term"]
 
 
 def test_other_commands_make_no_different_failure() -> None:
@@ -491,8 +491,8 @@ def test_only_a_rule_about_several_servers_shares_an_entry(rule: str, has_entry:
     at_one_line = TWO_VOTES | {"code": VOTE.code}
     results = Results("version", 1)
     for fields in (at_one_line, at_one_line | {"broken_rules": (rule,)}):
-        results.add_findings(part, TESTS, Outcome(record_of("TestY2A", **fields)))
-    results.add_findings(part, TESTS, Outcome(record_of("TestZ2A", cause="lab"), listed_rules=(rule,)))
+        results.add_entries(part, TESTS, Outcome(record_of("TestY2A", **fields)))
+    results.add_entries(part, TESTS, Outcome(record_of("TestZ2A", cause="lab"), listed_rules=(rule,)))
     screen = Machine(results=results, parts=[part]).check(30)
     assert len(screen.mistakes) == 2 + has_entry
     assert ("an effect of another entry" in text_of(screen)) == has_entry

@@ -180,10 +180,10 @@ def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: La
     job = Job(part, HUNT, (Key("TestHunt2B", 1),), 900.0, is_first_hunt=True)
     with closing(ended(job, workers, "--raft=my.py")) as running:
         for outcome in running.new_outcomes():
-            if results.add_findings(part, HUNT, outcome):
+            if results.add_entries(part, HUNT, outcome):
                 store.add(KnownFailure(solution, "TestHunt2B", (), outcome.scenario), outcome.scenario.seed)
     found = results.mistakes([part])
-    assert {finding.kind for finding in found} == {"commits an older entry", "counts an older vote"}
+    assert {entry.finding.kind for entry in found} == {"commits an older entry", "counts an older vote"}
     result = lab.run_as_given(*found[-1].record.repeat.split()[1:])
     result.stdout.fnmatch_lines(["*failed in the last hunt; shrunk from * steps to *"])
     number, code = found[-1].record.code.removeprefix("my.py:").split(" | ")

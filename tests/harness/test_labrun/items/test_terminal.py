@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from conftest import Lab
-from labrun.mistakes import by_mistake
+from labrun.mistakes import failures_by_mistake
 from labrun.record import Record
 from labrun.trials_table import repeat_lines
 from support.changes import INHERITED, changed
@@ -40,26 +40,27 @@ def failure(test: str, message: str, seed: int = 1, **fields: object) -> Record:
     return record.changed(**{"message": message, "rpcs": 9, "repeat": f"pytest {test}"} | fields)
 
 
+def blaming(line: int) -> dict[str, str]:
+    return {"mistake_kind": "two votes", "mistake_place": f"a.py:{line}", "code": f"a.py:{line} | vote = 1"}
+
+
 @pytest.mark.parametrize(
     ("first", "second", "is_one"),
     [
-        ({"mistake": "two votes at a.py:1"}, {"mistake": "two votes at a.py:1", "cause": "paper"}, True),
-        ({"mistake": "two votes at a.py:1"}, {"mistake": "two votes at a.py:2"}, False),
-        ({"mistake": "two votes at a.py:1"}, {}, False),
-        ({}, {}, False),
-        ({"rpcs": 0}, {"rpcs": None}, True),
-        ({"cause": "race"}, {"cause": "race"}, True),
-        ({"cause": "died"}, {"cause": "died"}, True),
-        (
-            {"cause": "died", "mistake": "exception at a.py:1"},
-            {"cause": "died", "mistake": "exception at a.py:2"},
-            False,
-        ),
+        (blaming(1), blaming(1) | {"message": "another symptom"}, True),
+        (blaming(1), blaming(2), False),
+        (blaming(1), {}, True),
+        (blaming(1), {"message": "another symptom"}, False),
+        ({"mistake_kind": "no heartbeats"}, {"mistake_kind": "nothing applied"}, False),
+        ({"message": "one(apple) failed"}, {"message": "one(7) failed"}, True),
     ],
 )
-def test_failures_of_two_tests_with_equal_messages(first: dict, second: dict, is_one: bool) -> None:
-    groups = by_mistake([failure("TestA", "server 1 failed", **first), failure("TestB", "server 2 failed", **second)])
-    assert len(groups) == (1 if is_one else 2)
+def test_failures_of_two_tests(first: dict, second: dict, is_one: bool) -> None:
+    records = [
+        failure("TestA", "server 1 failed").changed(**first),
+        failure("TestB", "server 2 failed").changed(**second),
+    ]
+    assert len(failures_by_mistake(records)) == (1 if is_one else 2)
 
 
 def test_trials_without_a_diagnosis_join_those_of_their_kind() -> None:
