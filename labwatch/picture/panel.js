@@ -362,7 +362,7 @@ const LEGEND = [
   ["band leader", "leader: a high band", RAFT],
   ["band candidate", "candidate: striped", RAFT],
   ["band follower", "follower: a thin line", RAFT],
-  ["band unknown", "unknown: dots. Nothing has shown its role since it was started, or told of a newer term", RAFT],
+  ["band unknown", "unknown: dots. Nothing has shown its role since it was started, was told of a newer term, or may have stepped down", RAFT],
   ["band cut", "disconnected: hatched"],
   ["sign vote", "RequestVote: broken line; a full dot where it returns: granted, an empty one: refused", RAFT],
   ["sign entries", "AppendEntries with entries", RAFT],

@@ -188,8 +188,7 @@ class _Story:
         if not call or roles is None or e.reply is None or (call.method.kind == "vote" and not call.asks_for_vote):
             return ""
         sender, term = call.sent.server, call.term
-        if e.server != sender:
-            roles.replies(e.time, call)
+        roles.replies(e.time, call)
         (_, term_before), (_, term_now) = self._change(e.server)
         if call.reply.votegranted:
             return f"votes for {sender} in term {term}"

@@ -5,6 +5,9 @@
 - follower: it has said that it is not the leader, or has replied in a term in which it did not ask for votes.
 - unknown: no such event since its start, or since a reply told a leader or candidate of a newer term.
 
+No message shows when a leader steps down. If it may have done so unnoticed, it is the leader until its last request or
+answer as leader, and its role is unknown from then on.
+
 A server's term is the one that it has said, sent or replied. It decreases only if a later GetState says so.
 """
 
@@ -16,6 +19,8 @@ from typing import Literal
 from labrun.labs.lab2.model.cluster import RaftCall
 
 Role = Literal["unknown", "follower", "candidate", "leader"]
+
+MIN_LEAD = 2e-6  # s; a picture omits a stretch that rounds to no whole microsecond
 
 
 @dataclass(slots=True)
@@ -41,6 +46,8 @@ class ServerRoles:
         self.now = Stretch(time, time)
         self._incarnation = incarnation  # 0 while the server is down
         self._term_since = self._asked = time
+        self._last_led = time  # its last request or answer as leader
+        self._doubted_term = 0  # a term in which it may have stepped down
 
     def is_of(self, incarnation: int) -> bool:
         """Whether this instance is running. If the journal has dropped the start, the first instance that acts is."""
@@ -59,6 +66,12 @@ class ServerRoles:
         return next((stretch for stretch in reversed(self.stretches) if stretch.begin <= time <= stretch.end), None)
 
     def _close(self, time: float) -> None:
+        now = self.now
+        if (now.role, now.term) == ("leader", self._doubted_term):
+            now.end = max(self._last_led, now.begin + MIN_LEAD)
+            if now.end < time:
+                self.stretches.append(now)
+                self.now = Stretch(now.end, time, "unknown", now.term)
         if time > self.now.begin:
             self.now.end = time
             self.stretches.append(self.now)
@@ -70,6 +83,15 @@ class ServerRoles:
             if term != now.term:
                 self._term_since = time
             self.now = Stretch(time, time, role, term, told)
+            if now.role == "leader":
+                self._doubted_term = now.term  # a delayed thread may still send in that term
+        if role == "leader":
+            self._last_led = time
+
+    def _doubt_leader(self) -> None:
+        """If the server is the leader, it may have stepped down."""
+        if self.now.role == "leader":
+            self._doubted_term = self.now.term
 
     def sends(self, time: float, call: RaftCall) -> None:
         """The server sends a request."""
@@ -79,11 +101,16 @@ class ServerRoles:
         if call.kind in ("append", "install"):
             self._become(time, "leader", term)
         elif call.asks_for_vote and (now.role, now.term) != ("leader", term):
+            self._doubt_leader()
             self._become(time, "candidate", term)
 
     def replies(self, time: float, call: RaftCall) -> None:
-        """The server replies to a request of another server."""
+        """The server replies to a request."""
         is_of_leader = call.kind in ("append", "install")
+        if call.sent.to == call.sent.server:
+            if is_of_leader and call.term == self.now.term:
+                self._doubt_leader()  # its handler may obey its own request
+            return
         if not (is_of_leader or call.asks_for_vote):
             return
         agrees = call.reply.votegranted or call.reply.success
@@ -97,6 +124,8 @@ class ServerRoles:
             is_of_current_leader = is_of_leader and call.term == term
             if agrees or is_of_current_leader:
                 self._become(time, "follower", term)
+        if call.term > self.now.term:
+            self._doubt_leader()  # its handler may have set the reply's term before it adopted the newer one
 
     def is_told(self, time: float, term: int) -> None:
         """The server gets a reply with this term."""
@@ -116,4 +145,6 @@ class ServerRoles:
         if leads:
             self._become(time, "leader", term)
         elif (now.role, now.term) != ("candidate", term):
+            if term == now.term:
+                self._doubt_leader()
             self._become(time, "follower", term)

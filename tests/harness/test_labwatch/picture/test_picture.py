@@ -67,6 +67,54 @@ def test_role_of_a_leader_is_unknown_after_a_newer_term():
     assert fake.roles(0)[-1] == "follower 5"
 
 
+@pytest.mark.parametrize(
+    "step_down",
+    [
+        lambda fake: fake.answers(fake.sends(0, 0, "AppendEntries", Term=1), Term=1, Success=True),
+        lambda fake: fake.answers(fake.sends(1, 0, "RequestVote", Term=2, CandidateId=1), Term=1),
+        lambda fake: fake.answers(fake.sends(0, 1, "AppendEntries", Term=1), Term=2),
+        lambda fake: fake.state(0, 1, False),
+    ],
+    ids=["own heartbeat", "newer request", "newer reply", "GetState"],
+)
+def test_leader_that_may_have_stepped_down_leads_only_until_its_last_request(step_down):
+    fake = PictureTrial()
+    fake.elects(0, 1, [1, 2], [])
+    step_down(fake)
+    fake.sends(0, 2, "AppendEntries", Term=1)  # sent by a delayed thread
+    fake.now += 0.5
+    fake.journal.ended_trial()
+    *_, leader, last = stretches(fake.data(), 0)
+    assert (leader.role, last.role) == ("leader", "unknown")
+    assert last.begin == pytest.approx(fake.data().messages[-1].sent, abs=2)
+
+
+@pytest.mark.parametrize(
+    ("reveal", "role"),
+    [
+        (lambda fake: fake.state(0, 1, False), "follower 1"),
+        (lambda fake: fake.sends(0, 1, "RequestVote", Term=2, CandidateId=0), "candidate 2"),
+    ],
+    ids=["GetState", "election"],
+)
+def test_role_is_unknown_while_a_leader_steps_down_unnoticed(reveal, role):
+    fake = PictureTrial()
+    fake.sends(0, 1, "AppendEntries", Term=1)
+    fake.now += 0.5
+    reveal(fake)
+    fake.journal.ended_trial()
+    assert fake.roles(0) == ["unknown 0", "leader 1", "unknown 1", role]
+
+
+def test_leader_that_goes_on_after_its_own_heartbeats_leads_without_gaps():
+    fake = PictureTrial()
+    for _ in range(3):
+        fake.now += 0.1
+        fake.answers(fake.sends(0, 0, "AppendEntries", Term=1), Term=1, Success=True)
+    fake.journal.ended_trial()
+    assert fake.roles(0).count("leader 1") == 1
+
+
 def test_late_getstate_result_does_not_change_the_role():
     fake = PictureTrial()
     fake.journal.asked(0, 1)
