@@ -368,7 +368,7 @@ const LEGEND = [
   ["sign entries", "AppendEntries with entries", RAFT],
   ["sign heartbeat", "heartbeat: folded away at first", RAFT],
   ["sign snapshot", "InstallSnapshot: wide", RAFT],
-  ["sign other", "another RPC", RAFT],
+  ["sign other", "another RPC, or a heartbeat that a server sends to itself", RAFT],
   ["sign between", "a Call that only servers make, from one group to another", RAFT_GROUPS],
   ["sign client", "a Call of a client, or of a server that calls another group as clients do", RAFT_GROUPS],
   ["sign repeat", "a poll or a retry without a new reply: at first only a tick at the bottom of its sender's lane", RAFT_GROUPS],

@@ -55,11 +55,14 @@ class RaftNarrator(Narrator[RaftCall]):
         if style == "entries" and not call.entries:
             style = "heartbeat"
         term = call.term if call.term < MAX_TERM else 0
-        label = describe_request(call)
+        to_itself = call.sent.to == call.sent.server
+        label = describe_request(call) + (" to itself" if to_itself else "")
         if term and style not in ("entries", "other"):
             label += f", term {term}"
         if call.commit > 0:
             label += f", commit {call.commit}"
+        if to_itself and style == "heartbeat":
+            style = "other"  # it is likely to be a mistake, and a picture hides heartbeats at first
         return Arrow(style, label, term)
 
     def counted_as(self, call: RaftCall) -> str:

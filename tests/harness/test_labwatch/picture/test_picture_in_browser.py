@@ -331,6 +331,16 @@ def test_search_finds_messages_hidden_by_filters(chromium, pages):
     assert evaluate(shown, "chosen.message") > message
 
 
+def test_heartbeat_to_its_own_sender_is_shown_while_other_heartbeats_are_hidden(chromium, tmp_path):
+    fake = PictureTrial()
+    for to in (0, 1):
+        fake.answers(fake.sends(0, to, "AppendEntries", Term=1), Term=1, Success=True)
+    write(tmp_path / "page.html", page(fake.lines()))
+    shown = chromium.open(tmp_path / "page.html")
+    assert evaluate(shown, "[...trial.messages.shown]") == [1, 0]
+    assert evaluate(shown, "trial.texts[trial.messages.label[0]]") == "heartbeat to itself, term 1"
+
+
 def test_filters_show_only_the_selected_server_and_term(chromium, pages):
     shown = chromium.open(pages / "two_votes.html")
     shown.value("document.querySelector('[data-server=\"4\"]').click()")
