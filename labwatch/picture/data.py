@@ -24,6 +24,7 @@ MAX_TEXT = 300  # characters of a command, a note or a printed line
 MAX_TITLE = 500
 MAX_LIST = 12  # elements of a list in args or a reply
 MAX_TRACKS = 50
+MAX_EXACT = 2**53  # a browser rounds larger integers
 NEVER = -1  # the time of an event that has not happened
 
 
@@ -279,7 +280,7 @@ class Trial:
                 (
                     client,
                     kind,
-                    value[:MAX_TEXT],
+                    clipped(value, MAX_TEXT),
                     _from_header(called),
                     NEVER if returned is None else _from_header(returned),
                     place,
@@ -295,7 +296,7 @@ class Trial:
         if tracks is None:
             return None
         rows = [
-            Track(row.name, [(_from_header(time), value[:MAX_TEXT]) for time, value in row.values], row.note)
+            Track(row.name, [(_from_header(time), clipped(value, MAX_TEXT)) for time, value in row.values], row.note)
             for row in tracks.rows[:MAX_TRACKS]
         ]
         return Tracks(tracks.title, rows)
@@ -314,7 +315,7 @@ class Trial:
         if self._differs:
             found.append(self._differs)
         if head.history and (error := head.history.error) is not None:
-            text = f"no order of the operations on key {head.history.key[:MAX_TEXT]!r} continues here"
+            text = f"no order of the operations on key {clipped(head.history.key, MAX_TEXT)!r} continues here"
             found.append(Alarm("history", _from_header(error), text, detail=head.history.explanation))
         if head.message and not head.interrupted and not any(alarm.kind == head.cause for alarm in found):
             failed = self.failed
@@ -382,7 +383,7 @@ class Trial:
         sent, arrow = call.sent, self.narration.arrow(call)
         fate = "delivered" if call.delivered else ""
         if call.lost:
-            fate = call.lost.why[:MAX_TEXT] or "lost"
+            fate = clipped(call.lost.why, MAX_TEXT) or "lost"
         return Message(
             n=sent.number,
             server=sent.server if sent.server >= 0 else len(self.lanes),
@@ -414,12 +415,12 @@ class Trial:
 
     def _see_took(self, e: j.Took) -> None:
         if e.leads:
-            self._mark(e, e.server, "accepted", f"Start({str(e.command)[:MAX_TEXT]}): index {e.index}")
+            self._mark(e, e.server, "accepted", f"Start({clipped(str(e.command), MAX_TEXT)}): index {e.index}")
 
     def _see_applied(self, e: j.Applied) -> None:
         if type(e.index) is not int:
             return
-        command = str(e.command)[:MAX_TEXT]
+        command = clipped(str(e.command), MAX_TEXT)
         mark = self._mark(e, e.server, "applied", f"{e.index}: {command}")
         group = max(first for first in self._firsts if first <= e.server)
         first, before = self._applied.setdefault((group, e.index), (mark, command))
@@ -445,7 +446,7 @@ class Trial:
         self._mark(e, e.server, "saved", f"saved {e.state} bytes{snapshot}")
 
     def _see_printed(self, e: j.Printed) -> None:
-        text = e.text[:MAX_TEXT]
+        text = clipped(e.text, MAX_TEXT)
         if e.server is None:
             self.story.append((e.number, _time(e), f"prints: {text}"))
         else:
@@ -453,10 +454,10 @@ class Trial:
 
     def _see_stalled(self, e: j.Stalled) -> None:
         if e.server is not None:
-            self._mark(e, e.server, "stalled", f"stalls for {e.seconds:.3f} s before {e.place[:MAX_TEXT]}")
+            self._mark(e, e.server, "stalled", f"stalls for {e.seconds:.3f} s before {clipped(e.place, MAX_TEXT)}")
 
     def _see_died(self, e: j.Died) -> None:
-        text = f"{e.thread} died: {e.what}, {e.where}"[: 2 * MAX_TEXT]
+        text = clipped(f"{e.thread} died: {e.what}, {e.where}", 2 * MAX_TEXT)
         if e.server is None:
             self.story.append((e.number, _time(e), text))
         else:
@@ -469,7 +470,7 @@ class Trial:
             self.failed = _time(e)
 
     def _see_check(self, e: j.Check) -> None:
-        text, time = e.text[:MAX_TEXT], _time(e)
+        text, time = clipped(e.text, MAX_TEXT), _time(e)
         if e.step == "began":
             self.checks.append(Check(e.number, text, time, time))
             self._open_checks[e.check] = self.checks[-1]
@@ -483,11 +484,11 @@ class Trial:
     def _see_noted(self, e: j.Noted) -> None:
         lists_threads = bool(self.story) and self.story[-1][2].startswith("the test ends here")  # says the harness
         if lists_threads and e.text.startswith("    "):
-            self.threads.append(_with_short_paths(e.text.strip())[:MAX_TEXT])
+            self.threads.append(clipped(_with_short_paths(e.text.strip()), MAX_TEXT))
             return
         if e.text.startswith(("FAILED", "the test ends here")) and self.failed is None:
             self.failed = _time(e)
-        self.story.append((e.number, _time(e), e.text[:MAX_TEXT]))
+        self.story.append((e.number, _time(e), clipped(e.text, MAX_TEXT)))
 
 
 def _in_a_row(groups: list[Group]) -> list[Group]:
@@ -527,4 +528,13 @@ def _from_header(seconds: float) -> int:
 @functools.lru_cache(maxsize=256)  # many messages are equal
 def _shown_message(data: bytes) -> Any:
     """Return the fields that were sent, shortened. The page adds the zero values."""
-    return j.shorten(decoded(data, object), MAX_TEXT, MAX_LIST)
+    return _with_exact_integers(j.shorten(decoded(data, object), MAX_TEXT, MAX_LIST))
+
+
+def _with_exact_integers(value: Any) -> Any:
+    """Convert the integers that a browser would round to strings, in a value of JSON."""
+    if isinstance(value, dict):
+        return {name: _with_exact_integers(part) for name, part in value.items()}
+    if isinstance(value, list):
+        return [_with_exact_integers(part) for part in value]
+    return str(value) if isinstance(value, int) and abs(value) > MAX_EXACT else value

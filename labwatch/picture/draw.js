@@ -561,7 +561,7 @@ class Painter {
     c.fillStyle = theme.entries;
     c.fill(starts);
     c.fillStyle = theme.muted;
-    for (const [x, i] of named.slice(0, 60)) this.putText(trial.texts[k.text[i]].slice(0, 16), x + 5, y + 15);
+    for (const [x, i] of named.slice(0, 60)) this.putText(this.fitted(trial.texts[k.text[i]], 110), x + 5, y + 15);
   }
 
   // --- above the lanes ---

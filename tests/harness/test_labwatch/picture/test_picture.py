@@ -16,7 +16,7 @@ import labgob
 from conftest import REPOSITORY
 from labwatch.journal import Said, Took
 from labwatch.picture import MAX_DATA, ours, page
-from labwatch.picture.data import Attempt
+from labwatch.picture.data import MAX_TEXT, Attempt
 from support.observed_trial import observe_trial
 from support.paths import BROKEN
 from support.pictures import (
@@ -305,6 +305,15 @@ def test_output_and_dead_threads_become_marks_of_the_server():
         (2, "died", "ticker died: KeyError: 3, raft.py:9"),
     ]
     assert [text for _, _, text in trial.story] == ["prints: who says this?"]
+
+
+def test_long_texts_end_with_an_ellipsis():
+    fake = PictureTrial()
+    fake.journal.printed(1, "x" * 400)
+    fake.journal.noted("x" * 400)
+    fake.journal.checked(1, "began", "x" * 400)
+    trial = fake.data()
+    assert {trial.marks[0].text, trial.story[0][2], trial.checks[0].name} == {"x" * MAX_TEXT + "..."}
 
 
 def test_incomplete_journal_is_drawn_from_its_first_event():

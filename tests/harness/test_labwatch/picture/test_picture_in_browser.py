@@ -260,6 +260,22 @@ def test_applied_commands_are_reset_after_a_restart(chromium, tmp_path):
     assert "restarted\n0.007 s\napplied\nnothing since then" in panel(shown)
 
 
+def test_command_of_19_digits_is_exact_in_the_panel_and_has_an_ellipsis_on_the_lane(chromium, tmp_path):
+    command = 4420985600544224139
+    fake = PictureTrial()
+    fake.sends(0, 1, "AppendEntries", Term=1, Entries=[{"Term": 1, "Command": command}])
+    fake.apply(2, 1, command)
+    fake.now += 0.1
+    fake.journal.ended_trial()
+    write(tmp_path / "page.html", page(fake.lines()))
+    shown = chromium.open(tmp_path / "page.html")
+    evaluate(shown, "(globalThis.drawn = [], painter.c.fillText = (text) => drawn.push(text), picture.drawNow())")
+    [label] = {text for text in shown.value("drawn") if text.startswith("1: 4420")}
+    assert label.endswith("…")
+    evaluate(shown, "picture.choose({ message: 0 })")
+    assert f"Command {command}" in panel(shown)
+
+
 def test_dragging_moves_and_wheel_zooms_at_the_pointer(chromium, pages):
     shown = chromium.open(pages / "two_votes.html")
     left, top = shown.value(
