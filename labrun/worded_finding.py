@@ -39,6 +39,7 @@ class WordedFinding:
     servers: tuple[int, ...] = ()
     period: tuple[float, float] | None = None  # s
     lines: tuple[str, ...] = ()  # that its text names, like `place`
+    is_slip: bool = False  # whether the source alone shows it
     brief: str | None = None  # of a likely cause: its text without what the rest of a report says, if that differs
 
     @property
@@ -66,7 +67,7 @@ def warning_of(kind: str, text: str, found_by: FoundBy = "rules", *, counts: boo
 
 
 def printed_warning(line: str) -> WordedFinding | None:
-    """Return the finding for a line that a test prints, if it is a warning. As in Go, a test has no other way to warn."""
+    """Return the finding for a line that a test prints, if it is a warning. As in Go, a test can only print one."""
     line = line.strip()
     if not line.startswith("warning: "):
         return None
@@ -82,7 +83,7 @@ def from_public_fields(record: Record) -> Iterator[WordedFinding]:
         yield WordedFinding("".join(record.broken_rules[number : number + 1]), "proved", "", text, found_by="rules")
     printed = {finding.text: finding for finding in map(printed_warning, record.lines) if finding}
     for number, text in enumerate(record.warnings):
-        kind = "".join(record.warning_kinds[number : number + 1])
+        kind = "".join(record.warning_kinds[number : number + 1]) or "Warning"
         found_by: FoundBy = "python" if kind.endswith("Warning") else "rules"
         printed.pop(text, None)
         yield warning_of(kind, text, found_by)

@@ -23,7 +23,7 @@ from labsim.modules.time_shims import CLOCK_STARTS
 from labwatch import Journal
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
-from labwatch.findings.finding import Finding
+from labwatch.findings.finding import Family, Finding
 from labwatch.source import Complaint, Line, Raised, SelfDeadlock, Source
 
 if TYPE_CHECKING:
@@ -80,6 +80,7 @@ def worded(finding: Finding, text: str, found_by: FoundBy) -> WordedFinding:
         found_by=found_by,
         servers=tuple(finding.servers),
         period=finding.period,
+        is_slip=finding.family is Family.SLIP,
         lines=tuple(dict.fromkeys(shown(str(line)) for line in lines if line)),
     )
 

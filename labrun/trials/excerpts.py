@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import linecache
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -21,14 +21,14 @@ if TYPE_CHECKING:
     from labwatch.findings.explanation import Explanation
     from labwatch.findings.fact import Fact
     from labwatch.findings.leads import Lead
-    from labwatch.source import Source
+    from labwatch.source import Line, Source
 
 CONTEXT = 4  # statements before and after a line
 MAX_STATEMENTS = 14  # before and after a line that stands for its function
 MAX_LINES = 6  # of one statement
 MAX_CODE = 200  # characters of a line
 MAX_NOTE = 200
-SAME_TIME = 0.005  # s
+FILLER = 6  # is added to the rank of a `def`, which the title replaces, and half of it to that of a `with`
 
 
 def with_explanation(record: Record, explanation: Explanation, run: TrialRun) -> Record:
@@ -69,6 +69,7 @@ def _scope_of(statement: ast.stmt, source: Source) -> ast.stmt:
 
 def _make_excerpt(scope: ast.stmt, leads: Sequence[Lead], source: Source, journal: Journal) -> Excerpt:
     """`leads` has the most telling one first."""
+    leads = [_below_head(lead, scope, source) for lead in leads]
     main = leads[0].line
     linecache.checkcache(main.file)
     code = [line.rstrip() for line in linecache.getlines(main.file)]
@@ -84,19 +85,41 @@ def _make_excerpt(scope: ast.stmt, leads: Sequence[Lead], source: Source, journa
     for place, span in enumerate(spans[first : max(leads_by_place) + reach + 1], first):
         own = leads_by_place.get(place, [])
         ranks = (_rank_at(place - other, lead) for other, near in leads_by_place.items() for lead in near)
-        rank = 0 if leads[0] in own else min(ranks)
+        rank = 0 if leads[0] in own else min(ranks) + (0 if own else _penalty(main._replace(number=span.start), source))
         lines = tuple(one_line(code[number - 1].expandtabs(4), MAX_CODE) for number in span[:MAX_LINES])
-        statements.append(Statement(span.start, lines, rank, _column(lines[0]), tuple(_notes(own, main_fact, journal))))
+        statements.append(Statement(span.start, lines, rank, _column(lines[0]), tuple(_notes(own, journal))))
     title = f"{main} in {scope.name}" if isinstance(scope, ast.FunctionDef | ast.ClassDef) else str(main)
     if main_fact:
         title += f", {_occasion(main_fact)}"
     return Excerpt(one_line(title, MAX_NOTE), tuple(statements))
 
 
+def _below_head(lead: Lead, scope: ast.stmt, source: Source) -> Lead:
+    """Move a lead from a `def` to the function's first statement that does something."""
+    if lead.line.number != scope.lineno or not isinstance(scope, ast.FunctionDef) or lead.note:
+        return lead
+    inside = (node for node in ast.walk(scope) if isinstance(node, ast.stmt) and node in source.lines)
+    numbers = (node.lineno for node in inside if not is_docstring(node) and not _penalty(source.lines[node], source))
+    return lead._replace(line=lead.line._replace(number=min(numbers, default=scope.lineno)))
+
+
+def _penalty(line: Line, source: Source) -> int:
+    statement = source.statement(line)
+    if statement is None or statement.lineno != line.number:  # such as `else:`
+        return 0
+    return {ast.FunctionDef: FILLER, ast.With: FILLER // 2, ast.Try: FILLER // 2}.get(type(statement), 0)
+
+
 def _rank_at(distance: int, lead: Lead) -> int:
     """The rank that a lead gives to a statement, which is `distance` statements after it."""
     if lead.role == "function":
         return 2 + abs(distance) // 2
+    if lead.role == "input" and lead.fact:  # a fact of another finding needs no context
+        return 2 + 3 * abs(distance)
+    if lead.role == "helper":
+        return 1 + 3 * abs(distance)
+    if lead.role == "line" and distance > 0 and lead.fact and lead.fact.has_code:  # the branch of a condition
+        return distance
     return abs(distance) + (1 if lead.role == "line" else 2)
 
 
@@ -132,20 +155,12 @@ def _column(line: str) -> int:
     return len(line) - len(text)
 
 
-def _notes(leads: Iterable[Lead], main_fact: Fact | None, journal: Journal) -> Iterator[Note]:
-    """Yield the notes of one statement. The title has the server and the time of `main_fact`."""
-    for lead in leads:
-        if lead.fact is None or main_fact is None:
-            continue
-        fact = lead.fact
-        occasion = ""
-        if fact.owner != main_fact.owner:
-            occasion = f" ({_occasion(fact)})"
-        elif abs(fact.time - main_fact.time) > SAME_TIME:
-            occasion = f" (at {fact.time:.3f} s)"
+def _notes(leads: Sequence[Lead], journal: Journal) -> Iterator[Note]:
+    """Yield the notes of one statement. The title has the server and the time."""
+    for fact in dict.fromkeys(lead.fact for lead in leads if lead.fact):
         whole, *texts = shown_facts([str(fact), *(fact.notes or [fact.text])], journal)
-        for text in texts:
-            yield Note(one_line(text, MAX_NOTE) + occasion, whole)
+        yield from (Note(one_line(text, MAX_NOTE), whole) for text in texts)
+    yield from [Note(one_line(lead.note, MAX_NOTE)) for lead in leads if lead.note][:1]
 
 
 def _occasion(fact: Fact) -> str:

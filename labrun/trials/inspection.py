@@ -70,7 +70,7 @@ def _worded(finding: Finding, trial: AnyTrial) -> WordedFinding:
     explanation = Explanation(
         shown_facts(as_lines(facts), journal),
         facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
-        leads=find_leads(finding, facts, trial),
+        leads=find_leads([finding], facts, trial),
     )
     return replace(
         worded(finding, word(finding, trial), "inspection"),

@@ -9,13 +9,26 @@ from labwatch.detectors import (
     fields,
     locks,
     pitfalls,
+    slips,
     waiting_loops,
     waits,
 )
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.finding import Detector, only_if
 
-WITHOUT_JOURNAL: list[Detector[AnyTrial]] = [fields.shared_object, exceptions.exception]
+SLIPS: list[Detector[AnyTrial]] = [
+    slips.called_target,
+    slips.unstarted_thread,
+    slips.late_binding,
+    slips.useless_statement,
+    slips.unused_local,
+]
+
+WITHOUT_JOURNAL: list[Detector[AnyTrial]] = [
+    fields.shared_object,
+    exceptions.exception,
+    *only_if(lambda trial: trial.evidence.error, *SLIPS),
+]
 """The detectors that work even if the journal has dropped events. The others come after `incomplete_journal`."""
 
 PITFALLS: list[Detector[AnyTrial]] = [
@@ -24,8 +37,6 @@ PITFALLS: list[Detector[AnyTrial]] = [
     encoding.untyped_field,
     encoding.decoded_dicts,
     pitfalls.lost_reply,
-    pitfalls.late_binding,
-    pitfalls.called_target,
     pitfalls.unreleased_lock,
 ]
 

@@ -12,7 +12,7 @@ from labrpc.harness.wording import joined
 from labwatch import journal as j
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.fact import Fact, describe_place
-from labwatch.findings.finding import CONTEXT, STAGE, Finding, detects
+from labwatch.findings.finding import CONTEXT, EXCEPTION, STAGE, Finding, detects
 from labwatch.findings.state_index import MAX_VALUES, StateIndex, is_constant, is_opaque
 from labwatch.source import Line, Source
 from labwatch.source.code import Variable
@@ -23,7 +23,7 @@ MAX_LINES = 3  # the failing line and its callers, whose fields count as used
 MAX_FIELDS_TEXT = 300  # characters
 
 
-@detects("exception", CONTEXT)
+@detects(EXCEPTION, CONTEXT)
 def exception(trial: AnyTrial) -> Iterator[Finding]:
     """A line of the solution has raised the exception that ended the trial. The failure's message shows it."""
     error, state, source = trial.evidence.error, trial.state, trial.evidence.source

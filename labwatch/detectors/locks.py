@@ -55,6 +55,7 @@ def call_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
             facts=list(_facts_of(_longest(at_line))) if at_line else (),
             servers=[call.server],
             lines=[call.line],
+            is_linked=False if trial.evidence.failure == "wrong result" else None,
         )
 
 

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterator
+from collections import defaultdict
+from collections.abc import Iterator
 
 import labgob
-from labrpc.harness.wording import counted, named_servers, time_of
+from labrpc.harness.wording import counted, time_of
 from labwatch.detectors.locks import stuck_requests
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.finding import PITFALL, Finding, detects
 from labwatch.source import Line, code_patterns
-from labwatch.trial_model import Call
-
-MAX_ROUND = 0.02  # s between the first and the last request of a round
 
 
 @detects("lost reply", PITFALL)
@@ -34,46 +31,6 @@ def lost_reply(trial: AnyTrial) -> Iterator[Finding]:
                     f"{'as refusals' if values else 'empty'}: set the fields of the reply that the handler receives",
                     blamed=line,
                 )
-
-
-@detects("late binding", PITFALL)
-def late_binding(trial: AnyTrial) -> Iterator[Finding]:
-    """A server sent the same request to one peer several times and never to others, from a function in a loop."""
-    binding = next(code_patterns.late_bindings(trial.source), None)
-    if binding is None:
-        return
-    line, variable = binding
-    rounds: dict[Hashable, list[Call]] = defaultdict(list)
-    for call in trial.calls.values():
-        rounds[trial.round_of(call)].append(call)
-    for calls in rounds.values():
-        first = calls[0].sent
-        burst = [call for call in calls if call.sent.time < first.time + MAX_ROUND]
-        [((to, _), times)] = Counter((call.sent.to, call.sent.request.args) for call in burst).most_common(1)
-        missing = set(trial.group_of(first.server)) - {first.server} - {call.sent.to for call in calls}
-        if times > 1 and to in trial.group_of(first.server) and missing:  # only peers must all be called
-            yield Finding(
-                f"at {time_of(first)} server {first.server} sent {times} of {len(burst)} "
-                f"{first.method_name} requests to server {to} and none to "
-                f"{named_servers(missing)}: the function at {line} reads `{variable}` when it runs, after the loop has "
-                "changed it; pass it as an argument",
-                blamed=line,
-            )
-
-
-@detects("called target", PITFALL)
-def called_target(trial: AnyTrial) -> Iterator[Finding]:
-    """A function made a Call with a lock held, because the solution called it instead of passing it to a thread."""
-    call = trial.evidence.locked_call
-    if call is None:
-        return
-    for line, function in code_patterns.called_targets(trial.evidence.source):
-        if call.line.function.rpartition(".")[2] == function:
-            yield Finding(
-                f"the thread at {line} does not run {function}: `target={function}(...)` calls it at once, with "
-                f"{' and '.join(call.held)} held; write `target={function}, args=(...)`",
-                blamed=line,
-            )
 
 
 @detects("unreleased lock", PITFALL)

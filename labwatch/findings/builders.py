@@ -9,21 +9,22 @@ from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.state_index import StateIndex, quote_sent, request_fields
 from labwatch.source.code import Variable
-from labwatch.state.recording import Origin, Owner
+from labwatch.state.recording import Message, Origin, Owner
 from labwatch.state.values import Object, Value
 
 
 def request_built(state: StateIndex[Any], sent: j.Sent, field: Variable) -> Iterator[Fact]:
     """Describe how a request was built, with the local variables through which a field went into the request."""
     owner = state.owner_of(sent)
-    origin = _last_built(state, owner, sent.number, sent.request.args_type.__name__, request_fields(sent))
-    if origin is None:
+    built = _last_built(state, owner, sent.number, sent.request.args_type.__name__, request_fields(sent))
+    if built is None:
         return
+    origin = built.origin
     text = note = f"built {quote_sent(sent)} for server {sent.to}"
     for name, line in state.code.local_sources(origin.stack[0]).items():
         if field and any(read[: len(field)] == field for read in state.code.variables_read(line)):
             text += f"; {name} is at {line}"
-    yield Fact(origin.time, owner, text, origin.stack, notes=(note,))
+    yield Fact(origin.time, owner, text, origin.stack, built.changes - 0.25, notes=(note,))
     if decision := state.decision_before(owner, origin, state.position_at(origin.time)):
         yield state.decided(decision)
 
@@ -34,18 +35,20 @@ def message_built(state: StateIndex[Any], owner: Owner, passed: Origin, message:
         return
     built = _last_built(state, owner, passed.event + 1, message.cls, message.fields)
     function_of = state.source.functions_at
-    if built and not (passed.line and function_of(passed.line) == function_of(built.stack[0])):
+    if built and not (passed.line and function_of(passed.line) == function_of(built.origin.stack[0])):
         numbers = (f"{name}={value}" for name, value in message.fields.items() if type(value) is int and value)
-        yield Fact.at(built, owner, f"built {message.cls}({', '.join(numbers)})")
+        text = f"built {message.cls}({', '.join(numbers)})"
+        yield Fact(built.origin.time, owner, text, built.origin.stack, built.changes - 0.25)
 
 
 def _last_built(
     state: StateIndex[Any], owner: Owner, event: int, cls: str, fields: Mapping[str, Value]
-) -> Origin | None:
+) -> Message | None:
     """Where an object with a message's class and numbers was last built before an event. A 0 may have changed since."""
-    for builder, origin, made in reversed(state.recording.built):
-        if builder == owner and origin.event < event and isinstance(made, Object) and made.cls == cls:
+    for built in reversed(state.recording.built):
+        made = built.value
+        if built.owner == owner and built.origin.event < event and isinstance(made, Object) and made.cls == cls:
             numbers = {name: value for name, value in made.fields.items() if type(value) is int and value}
             if numbers.items() <= fields.items():
-                return origin
+                return built
     return None

@@ -48,7 +48,7 @@ def _describe_group(state: StateIndex[Any], group: list[tuple[j.Sent, Origin]]) 
     else:
         yield Fact.at(start, owner, f"had started {len(threads)} threads for {method}")
         guards = state.guards_passed(owner, start, state.position_at(start.time))
-        decisions = _early_wake_ups(state, owner, start) or guards
+        decisions = _early_wake_ups(state, owner, start) or [d for d in guards if not state.decided(d).is_routine]
     if decisions:
         yield from islice(state.with_inputs(decisions[0]), 4 if state.code.is_wait(decisions[0].line) else 1)
 

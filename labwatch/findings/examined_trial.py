@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import functools
 import math
-from collections.abc import Hashable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 from labwatch import journal as j
@@ -16,7 +16,7 @@ from labwatch.findings.fact import Fact
 from labwatch.findings.state_index import StateIndex
 from labwatch.messages import sent_fields
 from labwatch.source import Source
-from labwatch.source.code import Variable
+from labwatch.source.code import Code, Variable
 from labwatch.trial_model import Call, CallType, PlainModel, Server, ServerType, TrialModel
 
 
@@ -30,7 +30,7 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
             self.errors.insert(0, evidence.error.text)
 
     def rank_of(self, server: int) -> float:
-        """Return a sort key for choosing whose facts to show. The servers of the causes and of the failure come first."""
+        """Return a sort key for choosing whose facts to show. The causes' and the failure's servers come first."""
         named = [*self.named_servers, *(self.evidence.error.servers if self.evidence.error else ())]
         return named.index(server) if server in named else math.inf
 
@@ -44,6 +44,10 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
         """The changes of fields, if they were recorded."""
         recording = self.evidence.recording
         return StateIndex(recording, self, self.evidence) if recording else None
+
+    @functools.cached_property
+    def code(self) -> Code:
+        return self.state.code if self.state else Code(self.evidence.source)
 
     def has_incomplete_reply(self, call: CallType) -> bool:
         """Whether labgob has reported an unsent field in the class of a Call's reply, so that its values mislead."""
@@ -63,10 +67,6 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
     def action(self, event: j.OfServer) -> Iterator[Fact]:
         """Describe what a server did in one of the lab's own events, with the line that did it."""
         return iter(())
-
-    def round_of(self, call: CallType) -> Hashable:
-        """A key that is equal for the Calls with which a server may mean to reach all of its peers."""
-        return call.sent.request.method, call.sent.server, call.sent.incarnation
 
     def replies(self) -> Iterator[tuple[str, bytes]]:
         """Yield each reply that has arrived and can have fields, after its method, such as "Store.Get"."""

@@ -23,7 +23,7 @@ class Fact:
     owner: Owner | str | None  # a clerk is named after its client, as in the failure's message
     text: str
     stack: tuple[Line, ...] = ()
-    position: float = math.inf  # among the recorded changes, which orders facts of the same time
+    position: float = math.inf  # among the recorded changes; a fraction lies between two. It orders equal times
     heading: str = ""  # such as "first wrong step"; a fact with one is shown above the others
     callers: int = 1  # that are named
     is_earlier: bool = False  # whether it happened at some time before `time`, when the recording began

@@ -34,6 +34,7 @@ class Family(Enum):
     """A group of kinds that have the same place in the chain from a mistake to a failure."""
 
     CONTEXT = auto()  # a circumstance of the run, such as an exception or a standstill of the machine
+    SLIP = auto()  # a mistake that the source alone shows; a report has it with any failure
     PITFALL = auto()  # a Python mistake, whose finding names the line
     DEFECT = auto()  # a mistake whatever else happened
     WRONG_STEP = auto()  # a step that no correct server takes, such as a broken rule
@@ -43,9 +44,10 @@ class Family(Enum):
     HINT = auto()  # a remark that explains no failure
 
 
-CONTEXT, PITFALL, DEFECT, WRONG_STEP, WARNING, SYMPTOM, STAGE, HINT = Family
+CONTEXT, SLIP, PITFALL, DEFECT, WRONG_STEP, WARNING, SYMPTOM, STAGE, HINT = Family
 
 CONSEQUENCES: dict[Family, Iterable[Family]] = {
+    SLIP: (WARNING, HINT),
     PITFALL: Family,
     DEFECT: (HINT,),
     WRONG_STEP: (WRONG_STEP, WARNING, SYMPTOM, STAGE, HINT),
@@ -55,11 +57,11 @@ CONSEQUENCES: dict[Family, Iterable[Family]] = {
 }
 """The families that may follow from each finding of a family."""
 
-FORBIDDEN = "the paper forbids this"
-"""The preamble of a broken rule."""
-
 STRICT = "this rule is stricter than safety"
 """A remark for a rule that the protocol requires, although a server can break it without a wrong result."""
+
+EXCEPTION = "exception"
+"""The kind of the finding with the line that has raised the exception of a failure."""
 
 FLOOD = "flood"
 """The kind of a finding that the solution keeps the machine busy with its RPCs (labrun.trials.busy_machine)."""
@@ -82,11 +84,13 @@ class Finding:
     preamble: tuple[str, ...] = ()  # phrases before the observation, such as "in the Raft"
     group: range | None = None  # its servers, if the trial has several groups
     has_effect: bool = False  # of a wrong step: whether the run went on in a way that lets it explain later trouble
+    is_linked: bool | None = None  # to the failure, if its detector knows; see labwatch.findings.links
     explains: tuple[str | Family, ...] = ()  # what follows from it, besides the CONSEQUENCES of its family
     events: Sequence[Event] = ()  # the first and the last one contradict each other; those in between are context
     servers: Sequence[int] = ()  # the main one first
     times: Sequence[float] = ()  # s
     variables: Sequence[str] = ()  # the lab's names for the fields that the events depend on, the main one first
+    fields: Sequence[str] = ()  # further ones, in the solution's own names
     places: Sequence[Line | None] = ()  # lines in the functions to look at
     blamed: Line | None = None  # a line that looks wrong in the source; it explains nothing unless it has run
     quoted: Line | None = None  # a line whose code the report shows, if none is blamed

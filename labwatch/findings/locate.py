@@ -66,12 +66,9 @@ def _writers_behind(finding: Finding, trial: AnyTrial) -> list[Line]:
 def _having_run(lines: Iterable[Line | None], trial: AnyTrial) -> list[Line]:
     """With a recording, leave out the lines of functions that have not run."""
     source = trial.evidence.source
-
-    def has_run(line: Line) -> bool:
-        statements = [each for function in source.functions_at(line)[:1] for each in function.body]
-        return not statements or any(source.has_run(source.lines[each]) for each in statements if each in source.lines)
-
-    return [line for line in distinct(lines) if trial.state is None or has_run(line)]
+    if trial.state is None:
+        return distinct(lines)
+    return [line for line in distinct(lines) if source.function_has_run(line) or not source.functions_at(line)]
 
 
 def locate(finding: Finding, trial: AnyTrial) -> Iterator[Fact]:
@@ -92,7 +89,9 @@ def locate(finding: Finding, trial: AnyTrial) -> Iterator[Fact]:
 
 def _describe_recorded(finding: Finding, state: StateIndex[Any]) -> Iterator[Fact]:
     for each in finding.recorded:
-        if isinstance(each, Change):
+        if isinstance(each, Change) and each is finding.recorded[0] and not each.is_initial:
+            yield from state.with_reason(each, each.time)
+        elif isinstance(each, Change):
             yield state.fact(each)
         elif isinstance(each, Decision):
             yield state.decided(each)

@@ -3,56 +3,64 @@
 from __future__ import annotations
 
 import linecache
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace
-from itertools import chain
+from itertools import chain, islice
 from typing import TypeVar
 
 from labrpc.harness.wording import one_line
 from labwatch.findings.examined_trial import AnyTrial
 from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
-from labwatch.findings.finding import Detector, Family, Finding
-from labwatch.findings.leads import find_leads
+from labwatch.findings.finding import EXCEPTION, Detector, Family, Finding
+from labwatch.findings.leads import Lead, find_leads
+from labwatch.findings.links import are_linked
 from labwatch.findings.locate import functions_of, locate
 from labwatch.findings.stalls import STALLED, explain_by_stall
 from labwatch.source import Line
 from labwatch.source.lines import describe
 
-MAX_CAUSES = 3
+UNRELATED = "perhaps unrelated"  # the preamble of a finding without a link to the failure
+
+MAX_CAUSES = 3  # and any slips
 MAX_CODE = 140  # characters of a quoted line
 MAX_FUNCTIONS = 3  # that one cause names; more of them would point nowhere
 
 Trial = TypeVar("Trial", bound=AnyTrial)
 
 
-def present(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Explanation:
+def present(trial: Trial, detectors: Sequence[Detector[Trial]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
-    findings = list(without_consequences(trial, detectors))
+    found = list(without_consequences(trial, detectors))
+    findings = [finding for finding in found if finding.is_linked is not False]
     findings[:0] = _run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial)
-    shown = [finding for finding in findings if finding.observation][:MAX_CAUSES]
+    remarks = [finding.after(UNRELATED) for finding in found if finding.is_linked is False]
+    worded = [finding for finding in (*findings, *remarks) if finding.observation]
+    shown = [finding for n, finding in enumerate(worded) if n < MAX_CAUSES or finding.family is Family.SLIP]
     try:
-        explanation = _facts_and_code(findings, shown, trial)
+        explanation = _facts_and_code(findings, trial)
     except Exception as e:
         explanation = Explanation((no_facts(e),))
     causes = []
     for finding in shown:
         try:
-            causes.append(Cause(finding, word(finding, trial), _without_message(finding, trial)))
+            causes.append(Cause(finding, word(finding, trial), _briefly(finding, explanation.leads, trial)))
         except Exception as e:
             causes.append(Cause(finding, no_cause(e)))
     return replace(explanation, found=tuple(causes))
 
 
-def _facts_and_code(findings: Sequence[Finding], causes: Sequence[Finding], trial: AnyTrial) -> Explanation:
-    """Return all of an explanation except its causes. `causes` are the findings that it will word."""
+def _facts_and_code(findings: Sequence[Finding], trial: AnyTrial) -> Explanation:
+    """Return all of an explanation except its causes."""
     ranked_facts = _choose_facts(findings, trial)
     facts = in_order_of_time(ranked_facts)
-    error = trial.evidence.error
-    raised = [finding for finding in findings if error and error.line and finding.quoted == error.line]
-    about_a_line = [finding for finding in causes[:1] if finding.blamed or finding.quoted or any(finding.lines)]
-    leading = next(chain(about_a_line, raised, causes, (finding for finding in findings if finding.quoted)), None)
-    line = leading and (leading.blamed or leading.quoted)
+    exceptions = [finding for finding in findings if finding.kind == EXCEPTION and finding.quoted]
+    others = chain(
+        (finding for finding in findings if finding.observation),
+        (finding for finding in findings if finding.quoted and finding.kind != EXCEPTION),
+    )
+    leading = [*exceptions, *islice(others, 1)]
+    line = next((finding.blamed or finding.quoted for finding in leading), None)
     return Explanation(
         facts=tuple(map(str, facts)),
         facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
@@ -72,7 +80,7 @@ def _choose_facts(findings: Sequence[Finding], trial: AnyTrial) -> list[Fact]:
     """Return the facts to show, the most telling one first. After a proved wrong step, these are only its own."""
     main = _main_finding(findings)
     if main and main.certainty == "proved" and any(locate(main, trial)):
-        findings = [finding for finding in findings if finding is main or finding.kind == STALLED]
+        findings = [finding for finding in findings if finding is main or finding.kind in (STALLED, EXCEPTION)]
     headed = [fact for finding in findings for fact in finding.facts if fact.heading]
     facts = first_facts(chain(headed, (fact for finding in findings for fact in locate(finding, trial))))
     facts[1:] = sorted(facts[1:], key=lambda fact: not fact.has_code)  # a condition says why
@@ -105,22 +113,48 @@ def _name_mistake(findings: Sequence[Finding], trial: AnyTrial) -> Mistake:
     return Mistake(main.kind, str(line) if line else "")
 
 
-def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Iterator[Finding]:
-    """Yield the first finding of each detector, unless it follows from an earlier one.
+def without_consequences(trial: Trial, detectors: Sequence[Detector[Trial]]) -> Iterator[Finding]:
+    """Yield the first finding of each detector, unless it follows from an earlier one that is linked to the failure.
 
     A detector does not run if its whole kind or family is explained.
     """
     explained: set[str | Family] = set()
+    exception = None
     for detector in detectors:
-        if explained.isdisjoint((detector.kind, detector.family)):
-            finding = next((found for found in _run(detector, trial) if found.kind not in explained), None)
-            if finding is not None:
-                if finding.family is Family.STAGE and Family.SYMPTOM in explained:
-                    finding = replace(finding, observation="")
-                yield finding
-                if finding.observation:  # later facts should be about the servers that the user has just read about
-                    trial.named_servers += finding.servers
-                explained |= finding.consequences if _has_happened(finding, trial) else {finding.kind}
+        if not explained.isdisjoint((detector.kind, detector.family)):
+            continue
+        finding = next((found for found in _run(detector, trial) if found.kind not in explained), None)
+        if finding is None:
+            continue
+        if finding.kind == EXCEPTION and finding.quoted:
+            exception = finding
+        if finding.family is Family.STAGE and Family.SYMPTOM in explained:
+            finding = replace(finding, observation="")
+        if not _is_linked(finding, exception, trial, detectors):
+            yield replace(finding, is_linked=False)
+            continue
+        yield finding
+        if finding.observation:  # later facts should be about the servers that the user has just read about
+            trial.named_servers += finding.servers
+        explained |= finding.consequences if _has_happened(finding, trial) else {finding.kind}
+
+
+def _is_linked(finding: Finding, exception: Finding | None, trial: Trial, detectors: Iterable[Detector[Trial]]) -> bool:
+    """Whether a finding may lead the report.
+
+    An exception has its own line, to which a finding needs a link. Of other failures, the detectors look at the last
+    phase or at the wrong result, and an invariant says whether a step had an effect. Only a slip knows nothing of the
+    trial, so it needs a link to the finding that would lead without it.
+    """
+    if trial.state and not _has_happened(finding, trial):
+        return False
+    if finding.is_linked is not None or finding.family is Family.CONTEXT:
+        return finding.is_linked is not False
+    own = exception
+    if own is None and finding.family is Family.SLIP:
+        others = without_consequences(trial, [detector for detector in detectors if detector.family is not Family.SLIP])
+        own = _main_finding(each for each in others if each.is_linked is not False)
+    return own is None or are_linked(finding, own, trial)
 
 
 def _run(detector: Detector[Trial], trial: Trial) -> Iterator[Finding]:
@@ -134,22 +168,27 @@ def _has_happened(finding: Finding, trial: AnyTrial) -> bool:
     return finding.blamed is None or trial.evidence.source.has_run(finding.blamed)
 
 
-def _without_message(finding: Finding, trial: AnyTrial) -> str | None:
-    """Word the rest of a finding whose first phrases are the failure's message. Return None for any other finding."""
+def _briefly(finding: Finding, leads: Iterable[Lead], trial: AnyTrial) -> str:
+    """Word a finding for a report that has the failure's message above it, and excerpts of the `leads` below it."""
     phrases = [*finding.preamble, finding.observation]
     error = trial.evidence.error
-    if error is None or error.message not in phrases:
-        return None
-    rest = phrases[phrases.index(error.message) + 1 :]
-    return word(replace(finding, preamble=tuple(rest), observation=""), trial).removeprefix("; ")
+    if error and error.message in phrases:
+        rest = phrases[phrases.index(error.message) + 1 :]
+        finding = replace(finding, preamble=tuple(rest), observation="")
+    quoted = {(lead.line.file, lead.line.function) for lead in leads}
+    return word(finding, trial, without=quoted).removeprefix("; ")
 
 
-def word(finding: Finding, trial: AnyTrial) -> str:
-    """Say what was observed, ask the finding's question, and name the functions to look at."""
+def word(finding: Finding, trial: AnyTrial, without: Container[tuple[str, str]] = ()) -> str:
+    """Say what was observed, ask the finding's question, and name the functions to look at.
+
+    `without` has the files and names of functions to leave out.
+    """
     text = ": ".join(filter(None, [*finding.preamble, finding.observation, finding.question]))
-    if not _has_happened(finding, trial):
+    if not _has_happened(finding, trial) and finding.family is not Family.SLIP:  # which is one in any case
         is_question = text.endswith("?")
         text = f"{text[:-1]}, and does that line run?" if is_question else f"{text}: does that line run?"
-    if functions := describe(functions_of(finding, trial)[:MAX_FUNCTIONS]):
+    places = [line for line in functions_of(finding, trial) if (line.file, line.function) not in without]
+    if functions := describe(places[:MAX_FUNCTIONS]):
         text += f" See {functions}" if text.endswith("?") else f"; see {functions}"
     return text

@@ -257,7 +257,8 @@ class StateIndex(Generic[CallType]):
 
     def decided(self, decision: Decision, before: str = "", after: str = "") -> Fact:
         """Describe a decision with the values that its condition has read."""
-        values = ", ".join(self._values_behind(decision))
+        operands, fields = self._values_behind(decision)
+        values = ", ".join([*operands, *fields][:MAX_VALUES])
         condition = self.code.condition(decision.line)
         outcome = "empty" if self.code.is_for(decision.line) else str(decision.outcome).lower()
         subject = f"`{condition}`" if condition else "the condition"
@@ -265,7 +266,7 @@ class StateIndex(Generic[CallType]):
         note = f"{outcome}{after}"
         if values:
             text += f", with {values}"
-            note += f": {values}"
+            note += f": {', '.join(operands) if len(operands) > 1 else values}"  # the code beside it has little room
         text += "".join(f"; {name} is at {line}" for name, line in self.code.parts_of_condition(decision.line).items())
         stack = (self.source.outside_lambda(decision.line),)
         position = decision.changes - 0.5  # between the last change before the decision, and the first one after it
@@ -283,15 +284,15 @@ class StateIndex(Generic[CallType]):
             is_routine=is_routine,
         )
 
-    def _values_behind(self, decision: Decision) -> list[str]:
-        """The last operands of a condition, without constants, and then other fields that it depends on."""
+    def _values_behind(self, decision: Decision) -> tuple[list[str], list[str]]:
+        """The last operands of a condition, without constants, and the other fields that it depends on."""
         texts = self.code.operands(decision.line)
         operands = {texts[span]: value for span, value in decision.operands if span in texts and not is_opaque(value)}
         operands = {text: value for text, value in operands.items() if not re.fullmatch(r"[A-Z]\w+(\.\w+)?", text)}
         shown = {word for text in operands for word in re.findall(r"\w+", text)}
         others = [variable for variable in self.code.variables_read(decision.line) if variable[-1] not in shown]
         values = [f"{text} = {value_text(value, 40)}" for text, value in operands.items()][-MAX_VALUES:]
-        return [*values, *self.describe_values(decision.owner, others, decision.changes)][:MAX_VALUES]
+        return values, self.describe_values(decision.owner, others, decision.changes)
 
     def with_inputs(self, decision: Decision, before: str = "", after: str = "") -> Iterator[Fact]:
         """A decision, and then the last changes of the fields that its condition reads, the newest first."""
@@ -332,7 +333,8 @@ class StateIndex(Generic[CallType]):
         obstacle = self._obstacles.find(accepting, {d.line.location: d for d in decisions}.values(), max_callers=0)
         blocking = obstacle.decisions if obstacle else []
         leaving = [d for d in decisions if d.outcome and self.code.leaves(d.line)]
-        own = [decision for decision in decisions if decision.line.function == call.sent.method_name]
+        deciding = {line.function for line in accepting} or {call.sent.method_name}
+        own = [decision for decision in decisions if decision.line.function in deciding]
         return next(reversed(leaving or blocking or own or decisions), None)
 
     def accepting_lines(self, call: Call) -> list[Line]:

@@ -15,7 +15,6 @@ from typing import NamedTuple
 
 from labrpc.harness.stacks.source_files import name_of
 from labwatch.messages import plainly
-from labwatch.source.code_patterns import unstarted_threads
 from labwatch.source.index import Source
 from labwatch.source.lines import Line, describe
 from labwatch.source.liveness import computes_a_name, may_run_unmentioned, mentioned
@@ -80,17 +79,8 @@ class CallGraph:
         """The shortest way from the function of `start` to a line, as in `way_to`; [] if there is none."""
         return self._ways_to(line).get(self.enclosed(start).function, [])
 
-    def why_unreached(self, lines: list[Line]) -> Reason | None:
-        """A reason in the source why no thread gets to any of these lines."""
-        if reason := self.why_uncalled(lines):
-            return reason
-        threads = list(filter(None, map(self.unstarted_before, lines)))
-        if len(threads) < len(lines):
-            return None
-        return Reason(f"no line starts the Thread that {describe(threads[:1])} creates", threads[:1])
-
     def why_uncalled(self, lines: list[Line]) -> Reason | None:
-        """The same, if the reason is an unused function."""
+        """Name the unused functions that keep all threads from these lines, if there are any."""
         unused = list(filter(None, map(self.unused_before, lines)))
         return Reason(f"no line calls or starts {describe(unused)}", unused) if len(unused) == len(lines) else None
 
@@ -100,14 +90,6 @@ class CallGraph:
         if any(map(self._may_run_unmentioned, ways)) or any(map(computes_a_name, self.source.nodes(ast.Call))):
             return None
         return next((self.source.head(name) for name in ways if not self._uses[name]), None)
-
-    def unstarted_before(self, line: Line) -> Line | None:
-        """A line that creates a Thread which is never started, and which is needed to get to another line."""
-        threads = list(unstarted_threads(self.source))
-        if not self.source.reads("start"):
-            return next(iter(threads), None)
-        only_uses = (self._uses[name][0].location for name in self._ways_to(line) if len(self._uses[name]) == 1)
-        return next((thread for use in only_uses for thread in threads if thread.location == use), None)
 
     def _nodes_of_function(self, line: Line) -> list[ast.AST]:
         """The nodes of the outermost function around a line, in order."""

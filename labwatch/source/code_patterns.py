@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator
-from itertools import pairwise
 
 from labrpc.harness.stacks.source_files import is_docstring, name_of
 from labwatch.source.index import Source
@@ -46,30 +45,6 @@ def lost_replies(source: Source, service: str, name: str) -> Iterator[tuple[Line
                 yield line, f"assigns a new object to `{reply}`"
 
 
-def late_bindings(source: Source) -> Iterator[tuple[Line, str]]:
-    """Functions in a loop or comprehension that read its variable when they run: then it may have changed."""
-    for function, line in source.executed(ast.Lambda, ast.FunctionDef):
-        assert isinstance(function, ast.Lambda | ast.FunctionDef)
-        around = list(source.around(function))
-        targets = [target for inner, loop in pairwise(around) for target in _targets(loop, inner)]
-        own = {argument.arg for argument in (*function.args.args, *function.args.kwonlyargs)}
-        body = function.body if isinstance(function.body, list) else [function.body]
-        for variable in sorted(_names_in(*body) & _names_in(*targets) - own):
-            yield line, variable
-
-
-def _targets(loop: ast.AST, part: ast.AST) -> list[ast.expr]:
-    """The variables of a loop or comprehension, if it executes this part of it in each round."""
-    if isinstance(loop, ast.For):
-        return [loop.target] if part in loop.body else []
-    generators = getattr(loop, "generators", [])
-    return [] if part in generators else [generator.target for generator in generators]
-
-
-def _names_in(*nodes: ast.AST) -> set[str]:
-    return {name.id for node in nodes for name in ast.walk(node) if isinstance(name, ast.Name)}
-
-
 def unreleased_locks(source: Source) -> Iterator[tuple[str, Line, Line]]:
     """Each lock that a function acquires and releases, but not before a certain return; with both lines."""
     for function, _ in source.executed(ast.FunctionDef):
@@ -102,21 +77,6 @@ def _released(*nodes: ast.AST) -> set[str]:
     """The locks that some statements release."""
     calls = [node.func for parent in nodes for node in ast.walk(parent) if isinstance(node, ast.Call)]
     return {ast.unparse(f.value) for f in calls if isinstance(f, ast.Attribute) and f.attr == "release"}
-
-
-def called_targets(source: Source) -> Iterator[tuple[Line, str]]:
-    """`Thread(target=f(x))`, which calls `f` before the thread starts. (`f` may rightly return a function.)"""
-    for call, line in executed_calls(source, "Thread", "submit", "Timer"):
-        for argument in (*call.args[:1], *(k.value for k in call.keywords if k.arg == "target")):
-            if isinstance(argument, ast.Call):
-                yield line, name_of(argument.func)
-
-
-def unstarted_threads(source: Source) -> Iterator[Line]:
-    """Lines that create a Thread and drop it, or that create one in a solution without any `.start`."""
-    dropped = {statement.value for statement in source.nodes(ast.Expr)}
-    has_start = bool(source.reads("start"))
-    return (line for call, line in executed_calls(source, "Thread") if call in dropped or not has_start)
 
 
 def bare_decodes(source: Source) -> Iterator[Line]:

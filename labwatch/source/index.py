@@ -151,6 +151,10 @@ class Source:
         statement = self.whole.statement(line)
         return statement is not None and self.whole._statement_of(statement) in self.whole._known_to_have_run
 
+    def function_has_run(self, line: Line) -> bool:
+        """Whether the function around a line is known to have run."""
+        return any(self.has_run(self.whole.lines[function]) for function in self.whole.functions_at(line)[:1])
+
     def is_live(self, node: ast.AST) -> bool:
         return self._statement_of(node) in self.whole._live
 

@@ -142,7 +142,7 @@ class Recorder:
     @_guarded
     def note_message(self, owner: Owner, message: object) -> None:
         if self._is_on and message is not None:
-            self.recording.messages.append(Message(owner, self._origin(), self._inspector.copy(message, 1)))
+            self.recording.messages.append(self._message(owner, message))
 
     @_guarded
     def note_start(self, ident: int) -> None:
@@ -260,7 +260,7 @@ class Recorder:
 
     @_guarded
     def _note_built(self, owner: Owner, made: object) -> None:
-        self.recording.built.append(Message(owner, self._origin(), self._inspector.copy(made, 1)))
+        self.recording.built.append(self._message(owner, made))
 
     def _read(self, operands: list[tuple[Span, Value]], span: Span, value: Any) -> Any:
         if self._is_on:
@@ -352,6 +352,9 @@ class Recorder:
     def _on_alias(self, first: Place, second: Place) -> None:
         is_of_class = self._inspector.is_of_class(self._running[second[0]], str(second[1][0]))
         self._aliases.setdefault((first, second), Alias(first, second, self._origin(), is_of_class))
+
+    def _message(self, owner: Owner, value: object) -> Message:
+        return Message(owner, self._origin(), self._inspector.copy(value, 1), len(self.recording.changes))
 
     def _origin(self) -> Origin:
         stack = () if self._is_copying or self._is_refreshing else tuple(map(self._line, self._frames()))

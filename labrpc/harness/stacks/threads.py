@@ -282,7 +282,7 @@ def innermost_line(tb: TracebackType | None) -> str:
 def describe_exception(e: BaseException) -> str:
     """Return an exception's class and text, or only the class if it belongs to the solution and has no valid text."""
     try:
-        return f"{type(e).__name__}: {e}"
+        return f"{type(e).__name__}: {e}" if str(e) else type(e).__name__
     except Exception:
         return type(e).__name__
 

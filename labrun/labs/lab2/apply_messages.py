@@ -55,7 +55,7 @@ def receipts_in(recording: Recording) -> list[Put]:
 
 def _messages(recording: Recording, part: str) -> list[Put]:
     found = []
-    for owner, origin, message in recording.messages:
+    for owner, origin, message, _ in recording.messages:
         if owner.part == part:
             fields = message.fields if isinstance(message, Object) else {}
             is_snapshot = bool(fields.get("SnapshotValid"))

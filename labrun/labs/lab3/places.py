@@ -18,13 +18,15 @@ class ServicePlaces(CallGraph):
         self._of_clerk = {node for clerk in clerks for node in clerk.body}
 
     def clerk(self, kind: str) -> list[Line]:
-        """The clerk's method for "Get", "Put" or "Append", or its helper if that one has the Call."""
+        """The clerk's method for "Get", "Put" or "Append", or its helpers with the loop and the Call."""
         head = next((head for function, head in self.source.functions(kind) if function in self._of_clerk), None)
         if head is None:
             return []
         ways = filter(None, (self.way_from(head, call) for call in self.readers("Call")))
         way = min(ways, key=len, default=[head])
-        return [self.source.lines[self.source.functions_at(way[-1])[-1]]]
+        functions = [self.source.functions_at(line)[-1] for line in way]
+        loops = [function for function in functions if any(isinstance(node, ast.While) for node in ast.walk(function))]
+        return distinct(self.source.lines[function] for function in (*loops[-1:], functions[-1]))
 
     def handler(self, method: str) -> list[Line]:
         """The handler of a method such as "KVServer.Get", and the functions that pass operations to Start."""

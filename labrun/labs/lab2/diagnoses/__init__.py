@@ -44,7 +44,13 @@ MISTAKES: list[Detector[TrialIndex]] = [
 ]
 """Mistakes that no service can cause."""
 
-SYMPTOMS: list[Detector[TrialIndex]] = [rules.warning, threads.slow_handlers, threads.waits_for_a_call]
+SYMPTOMS: list[Detector[TrialIndex]] = [
+    threads.snapshot_hangs,
+    traffic.calls_itself,
+    rules.warning,
+    threads.slow_handlers,
+    threads.waits_for_a_call,
+]
 """Reasons why a Raft makes slow progress. They say more than the stage at which it stops."""
 
 DETECTORS: list[Detector[TrialIndex]] = [

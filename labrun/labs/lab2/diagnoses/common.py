@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
@@ -35,27 +34,19 @@ def unsent(trial: TrialIndex, kind: str, observation: str, facts: Sequence[Fact]
     lines = trial.places.call_sites(kind)
     if not lines:
         return Finding(observation, "which line makes that Call, and is it reached?", facts=facts)
-    if reason := trial.places.why_unreached(lines):
+    if reason := trial.places.why_uncalled(lines):
         return Finding(
             f"{observation}: the Call at {lines[0]} is not reached, because {reason}", lines=[lines[0], *reason.lines]
         )
     question = with_hidden_errors(f"is the Call at {lines[0]} reached?", trial)
     way = trial.places.way_to_call(kind)
-    return Finding(
-        observation, question, places=way[1:], facts=facts, quoted=_last_executed(trial, way), lines=lines[:1]
-    )
+    return Finding(observation, question, places=way[1:], facts=facts, lines=lines[:1])
 
 
-def _last_executed(trial: TrialIndex, way: Sequence[Line]) -> Line | None:
-    """The last line that has run on the way to a Call. `way` has the Call and its callers; only a recording tells."""
-    if trial.state is None:
-        return None
-    for line in way:
-        for function in trial.source.functions_at(line)[:1]:
-            statements = trial.source.executed(ast.stmt, inside=function)
-            if executed := [at for _, at in statements if at.number <= line.number]:
-                return max(executed)
-    return None
+def never_accepting(trial: TrialIndex, refused: RaftCall) -> list[Line]:
+    """Return a line that would accept a request, if a recording shows that no such line has ever run."""
+    lines = trial.state.accepting_lines(refused) if trial.state else []
+    return [] if any(map(trial.source.has_run, lines)) else lines[-1:]
 
 
 def with_hidden_errors(question: str, trial: TrialIndex) -> str:

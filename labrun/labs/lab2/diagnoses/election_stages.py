@@ -6,10 +6,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labrpc.harness.wording import counted, named_servers, time_of
-from labrun.labs.lab2.diagnoses.common import REACTION_TIME, answered_at, unsent
+from labrun.labs.lab2.diagnoses.common import REACTION_TIME, answered_at, never_accepting, unsent
 from labrun.labs.lab2.diagnoses.last_phase import LAST_PHASE, LastPhase
 from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
 from labrun.labs.lab2.model.cluster import RaftCall
+from labwatch import journal as j
 from labwatch.detectors.waits import with_waiting_thread
 from labwatch.findings.finding import STAGE, Finding, detects
 from labwatch.findings.state_index import quote_request
@@ -104,7 +105,7 @@ def gets_votes(phase: LastPhase) -> Iterator[Finding]:
         question = "does its election timer run, and does RequestVote reset it only when it grants the vote?"
     else:
         observation += ", although it had not voted in that term"
-        question = "is votedFor cleared for a newer term, and does a log that is as up-to-date get the vote?"
+        question = ""
         places += trial.places.term_adopters()
     yield Finding(
         observation,
@@ -113,6 +114,7 @@ def gets_votes(phase: LastPhase) -> Iterator[Finding]:
         facts=recorded(phase, StageFacts.vote_refused, refusal),
         servers=[voter, refusal.sent.server],
         times=[phase.calm, phase.end],
+        lines=never_accepting(trial, refusal),
     )
 
 
@@ -139,11 +141,9 @@ def leads(phase: LastPhase) -> Iterator[Finding]:
         if said.leads or said.time < phase.calm:
             return
         if began and began.time + REACTION_TIME / 10 < said.time:
-            is_own = any(call.sent.to == call.sent.server for call in phase.calls if call.kind == "append")
             yield Finding(
                 f"server {said.server} began to lead term {said.term} at {time_of(began)}, and said at {time_of(said)} "
                 "that it does not lead that term",
-                "must it send AppendEntries to itself?" if is_own else "does it step down only for a newer term?",
                 places=[trial.source.head("GetState"), trial.places.call_site("append"), *trial.places.term_adopters()],
                 facts=recorded(phase, StageFacts.answer, said),
                 servers=[said.server],
@@ -176,8 +176,9 @@ def tells_its_state(phase: LastPhase) -> Iterator[Finding]:
 @detects("no heartbeats", STAGE)
 def ever_sends_heartbeats(phase: LastPhase) -> Iterator[Finding]:
     trial = phase.trial
-    claims = [said for known in trial.servers.values() for said in known.states if said.leads]
-    claims = [said for said in claims if said.time < phase.settled]
+    states = (said for known in trial.servers.values() for said in known.states)
+    answers: list[j.Said | j.Took] = [*states, *trial.accepted]
+    claims = [said for said in answers if said.leads and said.time < phase.settled]
     if not claims or {call.kind for call in trial.calls.values()} != {"vote"}:
         return
     last = max(claims, key=lambda said: said.number)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labrpc.harness.wording import counted, named_servers, time_of
-from labrun.labs.lab2.diagnoses.common import unsent, with_hidden_errors
+from labrun.labs.lab2.diagnoses.common import never_accepting, unsent, with_hidden_errors
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
 from labrun.labs.lab2.model.cluster import RaftCall
@@ -127,6 +127,7 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
         facts=facts,
         servers=[last.sent.to, last.sent.server],
         times=[refused[0].sent.time],
+        lines=never_accepting(trial, last),
     )
 
 
@@ -195,7 +196,7 @@ def applies(phase: LastPhase) -> Iterator[Finding]:
     facts, puts = recorded(phase, StageFacts.not_applied, owner, index), trial.places.puts()
     if not trial.source.uses("put"):
         found = Finding(said, "which thread calls applyCh.put?", facts=facts)
-    elif puts and (reason := trial.places.why_unreached(puts)):
+    elif puts and (reason := trial.places.why_uncalled(puts)):
         found = Finding(
             f"{said}; applyCh is used at {puts[0]}, but {reason}", facts=facts, lines=[puts[0], *reason.lines]
         )

@@ -16,15 +16,19 @@ MAX_START_TIME = 0.02  # s from a save to the return of Start, or to the first r
 
 @detects("nothing saved", DEFECT, explains=(WRONG_STEP, SYMPTOM))
 def nothing_saved(trial: TrialIndex) -> Iterator[Finding]:
-    """A server was restarted, and no server has ever saved anything, though one has asked for votes."""
-    never = bool(trial.elections) and not any(known.saves for known in trial.servers.values())
+    """A server was restarted, and no server has ever saved any state, though one has asked for votes."""
+    saves = [saved for known in trial.servers.values() for saved in known.saves]
+    if not trial.elections or any(saved.state for saved in saves):
+        return
+    fact = f"each of the {len(saves)} Saves had a state of 0 bytes" if saves else "no server has ever saved anything"
     for server, known in sorted(trial.servers.items()):
-        if never and len(known.starts) > 1:
+        if len(known.starts) > 1:
             yield Finding(
-                f"server {server} was restarted at {time_of(known.starts[1])}, and no server has ever saved anything",
-                places=trial.places.saves(),
+                f"server {server} was restarted at {time_of(known.starts[1])}, and {fact}",
                 servers=[server],
                 times=[known.starts[1].time],
+                places=trial.places.saves(),
+                facts=list(trial.state.save(saves[-1], "saved 0 bytes")) if trial.state and saves else (),
             )
 
 

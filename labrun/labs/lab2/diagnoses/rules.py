@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labwatch import journal as j
-from labwatch.findings.finding import FORBIDDEN, WARNING, WRONG_STEP, Finding, detects
+from labwatch.findings.finding import WARNING, WRONG_STEP, Finding, detects
 from labwatch.source import Line
 
 PERSISTENT = ("term", "vote", "log")
@@ -19,8 +19,8 @@ def broken_rule(trial: TrialIndex) -> Iterator[Finding]:
     """The first rule that was broken. If one event breaks two rules, a question of the rule knows more."""
     findings = (finding for finding in trial.evidence.of_rules if finding.family is WRONG_STEP)
     for finding in sorted(findings, key=lambda finding: (finding.events[-1].number, not finding.question)):
-        preamble = (FORBIDDEN,) if finding.certainty == "proved" else ()
-        question = _ask_about_restart(trial, finding) or finding.question
+        preamble = ("the paper forbids this",) if finding.certainty == "proved" else ()
+        question = finding.question or _ask_about_restart(trial, finding)
         places = _readers_of_newer_term(trial, finding)
         if finding.kind == "leader lacks a committed entry" and not trial.has_field("vote", "lastlogterm"):
             question = "no field is recognised as LastLogTerm, so how does a voter compare logs (section 5.4.1)?"

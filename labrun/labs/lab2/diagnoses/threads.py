@@ -11,9 +11,9 @@ from labrun.labs.lab2.diagnoses.common import REACTION_TIME, by_link
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
-from labwatch.detectors.locks import SLOW_HANDLER, slow_requests
-from labwatch.detectors.waits import lasts, wait_fact
-from labwatch.findings.finding import PITFALL, SYMPTOM, Finding, detects
+from labwatch.detectors.locks import SLOW_HANDLER, line_of, slow_requests
+from labwatch.detectors.waits import LONG, has_stalled, lasts, wait_fact
+from labwatch.findings.finding import PITFALL, STAGE, SYMPTOM, Finding, detects
 from labwatch.source import Line, code_patterns
 
 FEW_HEARTBEATS = 3  # to one follower in a whole term
@@ -38,6 +38,27 @@ def slow_handlers(trial: TrialIndex) -> Iterator[Finding]:
         times=[call.sent.time],
         lines=[line],
     )
+
+
+@detects("Snapshot does not return", SYMPTOM, explains=(STAGE,))
+def snapshot_hangs(trial: TrialIndex) -> Iterator[Finding]:
+    """When the test failed, the service had long waited in its call of Snapshot or CondInstallSnapshot."""
+    for thread in trial.evidence.threads if has_stalled(trial) else ():
+        own = [place for place in thread.stack if trial.source.has_file(place.file)]
+        function = own[-1].function.rpartition(".")[2] if own else ""
+        if thread.server is None or function not in ("Snapshot", "CondInstallSnapshot"):
+            continue
+        known = trial.servers[thread.server]
+        calls = known.made_snapshots if function == "Snapshot" else known.applied_snapshots
+        if calls and calls[-1].time < trial.end - LONG:
+            line = line_of(trial, thread)
+            yield Finding(
+                f"the service of server {thread.server} called {function} at {time_of(calls[-1])}, and that call has "
+                f"not returned: it waits at {line}, and the service reads nothing from applyCh meanwhile",
+                servers=[thread.server],
+                times=[calls[-1].time, trial.end],
+                quoted=line,
+            )
 
 
 def _queued_calls(trial: TrialIndex) -> list[tuple[RaftCall, RaftCall]]:

@@ -45,6 +45,23 @@ def flood(trial: TrialIndex) -> Iterator[Finding]:
         yield from _in_quick_succession(trial)
 
 
+@detects("calls itself", DEFECT)
+def calls_itself(trial: TrialIndex) -> Iterator[Finding]:
+    """A leader has sent itself a request. A candidate may rightly ask for its own vote, and a flood says so itself."""
+    own = [
+        call for call in trial.calls.values() if call.sent.to == call.sent.server and call.kind in ("append", "install")
+    ]
+    if own and not _counted(trial):
+        sent = own[0].sent
+        yield Finding(
+            f"server {sent.server} sent {sent.method_name} to itself at {time_of(sent)}",
+            servers=[sent.server],
+            times=[sent.time],
+            places=trial.places.way_to_call(own[0].kind)[::-1],
+            is_linked=False if trial.evidence.failure == "wrong result" else None,
+        )
+
+
 def is_flood_the_failure(trial: TrialIndex) -> bool:
     """Whether the test has counted the RPCs, or they may have slowed it down. In virtual time, they delay nothing."""
     return trial.evidence.failure == "RPC bytes" or bool(_counted(trial)) or not trial.evidence.is_virtual

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Hashable, Iterator
+from collections.abc import Iterator
 from typing import cast
 
 from labrun.labs.lab2.apply_messages import puts_in
@@ -72,9 +72,6 @@ class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
             what = f"a snapshot up to index {event.index}" if is_snapshot else f"entry {event.index}"
             yield self.state.action(put.origin, put.owner, f"thread {put.origin.thread!r} put {what} on applyCh")
             yield from message_built(self.state, put.owner, put.origin, put.message)
-
-    def round_of(self, call: RaftCall) -> Hashable:
-        return super().round_of(call), call.term
 
     def is_refusal(self, call: RaftCall) -> bool:
         return call.yes is False

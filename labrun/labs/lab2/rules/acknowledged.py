@@ -48,6 +48,7 @@ class Acknowledged:
         self._may_have_snapshot: set[int] = set()  # of which the rules do not know the index
         self._sizes: dict[int, int] = defaultdict(int)  # of its saved state, in bytes
         self._losses: dict[int, j.Start | j.Saved] = {}  # its last restart, or the last time that its state shrank
+        self._shrunk: dict[int, j.Saved] = {}  # the last time that its state shrank, unless a restart caused that
 
     def see_start(self, e: j.Start) -> None:
         self._losses[e.server] = e
@@ -57,7 +58,7 @@ class Acknowledged:
         known, loss = self._acknowledged.get(e.server), self._losses[e.server]
         is_first = known is None or loss.number < known.handled.number or type(loss) is j.Saved
         if e.state < self._sizes[e.server] and is_first:  # after a restart, the state shrinks as a consequence
-            self._losses[e.server] = e
+            self._losses[e.server] = self._shrunk[e.server] = e
         if e.state + MIN_ENTRY <= self._sizes[e.server]:
             self._check_removal(e)
         self._sizes[e.server] = e.state
@@ -142,8 +143,13 @@ class Acknowledged:
 
     def _report(self, server: int, known: _Acknowledgement, action: str, e: j.OfCall) -> None:
         loss = self._losses[server]
+        shrunk = self._shrunk.get(server)
+        question = ""
         if loss.number < known.handled.number:
             why = "store the entries before the reply (Figure 2, AppendEntries, rule 4)"
+        elif type(loss) is j.Start and shrunk and shrunk.number > known.handled.number:
+            why = f"its saved state shrank at {time_of(shrunk)}, and it was restarted at {time_of(loss)} (section 5.3)"
+            question = "which of the two lost the entry?"
         elif type(loss) is j.Start:
             why = f"it was restarted at {time_of(loss)} (Figure 2, State: the log is persistent)"
         elif self._cluster.snapshot_of[server]:
@@ -162,4 +168,4 @@ class Acknowledged:
         )
         snapshot = self._last_snapshot.get(server)
         in_between = [snapshot] if snapshot and snapshot.number > known.handled.number else []
-        self._logs.report(RULE, message, known.handled, *in_between, e)
+        self._logs.report(RULE, message, known.handled, *in_between, e, question=question)

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from labrun.labs.lab2.steps import commit_index, entries, match_index, newer_terms, restarts, storage, terms
+from labrun.labs.lab2.steps import commit_index, entries, match_index, newer_terms, next_index, restarts, storage, terms
 from labrun.labs.lab2.steps.confirmation import Reading
 from labrun.labs.lab2.steps.instances import Instance
 from labwatch.findings.finding import Finding
@@ -33,6 +33,7 @@ INVARIANTS: list[Invariant] = [
     newer_terms.term_of_request_is_adopted,
     newer_terms.term_of_reply_is_adopted,
     match_index.match_is_acknowledged,
+    next_index.next_is_reset,
     entries.index_keeps_its_entry,
     commit_index.commit_has_a_reason,
 ]

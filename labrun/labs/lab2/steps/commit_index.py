@@ -29,14 +29,7 @@ def commit_has_a_reason(server: Instance) -> Iterator[Finding]:
         if trouble:
             kind, why, question = trouble
             said = f"{server} committed index {index} at {change.time:.3f} s, {why}"
-            yield wrong_step(
-                kind,
-                said,
-                question,
-                event=server.event_before(change),
-                change=change,
-                context=server.state.with_reason(change, change.time),
-            )
+            yield wrong_step(kind, said, question, event=server.event_before(change), change=change)
             return  # later commits may build on this one
 
 

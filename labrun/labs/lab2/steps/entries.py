@@ -110,7 +110,6 @@ def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log)
                 "does it discard its whole log if the terms differ?",
                 event=server.event_before(edit.changes[0]),
                 change=edit.changes[0],
-                context=server.state.with_reason(edit.changes[0], edit.changes[0].time),
             )
     return None
 

@@ -31,7 +31,12 @@ def leader_steps_down(server: Instance) -> Iterator[Finding]:
             continue
         said = f"{server} learned of term {term} at {adopted.time:.3f} s, and at {time_of(sent)} acted as its leader"
         step = server.state.step_of[adopted]
-        if server.roles and server.role.after(step.changes[-1]) != server.role.before(step.changes[0]):
+        office = server.role.last_change(sent)
+        if server.roles and office and office.time > adopted.time and office.new == server.roles.leader:
+            said += f", after it had become leader at {office.time:.3f} s"
+            question = "does it check its term and its role in the critical section in which it becomes leader?"
+            yield wrong_step(LEADS_ON, said, question, event=sent, change=office, context=[adopted])
+        elif server.roles and server.role.after(step.changes[-1]) != server.role.before(step.changes[0]):
             question = "does it check its role before each request, under the lock?"
             context = [adopted, server.role.last_change(sent)]
             yield wrong_step(LEADS_ON, said, question, event=sent, line=server.line_of(sent), context=context)

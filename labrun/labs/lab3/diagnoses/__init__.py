@@ -11,7 +11,15 @@ from collections.abc import Iterator
 from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
-from labrun.labs.lab3.diagnoses import commands, operations, service_progress, service_results, stages, unwritten
+from labrun.labs.lab3.diagnoses import (
+    commands,
+    operations,
+    replicated_state,
+    service_progress,
+    service_results,
+    stages,
+    unwritten,
+)
 from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
@@ -47,6 +55,7 @@ DETECTORS: list[Detector[ServiceTrial]] = [
     *of_service(commands.changed_command),
     commands.changed_in_log,
     *of_raft(*raft.MISTAKES),
+    *of_service(replicated_state.changed_by_another_thread),
     *of_service(service_results.answered_in_minority, service_progress.saved_data_grows),
     *general.WAITS,
     *of_service(

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from labrpc.harness.wording import counted, describe_fields, named_servers, time_of
 from labrun.labs.lab2.diagnoses import stages as raft
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
+from labrun.labs.lab2.diagnoses.log_stages import applies
 from labrun.labs.lab3.diagnoses.operations import follow, last_decisions
 from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch import journal as j
@@ -54,8 +55,11 @@ class Hang:
         state, operation = self.trial.state, self.operation
         if state is None or operation is None:
             return []
-        if self.service.calls(operation):
-            return list(follow(state, self.service, operation))
+        if self.service.calls(operation):  # a service rightly skips a repeated operation, so that decision comes last
+            places = self.service.places
+            applying = {helper.function for line in places.applying()[:1] for helper in places.helpers(line)}
+            facts = follow(state, self.service, operation)
+            return sorted(facts, key=lambda fact: any(line.function in applying for line in fact.stack[:1]))
         return [fact for call in (self.to_leader or self.calls)[-1:] for fact in last_decisions(state, call)]
 
 
@@ -107,7 +111,28 @@ def _unused_install(service: ServiceIndex) -> Line | None:
 @detects("stalled stage", STAGE)
 def raft_works(hang: Hang) -> Iterator[Finding]:
     if hang.phase.has_majority and (found := first_missing(raft.STAGES, hang.phase)):
+        waiting = {thread.server for thread in hang.trial.evidence.threads if thread.call.endswith("Channel.put")}
+        if found.kind == applies.kind and found.servers[0] in waiting:
+            yield _slow_service(hang, found.servers[0])
         yield in_the_raft(found)
+
+
+def _slow_service(hang: Hang, server: int) -> Finding:
+    """The Raft has committed entries left, but it waits in `put` until its service takes the next one."""
+    messages = hang.trial.servers[server].messages
+    recent = sum(message.time > hang.since for message in messages)
+    reader = hang.service.places.applying()
+    threads = (each for each in hang.trial.evidence.threads if each.server == server and each.stack)
+    waiting = (each for each in threads if reader and each.stack[-1].function.endswith(reader[0].function))
+    return Finding(
+        f"the service of server {server} took only {counted(recent, 'message')} from applyCh in the last {LONG:g} s, "
+        f"and its Raft waits in `put` with entries up to {hang.phase.wanted}",
+        kind="slow service",
+        servers=[server],
+        times=[hang.since, hang.phase.end],
+        quoted=next((line_of(hang.trial, thread) for thread in waiting), None),
+        places=reader,
+    )
 
 
 @detects("handler waits", STAGE)
@@ -168,7 +193,6 @@ def clerk_accepts_the_reply(hang: Hang) -> Iterator[Finding]:
             said += ", without passing it to Start"
         elif applied := hang.trial.put.get(started[0].index or 0, {}).get(call.server):
             said += f"; its entry {applied.index} came out of its applyCh at {time_of(applied)}"
-            question = "is the handler told of the entry, also of a repeated one, and does the clerk accept its reply?"
             places += hang.service.places.applying()
         yield Finding(
             said, question, servers=[call.server], times=[call.sent, call.ended], places=places, facts=hang.facts

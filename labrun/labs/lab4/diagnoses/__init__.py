@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
-from labrun.labs.lab3.diagnoses import commands, of_raft, of_service, service_progress, unwritten
+from labrun.labs.lab3.diagnoses import commands, of_raft, of_service, replicated_state, service_progress, unwritten
 from labrun.labs.lab4.diagnoses import configurations, hangs, histories, results
 from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
 from labwatch import detectors as general
@@ -27,6 +27,7 @@ DETECTORS: list[Detector[ShardedTrial]] = [
     *general.DEFECTS,
     locks.call_with_lock_held,
     *in_each_group(commands.changed_in_log, *of_raft(*raft.MISTAKES)),
+    *in_each_group(*of_service(replicated_state.changed_by_another_thread)),
     *in_each_group(*only_if(GroupTrial.has_saved_too_much, *OF_SAVED_DATA)),
     *general.WAITS,
     *only_if(has_stalled, locks.call_blocks_handlers),

@@ -65,6 +65,7 @@ def hanging_operation(trial: ShardedTrial) -> Iterator[Finding]:
             of_clerk, question="does it ask the controller for the newest configuration after a refusal?"
         )
     yield from missing_in(groups[0], of_clerk)
+    yield Finding(facts=views[groups[0]].facts)
 
 
 def _is_answered(of_owner: stages.Hang) -> bool:
@@ -96,7 +97,10 @@ def _shard_has_stopped(
         yield from _configuration_is_missing(trial, way, move)
         since = max(move.time, arrival.time if arrival else 0.0)
         arrival = next((each for each in transfers if each.receiver is move.new and each.time >= since), None)
-        if arrival is None and (writes or move is moves[-1]):
+        calls = way.calls_of(move.old, move.new, since=move.time)
+        has_gone_quiet = bool(calls) and calls[-1].sent.time < trial.end - LATELY
+        may_be_done = not writes and has_gone_quiet  # without a value in the shard, the lab cannot follow it
+        if arrival is None and (writes or move is moves[-1]) and not may_be_done:
             yield _not_sent(trial, way, move)
     if arrival and (calls := way.calls_of(moves[-1].old, moves[-1].new, since=trial.end - LATELY)):
         yield _still_calling(trial, str(moves[-1]), calls)
@@ -111,7 +115,7 @@ def _shard_has_stopped(
     if any("wronggroup" in plainly(str(fields_of(call.reply))) for call in of_owner.to_leader):
         yield Finding(
             f"{ownership}, has fetched configuration {max(way.fetched(owner))}, and still refuses the key",
-            "does the group store each configuration when it applies it, and serve a shard that had no owner at once?",
+            facts=of_owner.facts,
             places=owner.taking_configurations(),
         )
 
@@ -169,7 +173,6 @@ def _not_sent(trial: ShardedTrial, way: ShardWay, move: Move) -> Finding:
             facts += islice(trial.state.stalled(_leader_of(group), sites, trial.end - LATELY), 2)
     return Finding(
         f"{move}; both fetched it, but neither has called the other since {since:.3f} s",
-        "does each new leader retry the move until it is done, with the servers that the old owner had before it left?",
         places=sites[:1],
         facts=facts,
         times=[since],
@@ -186,7 +189,6 @@ def _still_calling(trial: ShardedTrial, observation: str, calls: list[Call]) -> 
     return Finding(
         f"{observation}; {trial.name_of_group(sent.server)} still sent {quote_sent(sent)} at {time_of(sent)}, and "
         f"server {sent.to} of {trial.name_of_group(sent.to)} {result}",
-        "is that answer right, and does the sender act on it?",
         places=[trial.source.head(sent.method_name)],
         facts=list(_decision_of_handler(trial.state, call)) if trial.state else (),
         servers=[sent.server, sent.to],

@@ -66,8 +66,8 @@ def test_failures_of_two_tests(first: dict, second: dict, is_one: bool) -> None:
 def test_trials_without_a_diagnosis_join_those_of_their_kind() -> None:
     records = [
         failure("TestA", "no agreement on 1"),
-        failure("TestA", "no agreement on 2", seed=2, mistake="nothing applied"),
-        failure("TestB", "only 0 decided", mistake="nothing applied"),
+        failure("TestA", "no agreement on 2", seed=2, **blaming(1)),
+        failure("TestB", "only 0 decided", **blaming(1)),
         failure("TestB", "too many RPCs", seed=2),
     ]
     assert repeat_lines(records) == [

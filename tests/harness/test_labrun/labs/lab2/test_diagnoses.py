@@ -15,7 +15,6 @@ from labrun.labs.lab2.diagnoses import DETECTORS
 from labrun.labs.lab2.diagnoses.applying import applied_out_of_order
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.watchers.standstills import is_standstill
-from labwatch.detectors.pitfalls import late_binding
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.finding import WRONG_STEP, Finding
 from labwatch.findings.present import present
@@ -177,7 +176,7 @@ VARIANTS = {
         super().RequestVote(args, reply)
 """,
         "TestInitialElection2A",
-        r"had not voted in that term: .* does a log that is as up-to-date get the vote",
+        r"had not voted in that term; see RequestVote",
     ),
     "GetState says too little": (
         """\
@@ -331,18 +330,6 @@ def test_cause_is_not_unknown_if_one_was_found(tmp_path: Path) -> None:
     raft = write_raft(tmp_path, changed(source, methods=counts_from_0))
     [cause] = diagnose_first_failure(raft, "TestBasicAgree2B").causes
     assert "returned index 0" in cause
-
-
-def test_different_messages_to_one_peer_are_no_late_binding(tmp_path: Path) -> None:
-    """A thread for each peer sends one after another, and the thread of server 2 still waits for an older Call."""
-    harmless = tmp_path / "harmless.py"
-    harmless.write_text(
-        "def f(terms, log):\n    for term in terms:\n        min(log, key=lambda entry: entry.Term - term)\n"
-    )
-    trial = FakeTrial()
-    for entries in ("", "1a"):
-        trial.send(0, 1, appending(0, 1, entries=entries), PlainReply)
-    assert not list(late_binding(TrialIndex(Evidence(trial.journal, Source([harmless])))))
 
 
 @pytest.mark.filterwarnings("ignore")

@@ -11,7 +11,6 @@ from labrun.labs.lab2.places import Places
 from labrun.labs.lab2.variables import find_variables
 from labrun.labs.lab3.places import ServicePlaces
 from labwatch.source import Source
-from labwatch.source.code_patterns import unstarted_threads
 from labwatch.source.lines import Line, describe
 from support.fake_raft_trial import FakeTrial
 from support.paths import SOLUTIONS
@@ -101,20 +100,6 @@ def test_election_without_an_increment_begins_where_the_requests_are_made(tmp_pa
     args = next(history.calls_of("vote")).sent.request.args_type.__name__
     source = source_of(tmp_path, RAFT.replace("self.term += 1", "pass").replace("RequestVoteArgs", args))
     assert Places(source, find_variables(source), history).election().function == "stand"
-
-
-@pytest.mark.parametrize(
-    ("text", "count"),
-    [("Thread(target=f)\nother.start()", 1), ("t = Thread(target=f)", 1), ("t = Thread(target=f)\nt.start()", 0)],
-)
-def test_thread_that_is_never_started(tmp_path: Path, text: str, count: int) -> None:
-    assert len(list(unstarted_threads(source_of(tmp_path, text)))) == count
-
-
-@pytest.mark.parametrize(("target", "is_blamed"), [("ticker", True), ("follow", False)])
-def test_unstarted_thread_is_blamed_only_if_it_leads_to_the_line(tmp_path: Path, target: str, is_blamed: bool) -> None:
-    source = source_of(tmp_path, RAFT.replace(START, f"        Thread(target=self.{target})\n        other.start()\n"))
-    assert (places_in(source).unstarted_before(source.calls("RequestVote")[-1]) is not None) == is_blamed
 
 
 def test_function_that_restores_the_term_is_no_setter() -> None:

@@ -1,0 +1,213 @@
+"""Slips that the source alone shows. They appear with any failure, cost no points, and never fail a test.
+
+Each detector accepts only code that no correct program needs. So it needs no symptom in the trial, and it is silent
+where the code could have a purpose.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+from itertools import pairwise
+
+from labrpc.harness.stacks.source_files import name_of
+from labrpc.harness.wording import clipped
+from labwatch.detectors.waits import ALL_DELAYS
+from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.finding import SLIP, Finding, detects
+from labwatch.source import Source
+from labwatch.source.index import N
+
+MAX_CODE = 50  # characters of a quoted expression
+TARGET_POSITIONS = {"Thread": 1, "Timer": 1, "submit": 0}  # of the function among the arguments
+WAITS = ("join", "result", "wait")
+
+
+@detects("statement without effect", SLIP)
+def useless_statement(trial: AnyTrial) -> Iterator[Finding]:
+    """A statement only compares, computes or names something, as `self.role == LEADER` and `self.persist` do."""
+    source = trial.evidence.source
+    for statement in _in_functions(source, ast.Expr):
+        value = statement.value
+        _, parent, *_ = source.around(statement)
+        is_subject = statement.col_offset != value.col_offset  # of a `match`; see labwatch.source.match_statements
+        if is_subject or isinstance(parent, ast.Try):  # it may test whether the expression raises
+            continue
+        is_comparison = isinstance(value, ast.Compare)
+        acts = any(isinstance(node, ast.Call | ast.NamedExpr | ast.Yield | ast.Await) for node in ast.walk(value))
+        if is_comparison or (isinstance(value, ast.Attribute | ast.Name | ast.BinOp | ast.UnaryOp) and not acts):
+            line = source.lines[statement]
+            yield Finding(f"`{_code(value)}` at {line} has no effect", blamed=line)
+        elif isinstance(value, ast.Attribute) and value.attr == "start":
+            line = source.lines[statement]
+            yield Finding(
+                f"`.start` at {line} has no parentheses, so the thread never starts", blamed=line, is_linked=True
+            )
+
+
+@detects("unused local", SLIP)
+def unused_local(trial: AnyTrial) -> Iterator[Finding]:
+    """A method assigns a local variable that has the name of a field, and never reads it."""
+    source = trial.evidence.source
+    for assignment in _in_functions(source, ast.Assign):
+        method = source.functions_around(assignment)[-1]
+        cls = next((node for node in source.around(method) if isinstance(node, ast.ClassDef)), None)
+        for target in assignment.targets if cls and len(assignment.targets) == 1 else ():
+            if isinstance(target, ast.Name) and target.id not in _names_used(method) and target.id in _fields_of(cls):
+                line = source.lines[assignment]
+                yield Finding(
+                    f"{line} assigns the local variable `{target.id}`, which no line reads",
+                    f"should it be `self.{target.id}`?",
+                    blamed=line,
+                    fields=[target.id],
+                )
+
+
+def _names_used(function: ast.FunctionDef) -> set[str]:
+    """The names that a function reads, or shares with another scope."""
+    names = set()
+    for node in ast.walk(function):
+        if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Store):
+            names.add(node.id)
+        elif isinstance(node, ast.Global | ast.Nonlocal):
+            names.update(node.names)
+    return names
+
+
+def _fields_of(cls: ast.AST | None) -> set[str]:
+    attributes = (node for node in (ast.walk(cls) if cls else ()) if isinstance(node, ast.Attribute))
+    return {node.attr for node in attributes if name_of(node.value) == "self"}
+
+
+@detects("late binding", SLIP)
+def late_binding(trial: AnyTrial) -> Iterator[Finding]:
+    """A thread runs a function that reads the variable of the loop around it. By then the loop may have gone on."""
+    source = trial.evidence.source
+    for_later = (node.elt for node in _in_functions(source, ast.ListComp) if isinstance(node.elt, ast.Lambda))
+    for target in (*(target for _, target in _targets_of_threads(source)), *for_later):
+        loops = [loop for inner, loop in pairwise(source.around(target)) if _repeats(loop, inner)]
+        inside = [node for loop in loops for node in ast.walk(loop)]
+        if any(isinstance(node, ast.Call) and name_of(node.func) in WAITS for node in _outside_functions(loops)):
+            continue
+        named = (node for node in inside if isinstance(node, ast.FunctionDef) and node.name == name_of(target))
+        function = target if isinstance(target, ast.Lambda) else next(named, None)
+        changing = {node.id for node in _outside_functions(loops) if _is_store(node) and isinstance(node, ast.Name)}
+        for variable in sorted(_free_variables(function) & changing)[:1] if function else ():
+            line = source.lines[function or target]
+            yield Finding(
+                f"the thread's function at {line} reads `{variable}` when it runs, after the loop may have changed "
+                "it: pass it as an argument",
+                blamed=line,
+                is_linked=True,
+            )
+
+
+def _repeats(loop: ast.AST, part: ast.AST) -> bool:
+    """Whether a node is a `for` or a comprehension that executes this part of it in each round."""
+    if isinstance(loop, ast.For):
+        return part in loop.body
+    return hasattr(loop, "generators") and not isinstance(part, ast.comprehension)
+
+
+def _outside_functions(parents: list[ast.AST]) -> Iterator[ast.AST]:
+    for parent in parents:
+        yield parent
+        children = ast.iter_child_nodes(parent)
+        yield from _outside_functions([node for node in children if not isinstance(node, ast.FunctionDef | ast.Lambda)])
+
+
+def _is_store(node: ast.AST) -> bool:
+    return isinstance(getattr(node, "ctx", None), ast.Store)
+
+
+def _free_variables(function: ast.Lambda | ast.FunctionDef) -> set[str]:
+    body = function.body if isinstance(function.body, list) else [function.body]
+    names = [node for part in body for node in ast.walk(part) if isinstance(node, ast.Name)]
+    parameters = {node.arg for node in ast.walk(function) if isinstance(node, ast.arg)}
+    return {name.id for name in names} - {name.id for name in names if _is_store(name)} - parameters
+
+
+@detects("called target", SLIP, explains=("Call with a lock held", "lock taken twice", *ALL_DELAYS))
+def called_target(trial: AnyTrial) -> Iterator[Finding]:
+    """`Thread(target=f(x))` calls `f` before the thread starts. That is right only if `f` returns a function."""
+    source = trial.evidence.source
+    for call, target in _targets_of_threads(source):
+        if not isinstance(target, ast.Call):
+            continue
+        name = name_of(target.func)
+        functions = [function for function, _ in source.functions(name)]
+        if (functions or name == "Call") and not any(map(_may_return_a_function, functions)):
+            line = source.lines[call]
+            advice = f"write `target={name}, args=(...)`" if name_of(call.func) == "Thread" else "pass it uncalled"
+            yield Finding(
+                f"the thread at {line} does not run {name}: `{name}(...)` calls it at once; {advice}",
+                blamed=line,
+                is_linked=True,
+            )
+
+
+def _may_return_a_function(function: ast.FunctionDef) -> bool:
+    results = [node.value for node in _outside_functions([function]) if isinstance(node, ast.Return) and node.value]
+    is_call_of_peer = (isinstance(result, ast.Call) and name_of(result.func) == "Call" for result in results)
+    is_plain = (isinstance(result, ast.Constant | ast.Compare | ast.UnaryOp | ast.Tuple) for result in results)
+    return not all(map(max, is_call_of_peer, is_plain))
+
+
+@detects("unstarted thread", SLIP, explains=ALL_DELAYS)
+def unstarted_thread(trial: AnyTrial) -> Iterator[Finding]:
+    """A line creates a Thread or a Timer, and no line can start it."""
+    source = trial.evidence.source
+    for call in _in_functions(source, ast.Call):
+        if name_of(call.func) in ("Thread", "Timer") and (call.keywords or call.args) and _is_unused(call, source):
+            line = source.lines[call]
+            yield Finding(f"no line starts the {name_of(call.func)} that {line} creates", blamed=line, is_linked=True)
+
+
+def _is_unused(thread: ast.Call, source: Source) -> bool:
+    """Whether a new thread is dropped, only run, or stored where no line starts it or passes it on."""
+    _, parent, *_ = source.around(thread)
+    if isinstance(parent, ast.Expr) or (isinstance(parent, ast.Attribute) and parent.attr == "run"):
+        return True
+    if not isinstance(parent, ast.Assign) or len(parent.targets) > 1 or not (name := name_of(parent.targets[0])):
+        return not source.attributes("start")
+    is_local = isinstance(parent.targets[0], ast.Name)
+    nodes = ast.walk(source.functions_around(thread)[-1]) if is_local else source.attributes(name)
+    for use in (node for node in nodes if name_of(node) == name and not _is_store(node) and node in source.lines):
+        _, user, *_ = source.around(use)
+        if not isinstance(user, ast.Attribute) or user.attr == "start":
+            return False
+    return True
+
+
+def _targets_of_threads(source: Source) -> Iterator[tuple[ast.Call, ast.expr]]:
+    """Yield each call that makes a thread, with the thread's function. It may call a helper such as `spawn(f)`."""
+    calls = _in_functions(source, ast.Call)
+    positions = dict(TARGET_POSITIONS)
+    for call in calls:
+        helper = source.functions_around(call)[0]
+        parameters = [parameter.arg for parameter in helper.args.args if parameter.arg != "self"]
+        target = _target_of(call, TARGET_POSITIONS)
+        if isinstance(target, ast.Name) and target.id in parameters:
+            positions[helper.name] = parameters.index(target.id)
+    if source.functions("submit"):  # as many services call their own method
+        del positions["submit"]
+    for call in calls:
+        if target := _target_of(call, positions):
+            yield call, target
+
+
+def _target_of(call: ast.Call, positions: dict[str, int]) -> ast.expr | None:
+    position = positions.get(name_of(call.func))
+    if position is None:
+        return None
+    by_name = (keyword.value for keyword in call.keywords if keyword.arg in ("target", "function"))
+    return next(by_name, call.args[position] if position < len(call.args) else None)
+
+
+def _in_functions(source: Source, cls: type[N]) -> list[N]:
+    """The nodes of a class in the functions that have run; without a recording, that may have run."""
+    return [node for node, _ in source.executed(cls) if source.functions_around(node)]
+
+
+def _code(node: ast.expr) -> str:
+    return clipped(ast.unparse(node), MAX_CODE)
