@@ -1,6 +1,6 @@
 """Group findings by their likely mistake, so that the terminal, --check and the grader report each mistake once.
 
-Two different failures share a group only if both blame the same line for the same mistake. A broken rule about one
+Two different failures share a group only if both have the same diagnosis at the same line. A broken rule about one
 server's own decision, such as a vote, never shares its group with a different failure. Only a warning can join a group
 as an effect. The groups only choose what to show: verdicts and points count all trials.
 """
@@ -43,16 +43,27 @@ class Occurrence:
     def explains(self, other: Occurrence) -> bool:
         """Whether another occurrence repeats this one, or is a warning that looks like one of its effects."""
         mine, theirs = self.finding, other.finding
+        if other.level == "failure":
+            return self._explains_failure(other)
         is_at_same_line = bool(theirs.place) and theirs.place == mine.place
-        is_different_failure = other.level == "failure" and other.symptom != self.symptom
-        if is_different_failure and (other.stands_alone or not theirs.code):
-            return False
         if theirs.code:
             return other.has_cause_of(self) or (is_at_same_line and other.level == "warning")
         if is_at_same_line or theirs.kind in (mine.kind, self.symptom):
             return True
         effects = (*self.record.broken_rules, *self.record.warning_kinds) if mine.has_effect else ()
         return other.level == "warning" and theirs.kind in effects and not other.stands_alone
+
+    def _explains_failure(self, other: Occurrence) -> bool:
+        mine, theirs = self.finding, other.finding
+        if other.symptom != self.symptom:
+            has_diagnosis = bool(theirs.code or (theirs.place and theirs.kind != other.symptom))
+            return has_diagnosis and theirs.key == mine.key and not other.stands_alone
+        if theirs.code or theirs.key == mine.key:
+            return theirs.key == mine.key
+        if theirs.kind != other.symptom:  # without a recording, the same diagnosis names only a function
+            return theirs.kind == mine.kind and bool(mine.code)
+        # Most mistakes can make one of Go's checks fail, so its message says little about another test
+        return other.record.cause != "lab" or other.record.test == self.record.test
 
 
 AnyOccurrence = TypeVar("AnyOccurrence", bound=Occurrence)
@@ -103,7 +114,7 @@ def failures_by_mistake(failures: Iterable[Record]) -> list[list[Record]]:
     """Group failed trials, and keep their order. Of many trials of one kind, only the first ones have a diagnosis."""
     records = list(failures)
     diagnosed: dict[Kind, Record] = {}
-    for record in sorted(records, key=lambda record: not record.causes and not record.mistake):
+    for record in sorted(records, key=lambda record: not (record.causes or record.mistake or record.mistake_kind)):
         diagnosed.setdefault(record.kind, record)
     mistakes = by_mistake(map(failure_in, diagnosed.values()))
     mistake_of = {each.record.kind: number for number, group in enumerate(mistakes) for each in group}

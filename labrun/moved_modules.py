@@ -100,6 +100,7 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labwatch.text_timeline": "labwatch.views.text_timeline",
     "labwatch.trial_index": "labrun.labs.lab2.diagnoses.trial_index",
     "labrun.busy_loops": "labrun.watchers.busy_loops",
+    "labrun.excerpt": "labrun.worded_finding",
     "labrun.current_course_names": "labrun.command_line.current_course_names",
     "labrun.evidence": "labrun.trials.evidence",
     "labrun.hang_watchdog": "labrun.watchers.hang_watchdog",

@@ -14,7 +14,7 @@ from __future__ import annotations
 import re
 import traceback
 import zlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, get_args
 
@@ -22,10 +22,9 @@ import msgspec
 import pytest
 
 from labrun import released_names
-from labrun.excerpt import ShownCode
 from labrun.trial_id import Key
 from labrun.worded_finding import LAB_WARNING as LAB_WARNING  # a released name of this module
-from labrun.worded_finding import FoundBy, from_public_fields
+from labrun.worded_finding import FoundBy, ShownCode, printed_warning, warning_of
 from labrun.worded_finding import WordedFinding as WordedFinding  # the same
 
 SCHEMA = 2
@@ -130,7 +129,7 @@ class Record:
 
     def found_by(self, *finders: FoundBy) -> list[WordedFinding]:
         """Return the trial's findings from some sources, or all."""
-        findings = self.all_findings or from_public_fields(self)
+        findings = self.all_findings or _from_public_fields(self)
         return [finding for finding in findings if not finders or finding.found_by in finders]
 
     def with_findings(self, findings: Iterable[WordedFinding]) -> Record:
@@ -264,6 +263,25 @@ def facts_of(e: BaseException) -> str:
         return shown(str(e), MAX_FACTS)
     except Exception:  # the solution's own class may raise anything
         return type(e).__name__
+
+
+def _from_public_fields(record: Record) -> Iterator[WordedFinding]:
+    """Yield the findings of a record without `all_findings`: an earlier release or the grader has stored it."""
+    for text in record.causes:
+        yield WordedFinding("", "suspected", "", text, found_by="diagnosis")
+    for number, text in enumerate(record.broken):
+        yield WordedFinding("".join(record.broken_rules[number : number + 1]), "proved", "", text, found_by="rules")
+    printed = {finding.text: finding for finding in map(printed_warning, record.lines) if finding}
+    for number, text in enumerate(record.warnings):
+        kind = "".join(record.warning_kinds[number : number + 1]) or "Warning"
+        found_by: FoundBy = "python" if kind.endswith("Warning") else "rules"
+        printed.pop(text, None)
+        yield warning_of(kind, text, found_by)
+    for text in record.remarks:
+        found_by = "rules" if printed.pop(text, None) else "python"
+        yield warning_of(text.partition(":")[0], text, found_by, counts=False)
+    yield from printed.values()
+    yield from record.findings
 
 
 if TYPE_CHECKING:  # with __getattr__, mypy would accept any name

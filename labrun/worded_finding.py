@@ -1,15 +1,9 @@
-"""A finding as a trial's record keeps it: with its sentence, and without the journal and the recording behind it."""
+"""A finding as a trial's record keeps it: with its sentence and its code, but without the journal and the recording."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Literal
-
-from labrun.excerpt import ShownCode
-
-if TYPE_CHECKING:
-    from labrun.record import Record
+from typing import Literal
 
 LAB_WARNING = "warning: term changed"  # begins the only warning that Go's tests print
 
@@ -20,6 +14,39 @@ FoundBy = Literal[
     "test",  # a warning that the test has printed
     "python",  # one of Python's warnings, such as labgob's
 ]
+
+
+@dataclass(frozen=True)
+class Note:
+    """Something that happened in a line, such as "false: votes = 1"."""
+
+    text: str
+    fact: str = ""  # the entry of the record's `facts` that the note stands for
+
+
+@dataclass(frozen=True)
+class Statement:
+    """A statement without its blocks. A report with little room shows those with the lowest rank."""
+
+    number: int  # of its first line
+    lines: tuple[str, ...]
+    rank: int = 0  # 0 for an excerpt's main line, 1 for its other leads, and more for the statements around them
+    column: int = 0  # at which the notes point
+    notes: tuple[Note, ...] = ()
+
+
+@dataclass(frozen=True)
+class Excerpt:
+    title: str  # such as "myraft.py:234 in RequestVote, on server 2 at 4.745 s"
+    statements: tuple[Statement, ...]  # all those in a stretch of the function, without comments and docstrings
+
+
+@dataclass(frozen=True)
+class ShownCode:
+    """The code behind a failure or a finding, and the words that a report needs beside it."""
+
+    excerpts: tuple[Excerpt, ...] = ()  # the most telling one first
+    loose_facts: tuple[str, ...] = ()  # those of the record's `facts` that belong to no line
 
 
 @dataclass(frozen=True)
@@ -73,22 +100,3 @@ def printed_warning(line: str) -> WordedFinding | None:
         return None
     kind = "needless election" if line.startswith(LAB_WARNING) else ""
     return WordedFinding(kind, "warning", "", line.removeprefix("warning: "), found_by="test")
-
-
-def from_public_fields(record: Record) -> Iterator[WordedFinding]:
-    """Yield the findings of a record without `all_findings`: an earlier release or the grader has stored it."""
-    for text in record.causes:
-        yield WordedFinding("", "suspected", "", text, found_by="diagnosis")
-    for number, text in enumerate(record.broken):
-        yield WordedFinding("".join(record.broken_rules[number : number + 1]), "proved", "", text, found_by="rules")
-    printed = {finding.text: finding for finding in map(printed_warning, record.lines) if finding}
-    for number, text in enumerate(record.warnings):
-        kind = "".join(record.warning_kinds[number : number + 1]) or "Warning"
-        found_by: FoundBy = "python" if kind.endswith("Warning") else "rules"
-        printed.pop(text, None)
-        yield warning_of(kind, text, found_by)
-    for text in record.remarks:
-        found_by = "rules" if printed.pop(text, None) else "python"
-        yield warning_of(text.partition(":")[0], text, found_by, counts=False)
-    yield from printed.values()
-    yield from record.findings

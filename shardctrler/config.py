@@ -26,7 +26,7 @@ from kvraft._harness.service_config import ServiceConfig
 from labrpc.harness.trial import Figures
 from shardctrler import api
 from shardctrler._harness.client import ControllerClient, ControllerOperation
-from shardctrler._harness.invariants import Violation, describe_configs
+from shardctrler._harness.invariants import describe_configs
 from shardctrler._harness.random_clients import RandomChanges, check_all_configs
 from shardctrler._harness.steering import ControllerSteering
 
@@ -41,7 +41,6 @@ class Trial(ClerkTrial):
     """One run of one test of part 4A. Its roles are "raft", "controller" and "controller clerk"."""
 
     rejected: Sequence[api.Config] = ()  # the results of Query that have failed the test
-    violation: Violation | None = None  # that has failed the test
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)

@@ -40,6 +40,8 @@ class ClerkTrial(raft.config.Trial):
     operations, and the operations of a burst overlap.
     """
 
+    violation: object = None  # of a service's invariant, if it has failed the test; for the diagnosis
+
     def __init__(
         self,
         makers: Makers,

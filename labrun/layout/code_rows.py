@@ -16,8 +16,8 @@ from functools import partial
 import pytest
 
 from labrun.command_line.pytest_internals import highlight
-from labrun.excerpt import Excerpt, Note, Statement
 from labrun.layout.shortening import short_ids
+from labrun.worded_finding import Excerpt, Note, Statement
 
 GUTTER = len("  233 | ")
 MIN_WIDTH = 30  # characters beside the gutter

@@ -25,8 +25,8 @@ def split_message(message: str, whole: str) -> tuple[str, list[str]]:
     message = message.removesuffix("\n")
     if "\n" in message and whole.startswith(message):
         whole = " ".join(line or "''" for line in message.split("\n")).replace(" , ", ", ") + whole[len(message) :]
-    sentence, *details = whole.replace(":\n''", ": ''").split("\n")
-    sentence = _FOLDERS.sub("", _ONLY_TIME.sub("", sentence))
+    sentence, *details = _FOLDERS.sub("", whole).replace(":\n''", ": ''").split("\n")
+    sentence = _ONLY_TIME.sub("", sentence)
     return _VALUE.sub(_short_value, sentence), [line for line in details if line.strip()]
 
 

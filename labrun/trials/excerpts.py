@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from labrpc.harness.stacks.source_files import head_of, is_docstring
 from labrpc.harness.wording import one_line
-from labrun.excerpt import Excerpt, Note, ShownCode, Statement
 from labrun.trials.evidence import shown_facts, worded
+from labrun.worded_finding import Excerpt, Note, ShownCode, Statement
 
 if TYPE_CHECKING:
     from labrun.record import Record

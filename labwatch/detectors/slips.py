@@ -50,17 +50,20 @@ def unused_local(trial: AnyTrial) -> Iterator[Finding]:
     """A method assigns a local variable that has the name of a field, and never reads it."""
     source = trial.evidence.source
     for assignment in _in_functions(source, ast.Assign):
+        target, *others = assignment.targets
         method = source.functions_around(assignment)[-1]
         cls = next((node for node in source.around(method) if isinstance(node, ast.ClassDef)), None)
-        for target in assignment.targets if cls and len(assignment.targets) == 1 else ():
-            if isinstance(target, ast.Name) and target.id not in _names_used(method) and target.id in _fields_of(cls):
-                line = source.lines[assignment]
-                yield Finding(
-                    f"{line} assigns the local variable `{target.id}`, which no line reads",
-                    f"should it be `self.{target.id}`?",
-                    blamed=line,
-                    fields=[target.id],
-                )
+        if others or cls is None or not isinstance(target, ast.Name) or target.id in _names_used(method):
+            continue
+        is_copy = name_of(assignment.value) == target.id  # a leftover such as `term = self.term`
+        if target.id in _fields_of(cls) and not (is_copy and ast.unparse(assignment.value).startswith("self.")):
+            line = source.lines[assignment]
+            yield Finding(
+                f"{line} assigns the local variable `{target.id}`, which no line reads",
+                f"should it be `self.{target.id}`?",
+                blamed=line,
+                fields=[target.id],
+            )
 
 
 def _names_used(function: ast.FunctionDef) -> set[str]:
@@ -74,8 +77,8 @@ def _names_used(function: ast.FunctionDef) -> set[str]:
     return names
 
 
-def _fields_of(cls: ast.AST | None) -> set[str]:
-    attributes = (node for node in (ast.walk(cls) if cls else ()) if isinstance(node, ast.Attribute))
+def _fields_of(cls: ast.ClassDef) -> set[str]:
+    attributes = (node for node in ast.walk(cls) if isinstance(node, ast.Attribute) and _is_store(node))
     return {node.attr for node in attributes if name_of(node.value) == "self"}
 
 
@@ -86,20 +89,33 @@ def late_binding(trial: AnyTrial) -> Iterator[Finding]:
     for_later = (node.elt for node in _in_functions(source, ast.ListComp) if isinstance(node.elt, ast.Lambda))
     for target in (*(target for _, target in _targets_of_threads(source)), *for_later):
         loops = [loop for inner, loop in pairwise(source.around(target)) if _repeats(loop, inner)]
-        inside = [node for loop in loops for node in ast.walk(loop)]
-        if any(isinstance(node, ast.Call) and name_of(node.func) in WAITS for node in _outside_functions(loops)):
-            continue
+        inside = (node for loop in loops for node in ast.walk(loop))
         named = (node for node in inside if isinstance(node, ast.FunctionDef) and node.name == name_of(target))
         function = target if isinstance(target, ast.Lambda) else next(named, None)
-        changing = {node.id for node in _outside_functions(loops) if _is_store(node) and isinstance(node, ast.Name)}
-        for variable in sorted(_free_variables(function) & changing)[:1] if function else ():
-            line = source.lines[function or target]
+        waits = any(isinstance(node, ast.Call) and name_of(node.func) in WAITS for node in _outside_functions(loops))
+        if function and not waits and (variables := _free_variables(function) & _changing_variables(loops)):
+            line = source.lines[function]
             yield Finding(
-                f"the thread's function at {line} reads `{variable}` when it runs, after the loop may have changed "
-                "it: pass it as an argument",
+                f"the thread's function at {line} reads `{min(variables)}` when it runs, after the loop may have "
+                "changed it: pass it as an argument",
                 blamed=line,
                 is_linked=True,
             )
+
+
+def _changing_variables(loops: list[ast.AST]) -> set[str]:
+    """The variables of some loops, and those that the loops compute from them."""
+    changing: set[str] = set()
+    for node in _outside_functions(loops[-1:]):
+        if isinstance(node, ast.For | ast.comprehension):
+            changing |= _names_in(node.target)
+        elif isinstance(node, ast.Assign) and changing & _names_in(node.value):
+            changing |= {name.id for name in ast.walk(node) if isinstance(name, ast.Name) and _is_store(name)}
+    return changing
+
+
+def _names_in(parent: ast.AST) -> set[str]:
+    return {node.id for node in ast.walk(parent) if isinstance(node, ast.Name)}
 
 
 def _repeats(loop: ast.AST, part: ast.AST) -> bool:
@@ -147,18 +163,21 @@ def called_target(trial: AnyTrial) -> Iterator[Finding]:
 
 
 def _may_return_a_function(function: ast.FunctionDef) -> bool:
-    results = [node.value for node in _outside_functions([function]) if isinstance(node, ast.Return) and node.value]
-    is_call_of_peer = (isinstance(result, ast.Call) and name_of(result.func) == "Call" for result in results)
-    is_plain = (isinstance(result, ast.Constant | ast.Compare | ast.UnaryOp | ast.Tuple) for result in results)
-    return not all(map(max, is_call_of_peer, is_plain))
+    for node in _outside_functions([function]):
+        if isinstance(node, ast.Return) and node.value:
+            is_result_of_call = isinstance(node.value, ast.Call) and name_of(node.value.func) == "Call"
+            if not is_result_of_call and not isinstance(node.value, ast.Constant | ast.Compare | ast.Tuple):
+                return True
+    return False
 
 
 @detects("unstarted thread", SLIP, explains=ALL_DELAYS)
 def unstarted_thread(trial: AnyTrial) -> Iterator[Finding]:
     """A line creates a Thread or a Timer, and no line can start it."""
     source = trial.evidence.source
+    classes = _thread_makers(source).keys() - {"submit"}
     for call in _in_functions(source, ast.Call):
-        if name_of(call.func) in ("Thread", "Timer") and (call.keywords or call.args) and _is_unused(call, source):
+        if name_of(call.func) in classes and (call.keywords or call.args) and _is_unused(call, source):
             line = source.lines[call]
             yield Finding(f"no line starts the {name_of(call.func)} that {line} creates", blamed=line, is_linked=True)
 
@@ -182,18 +201,23 @@ def _is_unused(thread: ast.Call, source: Source) -> bool:
 def _targets_of_threads(source: Source) -> Iterator[tuple[ast.Call, ast.expr]]:
     """Yield each call that makes a thread, with the thread's function. It may call a helper such as `spawn(f)`."""
     calls = _in_functions(source, ast.Call)
-    positions = dict(TARGET_POSITIONS)
+    makers = _thread_makers(source)
+    positions = dict(makers)
     for call in calls:
         helper = source.functions_around(call)[0]
         parameters = [parameter.arg for parameter in helper.args.args if parameter.arg != "self"]
-        target = _target_of(call, TARGET_POSITIONS)
+        target = _target_of(call, makers)
         if isinstance(target, ast.Name) and target.id in parameters:
             positions[helper.name] = parameters.index(target.id)
-    if source.functions("submit"):  # as many services call their own method
-        del positions["submit"]
     for call in calls:
         if target := _target_of(call, positions):
             yield call, target
+
+
+def _thread_makers(source: Source) -> dict[str, int]:
+    """The part of TARGET_POSITIONS that the solution does not define itself, as many do with `Timer` and `submit`."""
+    own = {node.name for node in source.nodes(ast.ClassDef)} | {node.name for node in source.nodes(ast.FunctionDef)}
+    return {name: position for name, position in TARGET_POSITIONS.items() if name not in own}
 
 
 def _target_of(call: ast.Call, positions: dict[str, int]) -> ast.expr | None:

@@ -18,7 +18,8 @@ from labwatch.source import Line
 def are_linked(earlier: Finding, own: Finding, trial: AnyTrial) -> bool:
     """Whether a finding and the failure's `own` evidence concern the same line, field, message or entry."""
     lines = _lines_of(own, trial)
-    callers = (line for fact in locate(own, trial) for line in fact.stack)
+    stacks = (line for fact in locate(own, trial) for line in fact.stack)
+    callers = (line for line in stacks if line.function != "__init__")  # which starts threads, and uses every field
     context = {variable[0] for line in {*lines, *callers} for variable in trial.code.variables_in_function(line)}
     return not _subjects(earlier, trial).isdisjoint(_subjects(own, trial) | context)
 

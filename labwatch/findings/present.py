@@ -31,7 +31,7 @@ Trial = TypeVar("Trial", bound=AnyTrial)
 
 def present(trial: Trial, detectors: Sequence[Detector[Trial]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
-    found = list(without_consequences(trial, detectors))
+    found = _find(trial, detectors)
     findings = [finding for finding in found if finding.is_linked is not False]
     findings[:0] = _run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial)
     remarks = [finding.after(UNRELATED) for finding in found if finding.is_linked is False]
@@ -54,7 +54,7 @@ def _facts_and_code(findings: Sequence[Finding], trial: AnyTrial) -> Explanation
     """Return all of an explanation except its causes."""
     ranked_facts = _choose_facts(findings, trial)
     facts = in_order_of_time(ranked_facts)
-    exceptions = [finding for finding in findings if finding.kind == EXCEPTION and finding.quoted]
+    exceptions = list(filter(_is_exception, findings))
     others = chain(
         (finding for finding in findings if finding.observation),
         (finding for finding in findings if finding.quoted and finding.kind != EXCEPTION),
@@ -113,10 +113,29 @@ def _name_mistake(findings: Sequence[Finding], trial: AnyTrial) -> Mistake:
     return Mistake(main.kind, str(line) if line else "")
 
 
-def without_consequences(trial: Trial, detectors: Sequence[Detector[Trial]]) -> Iterator[Finding]:
+def _find(trial: Trial, detectors: Sequence[Detector[Trial]]) -> list[Finding]:
+    """Return the findings to report. Those without a link to the failure have `is_linked` set to False.
+
+    A slip knows nothing of the trial. So the other detectors run first, and a slip needs a link to their result.
+    """
+    others = [detector for detector in detectors if detector.family is not Family.SLIP]
+    found = list(without_consequences(trial, others))
+    linked = [finding for finding in found if finding.is_linked is not False]
+    own = next(filter(_is_exception, linked), None) or _main_finding(linked)
+    slips: list[Finding] = []
+    for detector in (detector for detector in detectors if detector.family is Family.SLIP):
+        of_kind = (_with_link(slip, own, trial) for slip in _run(detector, trial))
+        slips += sorted(of_kind, key=lambda slip: slip.is_linked is False)[:1]
+    certain = (slip for slip in slips if slip.is_linked is not False and _has_happened(slip, trial))
+    explained = {consequence for slip in certain for consequence in slip.consequences}
+    return [*slips, *(finding for finding in found if explained.isdisjoint((finding.kind, finding.family)))]
+
+
+def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Iterator[Finding]:
     """Yield the first finding of each detector, unless it follows from an earlier one that is linked to the failure.
 
-    A detector does not run if its whole kind or family is explained.
+    A detector does not run if its whole kind or family is explained. An exception has its own line, to which a finding
+    needs a link. After other failures, the detectors look only at the last phase or at the wrong result anyway.
     """
     explained: set[str | Family] = set()
     exception = None
@@ -126,35 +145,29 @@ def without_consequences(trial: Trial, detectors: Sequence[Detector[Trial]]) -> 
         finding = next((found for found in _run(detector, trial) if found.kind not in explained), None)
         if finding is None:
             continue
-        if finding.kind == EXCEPTION and finding.quoted:
+        if _is_exception(finding):
             exception = finding
         if finding.family is Family.STAGE and Family.SYMPTOM in explained:
             finding = replace(finding, observation="")
-        if not _is_linked(finding, exception, trial, detectors):
-            yield replace(finding, is_linked=False)
-            continue
+        finding = _with_link(finding, exception, trial)
         yield finding
-        if finding.observation:  # later facts should be about the servers that the user has just read about
-            trial.named_servers += finding.servers
-        explained |= finding.consequences if _has_happened(finding, trial) else {finding.kind}
+        if finding.is_linked is not False:
+            if finding.observation:  # later facts should be about the servers that the user has just read about
+                trial.named_servers += finding.servers
+            explained |= finding.consequences if _has_happened(finding, trial) else {finding.kind}
 
 
-def _is_linked(finding: Finding, exception: Finding | None, trial: Trial, detectors: Iterable[Detector[Trial]]) -> bool:
-    """Whether a finding may lead the report.
+def _is_exception(finding: Finding) -> bool:
+    return finding.kind == EXCEPTION and finding.quoted is not None
 
-    An exception has its own line, to which a finding needs a link. Of other failures, the detectors look at the last
-    phase or at the wrong result, and an invariant says whether a step had an effect. Only a slip knows nothing of the
-    trial, so it needs a link to the finding that would lead without it.
-    """
+
+def _with_link(finding: Finding, own: Finding | None, trial: AnyTrial) -> Finding:
+    """Say whether a finding is linked to the failure's `own` evidence, unless its detector has said so."""
     if trial.state and not _has_happened(finding, trial):
-        return False
-    if finding.is_linked is not None or finding.family is Family.CONTEXT:
-        return finding.is_linked is not False
-    own = exception
-    if own is None and finding.family is Family.SLIP:
-        others = without_consequences(trial, [detector for detector in detectors if detector.family is not Family.SLIP])
-        own = _main_finding(each for each in others if each.is_linked is not False)
-    return own is None or are_linked(finding, own, trial)
+        return replace(finding, is_linked=False)
+    if own is None or finding.is_linked is not None or finding.family is Family.CONTEXT:
+        return finding
+    return replace(finding, is_linked=are_linked(finding, own, trial))
 
 
 def _run(detector: Detector[Trial], trial: Trial) -> Iterator[Finding]:

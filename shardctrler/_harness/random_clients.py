@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, cast
 
 from kvraft._harness.clerk_config import ClerkConfig
 from kvraft._harness.service_group import ServiceGroup
@@ -12,9 +11,6 @@ from kvraft._harness.workers import Workers
 from shardctrler._harness.client import ControllerClient
 from shardctrler._harness.invariants import violations
 from shardctrler.api import NShards
-
-if TYPE_CHECKING:
-    from shardctrler.config import Trial
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -84,5 +80,5 @@ def check_configs(client: ControllerClient, numbers: Sequence[int]) -> None:
     for num in numbers:
         client.Query(num)
     if violation := next(violations(client.history), None):
-        cast("Trial", client.cfg._trial).violation = violation
+        client.cfg._trial.violation = violation
         client.cfg.fail(violation.message, f"{violation.facts}; checked", kind="wrong result")

@@ -9,7 +9,9 @@ from typing import Any
 import pytest
 
 from conftest import Lab
+from labrun.record import Record
 from labrun.report import MOST_LOGS
+from labrun.worded_finding import WordedFinding, printed_warning, warning_of
 from support.changes import INHERITED, changed
 
 FAILS_SOMETIMES = """
@@ -146,3 +148,18 @@ def test_solution_that_does_not_load_is_recorded(lab: Lab) -> None:
     assert (trial["outcome"], trial["cause"]) == ("failed", "import")
     assert "cannot load the solution raft.py: SyntaxError" in trial["message"]
     assert trial["seconds"] is None
+
+
+def test_record_of_an_earlier_release_gets_its_findings_from_the_public_fields() -> None:
+    found = [
+        WordedFinding("two votes", "proved", "", "it voted twice", found_by="rules", cost="points"),
+        warning_of("needless election", "needless election: too early", counts=False),
+        warning_of("LeakWarning", "LeakWarning: a thread", "python"),
+        printed_warning("warning: term changed even though there were no failures"),
+    ]
+    record = Record(nodeid="", test="TestA", trial=0, seed=1, mode="virtual", outcome="passed").with_findings(found)
+    assert record.warnings == ("the paper forbids this: it voted twice", "LeakWarning: a thread")
+    assert (record.broken_rules, record.remarks) == (("two votes",), ("needless election: too early",))
+    earlier = record.changed(all_findings=(), lines=tuple(f"  {line}" for line in record.printed_warnings))
+    assert earlier.printed_warnings == record.printed_warnings
+    assert len(record.printed_warnings) == 3

@@ -33,10 +33,10 @@ FOLDERS = {
         "grouped_trial",
     ],
     "labrun": [
-        "excerpt home toml_text trial_id",
+        "home toml_text trial_id",
         "catalog",
         "check_python code_origin cores lab_files library_folders moved_modules",
-        "mistakes record report scoring tally trials_table version",
+        "mistakes record report scoring tally trials_table version worded_finding",
         "known_failures solution",
         "command_line watchers",
         "layout trials",

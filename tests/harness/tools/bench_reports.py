@@ -25,7 +25,7 @@ from random import Random
 from typing import NamedTuple
 
 from labrun.trials_table import table
-from support.screens import HARNESS, Failure, Hunk
+from screens import HARNESS, Failure, Hunk
 
 from .mutation.changes import find_changes, functions
 

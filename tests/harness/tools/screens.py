@@ -1,6 +1,6 @@
 """Rewrite the stored last screens: `cd tests/harness; python -m tools.screens [FILE ...]`.
 
-Read the result with `git diff`. To add a failure, write its file in screens/ without a screen (support/screens.py).
+Read the result with `git diff`. To add a failure, write its file in screens/ without a screen (screens/__init__.py).
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import argparse
 import multiprocessing
 from pathlib import Path
 
-from support.screens import STORED, Failure
+from screens import STORED, Failure
 
 
 def rewrite(file: Path) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from labrpc.harness.wording import named_servers, time_of
-from labrun.labs.lab2.diagnoses.common import by_link
+from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, by_link
 from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
@@ -53,12 +53,14 @@ def calls_itself(trial: TrialIndex) -> Iterator[Finding]:
     ]
     if own and not _counted(trial):
         sent = own[0].sent
+        elections = (requests[0].sent.time for requests in trial.elections.values())
+        was_deposed = any(sent.time < time < sent.time + ELECTION_TIMEOUT for time in elections)
         yield Finding(
             f"server {sent.server} sent {sent.method_name} to itself at {time_of(sent)}",
             servers=[sent.server],
             times=[sent.time],
             places=trial.places.way_to_call(own[0].kind)[::-1],
-            is_linked=False if trial.evidence.failure == "wrong result" else None,
+            is_linked=None if was_deposed else False,
         )
 
 

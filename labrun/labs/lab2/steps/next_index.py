@@ -24,21 +24,22 @@ def next_is_reset(server: Instance) -> Iterator[Finding]:
     if len(fields) != 1 or len(fields[0]) != 1 or not _only_replies_change(server, fields[0]):
         return
     track: Track[Value] = Track(server.state, server.owner, fields)
-    first_peer = server.history.numbers.start
+    me = server.me - server.history.numbers.start  # within its group
     for election in elections:
         log = server.log.after(election.change)
-        for peer, index in by_key(track.after(election.change)).items() if log else ():
-            if log and type(index) is int and peer != server.me - first_peer and not log.last <= index <= log.last + 1:
-                is_beyond = index > log.last
+        if log is None:
+            continue
+        for peer, index in by_key(track.after(election.change)).items():
+            if peer != me and type(index) is int and index not in (log.last, log.last + 1):
                 yield wrong_step(
                     "nextIndex not reset",
                     f"{server} began to lead at {election.change.time:.3f} s with {fields[0][0]}[{peer}] = {index}, "
-                    f"{'beyond' if is_beyond else 'before'} the end of its log at index {log.last}, and only replies "
-                    "change that field (Figure 2, State: reinitialized after election)",
+                    f"{'beyond' if index > log.last else 'before'} the end of its log at index {log.last}, and only "
+                    "replies have changed that field (Figure 2, State: reinitialized after election)",
                     event=server.event_before(election.change),
                     change=election.change,
                     certainty="warning",
-                    has_effect=is_beyond,
+                    has_effect=index > log.last,
                 )
                 break
 

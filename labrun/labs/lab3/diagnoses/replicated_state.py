@@ -8,7 +8,7 @@ from labrun.labs.lab2.apply_messages import receipts_in
 from labrun.labs.lab3.service_index import ServiceIndex
 from labwatch.findings.finding import DEFECT, Finding, detects
 from labwatch.state.recording import Change
-from labwatch.state.values import Key, path_text
+from labwatch.state.values import ABSENT, Key, path_text
 
 
 @detects("change outside the log", DEFECT)
@@ -20,6 +20,7 @@ def changed_by_another_thread(service: ServiceIndex) -> Iterator[Finding]:
     readers = {receipt.origin.ident for receipt in receipts_in(state.recording)}
     changes = [each for each in state.in_order if each.owner.part != "server" and not each.owner.is_client]
     changes = [each for each in changes if not each.is_initial and each.origin.stack and each.time <= state.end]
+    changes = [each for each in changes if each.new or each.old is not ABSENT]  # reading a defaultdict adds a zero
     encoding = (line for name in ("Encode", "dumps") for line in service.source.reads(name))
     saved = {variable[0] for line in encoding for variable in state.code.variables_read(line)}
     keys = {Key(operation.key) for operation in service.harness.history}

@@ -41,7 +41,7 @@ def wrong_configuration(trial: ShardedTrial) -> Iterator[Finding]:
     made = _MadeConfigurations(trial)
     history = trial.evidence.harness.controller_history
     found = [*violations(history), *wrong_changes(made.configs, history)]
-    reported = getattr(trial.evidence.harness, "violation", None)
+    reported = trial.evidence.harness.violation
     if trial.shard_groups:  # a controller that moves too many shards gives no Get a wrong result
         found = [violation for violation in found if violation == reported]
     if not found:

@@ -14,13 +14,13 @@ from labrun.check.estimate import estimate
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job
 from labrun.check.results import Results
-from labrun.excerpt import Excerpt, ShownCode, Statement
 from labrun.hunt.rounds import Tries
 from labrun.known_failures.store import KnownFailure, KnownFailures, SavedScenario
 from labrun.record import WordedFinding
 from labrun.scoring import Scoring
 from labrun.trial_id import Key
 from labrun.watchers.polling import Polling
+from labrun.worded_finding import Excerpt, ShownCode, Statement
 from labrun.worker.exchange import Outcome
 from test_labrun.check.fake_check import (
     EXTENDED,

@@ -49,7 +49,10 @@ def blaming(line: int) -> dict[str, str]:
     [
         (blaming(1), blaming(1) | {"message": "another symptom"}, True),
         (blaming(1), blaming(2), False),
-        (blaming(1), {}, True),
+        (blaming(1), {}, False),
+        (blaming(1), blaming(2) | {"code": ""}, True),
+        (blaming(1) | {"code": ""}, blaming(2) | {"code": ""}, False),
+        (blaming(1) | {"code": ""}, blaming(1) | {"code": "", "message": "another symptom"}, True),
         (blaming(1), {"message": "another symptom"}, False),
         ({"mistake_kind": "no heartbeats"}, {"mistake_kind": "nothing applied"}, False),
         ({"message": "one(apple) failed"}, {"message": "one(7) failed"}, True),

@@ -103,16 +103,6 @@ def test_only_a_terminal_gets_wrapped_sentences(lab: Lab) -> None:
     assert (lab.pytester.path / "junit.xml").read_text().count(WORDS) >= 2
 
 
-@pytest.mark.slow
-def test_last_screen_has_the_line_and_its_values(lab: Lab) -> None:
-    lab.solution(
-        changed(INHERITED, methods="    def GetState(self):\n        return self.log[self.currentTerm + 7], False")
-    )
-    result = lab.run("-m", "2A", "--sim", "--seed", "1", "--raft", "raft.py", "--trials", "2")
-    end = visible(result.outlines).partition("first failure, TestInitialElection2A")[2]
-    assert re.search(r"IndexError: .* \| +return self\.log\[.*currentTerm =\s+\d", end, re.DOTALL)
-
-
 def last_screen(lab, edits, *options):
     raft = lab.solution(changed(without([]), edits))
     lines = lab.run("--raft", raft.name, "--seed=1", *options).outlines
@@ -161,18 +151,7 @@ def test_code_and_values_have_colours_in_a_terminal(lab):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("old", "new", "test", "expected"),
-    [
-        ("Entries: list[Entry]", "Entries: list", "TestBasicAgree2B", "write `list[Entry]`, not `list`"),
-        ("Command: Any", "Command: any", "TestInitialElection2A", "field Command has `any`"),
-        ("CommandValid=True, ", "", "TestBasicAgree2B", "neither CommandValid nor SnapshotValid"),
-        ("HEARTBEAT = 0.1", "HEARTBEAT = 100", "TestInitialElection2A", "HEARTBEAT: | ^ false"),
-    ],
-)
-def test_output_ends_with_the_remedy(lab, old, new, test, expected):
-    source = Path(plain_raft.__file__).read_text()
-    assert old in source
-    raft = lab.solution(source.replace(old, new))
-    lines = lab.run_as_given(f"-k{test}", f"--raft={raft.name}", "--sim", "--seed=1").outlines
-    assert expected in " ".join(visible(lines).split())
+def test_output_of_a_passed_test_ends_with_the_code_of_its_warning(lab):
+    raft = lab.solution(Path(plain_raft.__file__).read_text().replace("HEARTBEAT = 0.1", "HEARTBEAT = 100"))
+    lines = lab.run_as_given("-kTestInitialElection2A", f"--raft={raft.name}", "--sim", "--seed=1").outlines
+    assert "HEARTBEAT: | ^ false" in " ".join(visible(lines).split())

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from labrpc.harness import LabFailure
-from labrun.excerpt import Excerpt, Note, ShownCode, Statement
 from labrun.layout.sections import fit_failure, rows_of
 from labrun.layout.wrapping import count_rows, wrap
 from labrun.record import Record, WordedFinding
+from labrun.worded_finding import Excerpt, Note, ShownCode, Statement
 
 WORDS = " ".join(f"word{n}" for n in range(30))
 

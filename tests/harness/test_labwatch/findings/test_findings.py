@@ -19,6 +19,7 @@ from labwatch.findings.finding import (
     CONTEXT,
     DEFECT,
     PITFALL,
+    SLIP,
     SYMPTOM,
     WARNING,
     WRONG_STEP,
@@ -67,6 +68,22 @@ def explain_raft(trial):
 )
 def test_finding_that_follows_from_an_earlier_one_is_left_out(found_by, kinds):
     assert explain(*found_by).kinds == tuple(kinds)
+
+
+def test_finding_without_a_link_follows_as_a_remark_and_explains_nothing():
+    explanation = explain(finds("a", PITFALL, is_linked=False), finds("b", SYMPTOM))
+    assert explanation.causes == ("saw b", "perhaps unrelated: saw a")
+    assert explanation.mistake.kind == "b"
+
+
+@pytest.mark.parametrize(("field", "kinds"), [("log", "ab"), ("timer", "ba")])
+def test_slip_leads_only_if_it_shares_a_field_with_the_failure(field, kinds):
+    assert explain(finds("a", SLIP, fields=[field]), finds("b", SYMPTOM, fields=["log"])).kinds == tuple(kinds)
+
+
+def test_slip_is_shown_beside_any_number_of_causes():
+    others = [finds(kind, DEFECT, fields=[kind]) for kind in "bcde"]
+    assert explain(finds("a", SLIP), *others).kinds == tuple("bcda")
 
 
 def test_detector_of_a_consequence_does_not_run():

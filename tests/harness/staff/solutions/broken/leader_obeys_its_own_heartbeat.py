@@ -6,6 +6,7 @@ leader is one for an instant.
 Part: 2A
 Caught by: TestInitialElection2A: expected one leader, got none
 Rate: 95%
+Cause: calls itself
 Cause: winner does not lead
 """
 

@@ -64,9 +64,10 @@ def warned(trial: FakeTrial) -> list[str]:
     [
         (lambda trial: trial.restart(1), 1, "it was restarted at"),
         (lambda trial: save(trial, 1, 40), 1, "remove only entries that conflict"),
+        (lambda trial: (save(trial, 1, 40), trial.restart(1)), 1, "s, and it was restarted at"),
         (lambda trial: None, 5, "store the entries before the reply"),
     ],
-    ids=["restart", "smaller state", "never stored"],
+    ids=["restart", "smaller state", "both", "never stored"],
 )
 def test_refusal_of_an_acknowledged_entry_breaks_a_rule(
     trial: FakeTrial, loss: Callable[[FakeTrial], None], refusals: int, advice: str

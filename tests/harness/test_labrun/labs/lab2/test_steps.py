@@ -209,6 +209,17 @@ def test_invariant_blames_the_line_of_a_mistake(tmp_path, mistake):
     pytest.fail(f"no {kind!r} at line {line}: {found}")
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("reset", "kinds"), [("pass", {"nextIndex not reset"}), ("self.nextIndex = [1] * 3", set())])
+def test_new_leader_may_begin_anywhere_but_must_set_next_index(tmp_path, reset, kinds):
+    edits = {
+        "self.matchIndex = [], []": "self.matchIndex = [1] * 3, []",
+        "self.nextIndex = [len(self.log)] * len(self.peers)": reset,
+    }
+    run, error = record(write_raft(tmp_path, changed(PLAIN, edits)), "TestRejoin2B")
+    assert {kind for kind, _, _ in wrong_steps(run, error)} == kinds
+
+
 def test_saving_is_not_required_before_part_2c(tmp_path):
     raft = write_raft(tmp_path, changed(PLAIN, UNSAVED_VOTE))
     assert wrong_steps(*record(raft, "TestInitialElection2A")) == set()

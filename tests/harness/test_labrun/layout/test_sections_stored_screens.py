@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from support.screens import STORED, Failure
+from screens import STORED, Failure
 
 FILES = {file.stem: file for file in sorted(STORED.glob("*.txt"))}
 
 
-@pytest.mark.slow_except("raft-AppendEntries")
+@pytest.mark.slow_except("raft-GetState")
 @pytest.mark.parametrize("name", FILES)
 def test_last_screen_is_the_stored_one(name):
     stored = Failure.read(FILES[name])

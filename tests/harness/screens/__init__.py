@@ -32,7 +32,7 @@ from unittest import mock
 from support.fork_server import run_module
 
 HARNESS = Path(__file__).parents[1]
-STORED = HARNESS / "screens"
+STORED = Path(__file__).parent
 ENVIRONMENT = {"COLUMNS": "80", "LINES": "24", "PYTEST_PLUGINS": "keep_kind"}
 
 KEEP_KIND = """
