@@ -55,6 +55,8 @@ class Occurrence:
 
     def _explains_failure(self, other: Occurrence) -> bool:
         mine, theirs = self.finding, other.finding
+        if theirs.code and not theirs.place:  # the grader keeps no diagnosis, only the quoted line
+            return other.symptom == self.symptom and theirs.code == mine.code
         if other.symptom != self.symptom:
             has_diagnosis = bool(theirs.code or (theirs.place and theirs.kind != other.symptom))
             return has_diagnosis and theirs.key == mine.key and not other.stands_alone

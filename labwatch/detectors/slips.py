@@ -55,8 +55,8 @@ def unused_local(trial: AnyTrial) -> Iterator[Finding]:
         cls = next((node for node in source.around(method) if isinstance(node, ast.ClassDef)), None)
         if others or cls is None or not isinstance(target, ast.Name) or target.id in _names_used(method):
             continue
-        is_copy = name_of(assignment.value) == target.id  # a leftover such as `term = self.term`
-        if target.id in _fields_of(cls) and not (is_copy and ast.unparse(assignment.value).startswith("self.")):
+        is_leftover = ast.unparse(assignment.value) in (f"self.{target.id}", f"len(self.{target.id})")
+        if target.id in _fields_of(cls) and not is_leftover:
             line = source.lines[assignment]
             yield Finding(
                 f"{line} assigns the local variable `{target.id}`, which no line reads",
@@ -78,8 +78,9 @@ def _names_used(function: ast.FunctionDef) -> set[str]:
 
 
 def _fields_of(cls: ast.ClassDef) -> set[str]:
-    attributes = (node for node in ast.walk(cls) if isinstance(node, ast.Attribute) and _is_store(node))
-    return {node.attr for node in attributes if name_of(node.value) == "self"}
+    attributes = (node for node in ast.walk(cls) if isinstance(node, ast.Attribute))
+    methods = {node.name for node in cls.body if isinstance(node, ast.FunctionDef)}
+    return {node.attr for node in attributes if name_of(node.value) == "self"} - methods
 
 
 @detects("late binding", SLIP)
@@ -104,14 +105,18 @@ def late_binding(trial: AnyTrial) -> Iterator[Finding]:
 
 
 def _changing_variables(loops: list[ast.AST]) -> set[str]:
-    """The variables of some loops, and those that the loops compute from them."""
+    """The variables of some loops, and those that the loops compute from them or set to a new, empty object."""
     changing: set[str] = set()
     for node in _outside_functions(loops[-1:]):
         if isinstance(node, ast.For | ast.comprehension):
             changing |= _names_in(node.target)
-        elif isinstance(node, ast.Assign) and changing & _names_in(node.value):
+        elif isinstance(node, ast.Assign) and (changing & _names_in(node.value) or _is_new_object(node.value)):
             changing |= {name.id for name in ast.walk(node) if isinstance(name, ast.Name) and _is_store(name)}
     return changing
+
+
+def _is_new_object(value: ast.expr) -> bool:
+    return isinstance(value, ast.Call) and isinstance(value.func, ast.Name) and not (value.args or value.keywords)
 
 
 def _names_in(parent: ast.AST) -> set[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -54,7 +55,10 @@ def calls_itself(trial: TrialIndex) -> Iterator[Finding]:
     if own and not _counted(trial):
         sent = own[0].sent
         elections = (requests[0].sent.time for requests in trial.elections.values())
-        was_deposed = any(sent.time < time < sent.time + ELECTION_TIMEOUT for time in elections)
+        election = min((time for time in elections if time > sent.time), default=math.inf)
+        was_deposed = election < sent.time + ELECTION_TIMEOUT and all(
+            server.was_connected(sent.time, election) for server in trial.servers.values()
+        )
         yield Finding(
             f"server {sent.server} sent {sent.method_name} to itself at {time_of(sent)}",
             servers=[sent.server],

@@ -50,6 +50,7 @@ def blaming(line: int) -> dict[str, str]:
         (blaming(1), blaming(1) | {"message": "another symptom"}, True),
         (blaming(1), blaming(2), False),
         (blaming(1), {}, False),
+        ({"code": "a.py:1 | vote = 1"}, {"code": "a.py:9 | vote = 1"}, False),
         (blaming(1), blaming(2) | {"code": ""}, True),
         (blaming(1) | {"code": ""}, blaming(2) | {"code": ""}, False),
         (blaming(1) | {"code": ""}, blaming(1) | {"code": "", "message": "another symptom"}, True),
