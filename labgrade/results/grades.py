@@ -51,7 +51,7 @@ CANNOT_RUN = {"import", "exit", "forbidden", "unsupported"}  # causes of failure
 
 @dataclass
 class Failure:
-    """Failures of one test whose messages differ only in numbers."""
+    """Failures of one test that have the same cause and the same likely mistake."""
 
     message: str
     seeds: list[int]  # of the failed trials; empty for trials without a record
@@ -419,8 +419,14 @@ def _for_students(repeat: str) -> str:
 
 
 def _failures(records: Sequence[Record]) -> Iterable[Failure]:
-    """Group the failed trials by their likely mistake, the most frequent kind of failure first."""
-    for failed in failures_by_mistake(record for kind in grouped(records) for record in kind):
+    """Group the failed trials by their likely mistake, the most frequent kind of failure first.
+
+    Different causes stay apart, because the causes decide whether a submission could be graded.
+    """
+    by_cause: dict[Cause, list[Record]] = {}
+    for kind in grouped(records):
+        by_cause.setdefault(kind[0].cause, []).extend(kind)
+    for failed in (mistake for of_cause in by_cause.values() for mistake in failures_by_mistake(of_cause)):
         first = next((r for r in failed if r.log), failed[0])
         yield Failure(
             first.message,
