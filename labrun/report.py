@@ -64,7 +64,7 @@ class Report:
             raise ReportError(
                 f"--report {folder}: the folder contains an earlier report; choose another one, or delete it"
             )
-        head = {
+        self._head = {
             "schema": SCHEMA,
             **settings,
             "started": datetime.datetime.now(datetime.UTC).isoformat(timespec="seconds"),
@@ -77,10 +77,18 @@ class Report:
         }
         try:
             folder.mkdir(parents=True, exist_ok=True)
-            self.file.write_bytes(json.dumps(head)[:-1].encode() + b',\n"trials": [' + END)
+            self._write_head()
             (folder / RECORDS).touch()
         except OSError as e:
             raise ReportError(f"--report {folder}: {e}") from None
+
+    def _write_head(self) -> None:
+        self.file.write_bytes(json.dumps(self._head)[:-1].encode() + b',\n"trials": [' + END)
+
+    def set_first_seed(self, seed: int) -> None:
+        """Correct the field "seed" before the first trial. A repeated failure keeps its own seed."""
+        self._head["seed"] = seed
+        self._write_head()
 
     def add(self, report: pytest.TestReport, record: Record) -> Record:
         """Add a finished trial. Return its record with the name of its log."""

@@ -1,4 +1,8 @@
-"""The seeds of a run: random, from `--seed S`, or from earlier runs with `--seed last`, `--seed failed` and --lf."""
+"""The seeds of a run: random, from `--seed S`, or from earlier runs.
+
+`--seed last` and `--seed failed` repeat the last run. With pytest's --lf, --ff and --sw, each trial that has failed in
+any earlier run keeps its seed, until it has passed with that seed.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ from labrun.trial_id import TrialId
 MAX_SEED = 2**31
 SAVED_SEED = "lab/seed"  # a key in pytest's cache
 FAILED_SEEDS = "lab/failed-seeds"  # another one; see Seeds.failed
+REPEATING_OPTIONS = ("lf", "failedfirst", "stepwise")  # pytest's names for --lf, --ff and --sw
 
 _RANDOM_SEED = pytest.StashKey[int]()
 _STORE = pytest.StashKey[KnownFailures]()
@@ -65,12 +70,13 @@ def _name_of(trial: TrialId) -> str:
 
 
 def last_failed(config: pytest.Config) -> list[str]:
-    """Return the node ids that --lf repeats; none without that option."""
-    return list(config.cache.get("cache/lastfailed", {})) if config.getoption("lf", False) else []
+    """Return the node ids that --lf, --ff or --sw repeats; none without these options."""
+    is_repeating = any(config.getoption(option, False) for option in REPEATING_OPTIONS)
+    return list(config.cache.get("cache/lastfailed", {})) if is_repeating else []
 
 
 def read_seeds(config: pytest.Config) -> Seeds:
-    """The seeds of a run. Without --seed and --lf, they are random, but the same at each call."""
+    """The seeds of a run. Unless they repeat earlier runs, they are random, but the same at each call."""
     workerinput = getattr(config, "workerinput", None)
     if workerinput is not None:
         return Seeds(**workerinput["lab_seeds"])
@@ -79,9 +85,10 @@ def read_seeds(config: pytest.Config) -> Seeds:
         new = config.stash.setdefault(_RANDOM_SEED, random.SystemRandom().randrange(MAX_SEED))
         if not last_failed(config):
             return Seeds(new)
-        if failed_seeds := config.cache.get(FAILED_SEEDS, {}):
-            return Seeds(new, failed=failed_seeds)
-        return Seeds(config.cache.get(SAVED_SEED, new))  # releases up to 1.4 kept only the last run's seed
+        failed_seeds = config.cache.get(FAILED_SEEDS, None)
+        if failed_seeds is None and config.getoption("lf", False):  # releases up to 1.4 kept only the last run's seed
+            return Seeds(config.cache.get(SAVED_SEED, new))
+        return Seeds(new, failed=failed_seeds or {})
     if isinstance(seed, int):
         return Seeds(seed)
     cache = getattr(config, "cache", None)  # None with -p no:cacheprovider
@@ -128,7 +135,15 @@ def save_seeds(
     only_repeats = seeds.failed and all(_name_of(trial) in seeds.failed for trial in selected)
     if not only_repeats:  # otherwise no trial has used this seed
         cache.set(SAVED_SEED, seeds.first)
-    by_key = {record.key: record.seed for record in records if not record.passed}
-    by_name = {_name_of(trial): by_key[trial.key] for trial in selected if trial.key in by_key}
-    if by_name:
-        cache.set(FAILED_SEEDS, cache.get(FAILED_SEEDS, {}) | by_name)
+    _save_failed_seeds(cache, selected, records)
+
+
+def _save_failed_seeds(cache: pytest.Cache, selected: Sequence[TrialId], records: Sequence[Record]) -> None:
+    """Keep the seed of each failed trial, and forget a seed with which its trial has passed."""
+    saved = cache.get(FAILED_SEEDS, {})
+    names = {trial.key: _name_of(trial) for trial in selected}
+    passed = {(names.get(record.key), record.seed) for record in records if record.passed}
+    seeds = {name: seed for name, seed in saved.items() if (name, seed) not in passed}
+    seeds |= {names[record.key]: record.seed for record in records if not record.passed and record.key in names}
+    if seeds != saved:
+        cache.set(FAILED_SEEDS, seeds)

@@ -59,12 +59,26 @@ def id_of_trial(trial: int) -> str:
     return f"trial{trial}"
 
 
-def trials_among(nodeids: Sequence[str], function: str) -> set[int]:
-    """Return the numbers of the trials that some node ids name, for the function with the node id `function`."""
-    if function in nodeids:  # its single trial, which would lose this id beside others
-        return set()
-    pattern = re.compile(rf"{re.escape(function)}\[.*\btrial(\d+)")
-    return {int(match[1]) for match in map(pattern.match, nodeids) if match}
+def parametrize_trials(metafunc: pytest.Metafunc, trials: Sequence[int], failed: Sequence[str]) -> None:
+    """Make a case for each of `trials`, and for each further trial among the node ids `failed`.
+
+    pytest finds a failure by its id. A test's only trial has no piece in its id, so if it has failed, it keeps that id
+    beside other trials.
+    """
+    function = metafunc.definition.nodeid
+    cases = [nodeid.removeprefix(function) for nodeid in failed if nodeid.partition("[")[0] == function]
+    numbers = [re.search(r"\btrial(\d+)", case) for case in cases]
+    every = sorted({*trials, *(int(number[1]) for number in numbers if number)})
+    if every in ([], [0]) and not any(numbers):
+        return
+    ids: list[Any] = list(map(id_of_trial, every))
+    if None in numbers and 0 in every:
+        if hasattr(pytest, "HIDDEN_PARAM"):
+            ids[0] = pytest.HIDDEN_PARAM
+        else:
+            advice = "has failed without --trials; to repeat it beside other trials, install pytest 8.4 or later"
+            metafunc.definition.warn(pytest.PytestWarning(f"{metafunc.definition.name} {advice}"))
+    metafunc.parametrize(FIXTURE, every, indirect=True, ids=ids)
 
 
 def identify(collected: Sequence[pytest.Item], selected: Sequence[pytest.Item]) -> None:

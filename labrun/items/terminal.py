@@ -138,6 +138,9 @@ class Terminal:
         self._has_begun = True
         self._seen_failures = SeenFailures(known_failures(self.config), s, self.config.rootpath, self._selected.trials)
         save_seeds(self.config, s.seeds, self._selected.trials)
+        if self.report and s.seeds.failed and self._selected.trials:
+            first = self._selected.trials[0]
+            self.report.set_first_seed(s.seeds.for_trial(first).of(first.trial))
         if trial := self._selected.by_nodeid.get(nodeid):
             self._write_note(note_for_other_part(self.config, trial))
 
@@ -264,7 +267,7 @@ class Terminal:
         self._write_note(note)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_terminal_summary(self) -> Generator[None]:
+    def pytest_terminal_summary(self, exitstatus: int) -> Generator[None]:
         """Shorten pytest's list of failures, and add the lab's summary below it. It ends with the first failure."""
         reporter, s = self.config.pluginmanager.getplugin("terminalreporter"), existing_settings(self.config)
         if reporter is None:
@@ -290,7 +293,8 @@ class Terminal:
         if self.records:
             self._write_note(note_for_missing_lab_tests(self.config, (record.test for record in self.records)))
         if self.records and all(record.passed for record in self.records):
-            self._write_note(note_about_check(self.config))
+            if exitstatus == pytest.ExitCode.OK:  # and not after Ctrl-C
+                self._write_note(note_about_check(self.config))
             if s and s.columns and not s.watch:
                 self._write_note("lab: --columns shows only failed tests. For one that passes, use --picture")
         if s:

@@ -1,4 +1,4 @@
-"""Tests of the seeds with which --lf repeats trials."""
+"""Tests of the seeds with which --lf, --ff and --sw repeat trials."""
 
 import json
 import shutil
@@ -18,9 +18,9 @@ def test_two(make_config):
 """
 
 
-def seeds_of(lab, *options):
+def seeds_of(lab, *options, source=TESTS):
     shutil.rmtree("out", ignore_errors=True)
-    lab.run_quick("test_quick.py", "--sim", "--report=out", *options, source=TESTS)
+    lab.run_quick("test_quick.py", "--sim", "--report=out", *options, source=source)
     return sorted(trial["seed"] for trial in json.loads(Path("out/results.json").read_text())["trials"])
 
 
@@ -33,6 +33,27 @@ def test_last_failed_repeats_the_seeds_of_several_runs(lab, option):
     assert seeds_of(lab, "--seed=failed") == [7, 8, FAR, FAR + 1]
     assert seeds_of(lab, "--seed=last", "--trials=2") == [7, 7, 8, 8]
     assert seeds_of(lab, "--lf", "--seed=50") == [50, 50, 51, 51]
+
+
+@pytest.mark.slow_except("--ff")
+@pytest.mark.parametrize("option", ["--ff", "--sw"])
+def test_other_options_keep_the_seed_of_a_failure_until_it_has_passed(lab, option):
+    assert seeds_of(lab, "-ktest_one", option, "--seed=7") == [7]
+    assert seeds_of(lab, "-ktest_one", option) == [7]
+    assert json.loads(Path("out/results.json").read_text())["seed"] == 7
+    seeds_of(lab, "-ktest_two", "--seed=9")
+    fixed = TESTS.replace('cfg.fail("a mistake")', "cfg.end()", 1)
+    assert seeds_of(lab, option, source=fixed) == [7, 9]
+    assert 7 not in seeds_of(lab, "-ktest_one", option, source=fixed)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not hasattr(pytest, "HIDDEN_PARAM"), reason="this pytest cannot leave out a part of an id")
+@pytest.mark.parametrize("options", ["--lf", "--lf --trials=2", "--ff --trials=2"])
+def test_failures_with_and_without_trials_are_repeated_together(lab, options):
+    seeds_of(lab, "-ktest_one", f"--seed={FAR}")
+    seeds_of(lab, "-ktest_two", "--trials=2", "--seed=7")
+    assert {7, 8, FAR} <= set(seeds_of(lab, *options.split()))
 
 
 @pytest.mark.slow
