@@ -44,7 +44,8 @@ def inspection_lines(records: Sequence[Record], width: int) -> Iterator[str]:
     occurrences = (Occurrence(finding, record) for record in records for finding in record.findings)
     found = sorted((best for best, *_ in by_mistake(occurrences)), key=lambda best: best.level == "warning")
     if not found:
-        yield "no wrong step and no warning"
+        has_warned = any(record.printed_warnings or record.warnings for record in records)
+        yield "no wrong step; see the warnings above" if has_warned else "no wrong step and no warning"
     yield from dict.fromkeys(reason for record in records if not record.passed for reason in record.unchecked)
     for best in found:
         finding, record = best.finding, best.record
