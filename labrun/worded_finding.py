@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 LAB_WARNING = "warning: term changed"  # begins the only warning that Go's tests print
+LEAK = "LeakWarning"  # the kind of a finding about a thread that outlives Kill
 
 FoundBy = Literal[
     "diagnosis",  # a likely cause of the failure

@@ -1,16 +1,19 @@
-"""The entries for the list of --check: the failure, the wrong steps and the warnings of each trial."""
+"""The entries for the list of --check: the failure, the wrong steps and the warnings of each trial.
+
+The list has a group of entries for each mistake. Its first entry gets a report, which mentions the others.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 
 from labrun.check.checks import Check, Part
 from labrun.layout.sections import about_finding
-from labrun.mistakes import Occurrence, failure_in
+from labrun.mistakes import Occurrence, by_mistake, failure_in
 from labrun.record import without_numbers
-from labrun.worded_finding import WordedFinding, warning_of
+from labrun.worded_finding import LEAK, WordedFinding, warning_of
 from labrun.worker.exchange import Outcome
 
 
@@ -23,7 +26,38 @@ class Entry(Occurrence):
 
     @property
     def key(self) -> tuple[object, ...]:
-        return self.part, self.check, self.record.test, self.level, self.finding.key, self.symptom, self.stands_alone
+        where = self.part, self.check, self.record.test
+        return *where, self.level, self.finding.key, self.symptom, self.stands_alone, bool(self.listed_rules)
+
+    @property
+    def place(self) -> str:
+        """The line of the solution at which to look first, or ""."""
+        return self.finding.place or next(iter(self.finding.lines), "")
+
+    def follows_from(self, other: Entry) -> bool:
+        """Whether this entry looks like an effect of a failure, and names no other mistake.
+
+        A wrong step without a line has only seen wrong results. A trial that went on past a listed rule may break a
+        rule about several servers, or fail with the diagnosis that the listed rule has.
+        """
+        if self.level == "wrong step":
+            return not self.finding.place and other.level == "failure" and other.part == self.part
+        if self.stands_alone or other.symptom not in self.listed_rules:
+            return False
+        diagnoses = [finding.kind for finding in self.record.found_by("diagnosis")]
+        return self.level == "failure" and (self.record.cause == "paper" or other.finding.kind in diagnoses)
+
+
+def group_entries(entries: Iterable[Entry]) -> list[list[Entry]]:
+    """Return a group for each mistake. A group that has only effects of another one joins it."""
+    groups = by_mistake(entries)
+    for group in list(groups):
+        for other in groups:
+            if other is not group and all(any(map(entry.follows_from, other)) for entry in group):
+                groups.remove(group)
+                other += group
+                break
+    return groups
 
 
 def entries_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Entry]:
@@ -44,9 +78,11 @@ def entries_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Entry]:
 
 
 def _warnings(outcome: Outcome) -> Iterator[WordedFinding]:
-    """Yield the warnings that need an action. A class of Python's warnings covers different mistakes."""
+    """Yield the warnings that need an action. Apart from leaks, a class of Python's warnings covers many mistakes."""
     for finding in (*outcome.record.found_by(), *(warning_of("", text, "python") for text in outcome.warnings)):
-        if finding.found_by == "python" and finding.cost == "points":
+        if finding.kind == LEAK:
+            yield replace(finding, place=next(iter(finding.lines), ""))
+        elif finding.found_by == "python" and finding.cost == "points":
             yield replace(finding, kind=without_numbers(finding.text))
         elif finding.found_by != "python" and finding.kind and (finding.cost or finding.found_by == "test"):
             yield replace(finding, certainty="warning", text=finding.as_warning)

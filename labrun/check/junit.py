@@ -6,23 +6,24 @@ from collections.abc import Iterator
 
 import pytest
 
-from labrun.check.screen import Screen, entry_lines, title_of
+from labrun.check.screen import Screen
 
 WIDTH = 120  # characters
 
 
 def junit_reports(screen: Screen) -> Iterator[pytest.TestReport]:
     """Yield the cases. The verdict passes only with "Done", and is skipped after another check with status 0."""
-    for number, entry in enumerate(screen.mistakes, 1):
+    listing = screen.listing
+    for number, entry in listing.numbered():
         if entry.level != "warning":
-            report = _passed(title_of(number, entry))
+            report = _passed(listing.title(number))
             report.outcome = "failed"
-            report.longrepr = "\n".join(entry_lines(entry, screen.mistakes, WIDTH))
+            report.longrepr = "\n".join(listing.report(number, WIDTH))
             yield report
     if screen.is_wrong:
         return
     report = _passed("done")
-    text = "\n".join(screen.lines(WIDTH))
+    text = "\n".join([*screen.reports(WIDTH), *screen.lines(WIDTH)])
     if screen.status != pytest.ExitCode.OK:
         report.outcome = "failed"
         report.when = "setup"  # JUnit then counts an error, and no failure

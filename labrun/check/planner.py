@@ -1,7 +1,12 @@
 """Choose the next job from the results so far. The planner has no clock and starts no process.
 
-The first round runs the fixed scenarios, and then each check once on each test. Only a core for which the first round
-has no job repeats trials. In both cases, the job goes to the check that has had the least of its share of the time.
+The first round has three stages, so that a short check or a busy machine still reaches the most telling trials:
+
+1. Each part's first test, and then the fixed scenarios that no earlier part of this check has.
+2. Each check once on each test. The job goes to the check that has had the least of its share of the time.
+3. The fixed scenarios that a part repeats from earlier ones.
+
+Only a core for which the first round has no job repeats trials, again by the checks' shares.
 
 A part gets further trials for as long as it shows new mistakes. If the user has given a time and nothing has failed, it
 gets them until that time is over.
@@ -26,8 +31,10 @@ MIN_JOB, MAX_JOB = 1.5, 10.0  # s. Short jobs waste time on collecting tests, an
 JOB_SHARE = 0.1  # of the time that all trials have used so far: the length of a job between these limits
 FIRST_HUNTS = 0.3  # of the remaining time of all cores: the limit for the first hunts of all parts together
 PATIENCE = 45.0  # s of trials without a new mistake, for each unit of a part's weight
+REAL_PER_CORE = 2  # jobs on real threads
 MIN_HUNT = 0.5  # s
 REAL_SECONDS = 5.0  # a guess at a trial on real threads, before the test has run in virtual time
+SCENARIO_SECONDS = 0.3  # a guess, before a hunt has ended
 MIN_TELLING = 1.0  # s of a plain trial, from which on its test shows how much slower the other checks are
 MARGIN = 1.5  # by this factor, trials may take longer than their estimates
 
@@ -52,6 +59,7 @@ class Planner:
     impossible: set[tuple[str, str]] = field(default_factory=set)  # checks with tests that were skipped or cannot run
 
     def __post_init__(self) -> None:
+        self._real = next(check for check in self.checks if check.is_real)
         self._last_news = {part: self._time_of(part) for part in self.parts}
 
     def note_new_mistake(self, part: Part) -> None:
@@ -60,7 +68,12 @@ class Planner:
     def next_job(self, time_left: float) -> Job | None:
         """Plan a job in virtual time. It has no trial that is known to take longer than `time_left`."""
         checks = sorted((check for check in self.checks if check.weight), key=self._share_used)
-        return self._fixed_job(time_left) or self._first_job(checks, time_left) or self._further_job(checks, time_left)
+        return (
+            self._opening_job(time_left)
+            or self._first_job(checks, time_left)
+            or self._repeated_fixed_job(time_left)
+            or self._further_job(checks, time_left)
+        )
 
     def is_needed(self, job: Job) -> bool:
         """Whether a running job still matters."""
@@ -81,17 +94,37 @@ class Planner:
             return []
         return [situation for situation in part.fixed if situation not in self.results.fixed_in(part)]
 
-    def _waits_for_fixed(self, part: Part) -> bool:
-        return bool(self.missing_fixed(part)) and not any(job.fixed and job.part == part for job in self.busy)
+    def missing_own_fixed(self, part: Part) -> list[str]:
+        """Like `missing_fixed`, but without the situations that an earlier part of this check has, too."""
+        hunted = (other for other in self.parts[: self.parts.index(part)] if other.tests_of(HUNT))
+        earlier = {situation for other in hunted for situation in other.fixed}
+        return [situation for situation in self.missing_fixed(part) if situation not in earlier]
 
-    def _fixed_job(self, time_left: float) -> Job | None:
-        """Plan a part's fixed scenarios as soon as its first test has shown that the part is written."""
+    def _is_running_fixed(self, part: Part) -> bool:
+        return any(job.fixed and job.part == part for job in self.busy)
+
+    def _opening_job(self, time_left: float) -> Job | None:
+        """Plan a part's first test, which shows whether the part is written, or else its own fixed scenarios."""
+        running = self._running()
         for part in self.parts:
-            if time_left >= MIN_HUNT and self._waits_for_fixed(part) and part.tests[0] not in self.untried(part, TESTS):
-                trial = Key(hunt_of(part.name), self.results.first_seed)
-                recorded = self.results.recorded.get(part.name, {})
-                return Job(part, HUNT, (trial,), time_left, fixed=tuple(self.missing_fixed(part)), recorded=recorded)
+            first = part.tests[0]
+            if first in self._due(part, TESTS) and not running[TESTS, first]:
+                return self._job(part, TESTS, [first], self.cost(part, TESTS, first))
+            if job := self._fixed_job(part, self.missing_own_fixed(part), time_left):
+                return job
         return None
+
+    def _repeated_fixed_job(self, time_left: float) -> Job | None:
+        jobs = (self._fixed_job(part, self.missing_fixed(part), time_left) for part in self.parts)
+        return next(filter(None, jobs), None)
+
+    def _fixed_job(self, part: Part, situations: Sequence[str], time_left: float) -> Job | None:
+        is_ready = part.tests[0] not in self.untried(part, TESTS) and not self._is_running_fixed(part)
+        if not (situations and is_ready and time_left >= MIN_HUNT):
+            return None
+        trial = Key(hunt_of(part.name), self.results.first_seed)
+        recorded = self.results.recorded.get(part.name, {})
+        return Job(part, HUNT, (trial,), time_left, fixed=tuple(situations), recorded=recorded)
 
     # --- the first round ---
 
@@ -112,14 +145,18 @@ class Planner:
         return [min(untried, key=lambda test: self.cost(part, check, test))]
 
     def seconds_for_first_round(self) -> float:
-        """Estimate how long the cores need for the remaining trials of the first round."""
+        """Estimate how long the rest of the first round takes. The result is 0 only if the round is over."""
         costs = [self.cost(*trial) for trial in self._due_trials()]
-        return MARGIN * max([sum(costs) / self.cores, *costs])
+        costs += [len(self.missing_fixed(part)) * self.cost_of_scenario(part) for part in self.parts]
+        real = [self.cost(part, self._real, test) for part in self.parts for test in self._due(part, self._real)]
+        return MARGIN * max(sum(costs) / self.cores, sum(real) / (REAL_PER_CORE * self.cores), *costs, *real)
 
     def has_begun_first_round(self, *, is_real: bool) -> bool:
         """Whether all its trials in virtual time have begun, and with `is_real` also those on real threads."""
         running = self._running()
         checks = [check for check in self.checks if is_real or not check.is_real]
+        if any(self.missing_fixed(part) and not self._is_running_fixed(part) for part in self.parts):
+            return False
         return all(running[check, test] for part in self.parts for check in checks for test in self._due(part, check))
 
     def _due_trials(self) -> list[Trial]:
@@ -134,7 +171,8 @@ class Planner:
         ready = [trial for trial in costs if self._can_begin(*trial, time_left)]
         long = [trial for trial in ready if trial.check.waits_for_tests and costs[trial] > MAX_JOB]
         long.sort(key=costs.__getitem__)
-        if long and self._is_urgent(costs[long[-1]], sum(costs.values()), time_left):
+        has_only_slow_checks = all(trial.check.waits_for_tests for trial in ready)
+        if long and has_only_slow_checks and self._is_urgent(costs[long[-1]], sum(costs.values()), time_left):
             return self._job_from(long[-1:], time_left)
         for check in checks:
             trials = [trial for trial in ready if trial.check == check and trial not in long]
@@ -146,7 +184,8 @@ class Planner:
 
     def _can_begin(self, part: Part, check: Check, test: str, time_left: float) -> bool:
         if not check.waits_for_tests:
-            return check != HUNT or (time_left >= MIN_HUNT and not self._waits_for_fixed(part))
+            waits_for_fixed = self.missing_own_fixed(part) and not self._is_running_fixed(part)
+            return check != HUNT or (time_left >= MIN_HUNT and not waits_for_fixed)
         return self.results.trials(TESTS, test) > 0 and self.cost(part, check, test) <= time_left
 
     def _is_urgent(self, longest: float, total: float, time_left: float) -> bool:
@@ -226,7 +265,7 @@ class Planner:
 
     def real_job(self, time_left: float) -> Job | None:
         """Plan a trial on real threads that ends within `time_left`. The trials that the verdict needs come first."""
-        check = next(check for check in self.checks if check.name == REAL.name)
+        check = self._real
         for part, test in [*self._needed_on_real_threads(check), *self._optional_on_real_threads(check)]:
             if (cost := self.cost(part, check, test)) <= time_left:
                 return self._job(part, check, [test], cost)
@@ -304,6 +343,10 @@ class Planner:
         known = [other for other in part.tests if self.results.trials(TESTS, other)]
         plain = [self.cost(part, TESTS, other) for other in ([test] if test in known else known)]
         return self._slowdown(check) * statistics.mean(plain) if plain else MIN_JOB
+
+    def cost_of_scenario(self, part: Part) -> float:
+        hunts = self.results.effort(HUNT, hunt_of(part.name))
+        return hunts.seconds / hunts.scenarios if hunts.scenarios else SCENARIO_SECONDS
 
     def _slowdown(self, check: Check) -> float:
         """Return the cost of a trial in plain trials: as measured on the longest test so far, or else the guess.

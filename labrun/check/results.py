@@ -14,10 +14,10 @@ import msgspec
 import pytest
 
 from labrun.check.checks import HUNT, ORDER, TESTS, Check, Part
-from labrun.check.entries import Entry, entries_of
+from labrun.check.entries import Entry, entries_of, group_entries
 from labrun.hunt.rounds import Tries
 from labrun.items.trial.claims import Answer
-from labrun.mistakes import Level, by_mistake
+from labrun.mistakes import Level
 from labrun.tally import FAILURES, Tally, Verdict
 from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome
@@ -180,10 +180,13 @@ class Results:
     def has_failed(self, *parts: Part) -> bool:
         return any(entry.level == "failure" for part in parts for entry in self.entries_in(part))
 
+    def groups(self, parts: Sequence[Part]) -> list[list[Entry]]:
+        """Return the entries of each mistake, the earliest part first."""
+        return group_entries(entry for part in self.reached(parts) for entry in self.entries_in(part))
+
     def mistakes(self, parts: Sequence[Part]) -> list[Entry]:
-        """Return an entry for each mistake, the earliest part first."""
-        entries = (entry for part in self.reached(parts) for entry in self.entries_in(part))
-        return [best for best, *_ in by_mistake(entries)]
+        """Return the best entry of each mistake."""
+        return [best for best, *_ in self.groups(parts)]
 
     def note_outputs(self, data: dict[str, str]) -> None:
         """Compare the data files at the end of a check with those at its beginning."""

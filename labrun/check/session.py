@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from labrpc.harness.wording import joined, listed
+from labrpc.harness.wording import counted, joined, listed
 from labrun.catalog import LABS, PARTS, lab_of_part
 from labrun.catalog.own import FILE_NAME, own_lab_around
 from labrun.catalog.record import Lab
@@ -31,7 +31,7 @@ from labrun.check.workers import Workers
 from labrun.command_line import pytest_internals
 from labrun.command_line.chosen_solutions import own_lab
 from labrun.command_line.collection import is_named, names_in_part
-from labrun.command_line.options import MAX_CHECK, get_option
+from labrun.command_line.options import MAX_CHECK, MAX_FIRST_ROUND, get_option
 from labrun.command_line.pytest_settings import project_words, setting_words, settings_in
 from labrun.command_line.seeds import known_failures
 from labrun.command_line.settings import get_settings, terminal_width
@@ -67,6 +67,7 @@ class CheckSession:
         self._screen: Screen | None = None
         self._workers = Workers(prefers_real_threads=self._policy is not None and self._policy.mode == "real")
         self._shown_at = 0.0  # the time of the last progress
+        self._has_announced_delay = False
         config.option.dist, config.option.tx = "no", []
         if not self._selection and (HOME / MANIFEST).exists():
             config.option.markexpr = " or ".join(self._parts_of_handout())
@@ -140,11 +141,17 @@ class CheckSession:
         )
         next_part = self._part_after(parts, items)
         left_out = {item.stash[TRIAL].test: item.stash[TRIAL].part for item in optional}
-        self._screen = Screen(runner, self._policy, s.repeatable, self._selection, next_part, other_tests, left_out)
+        is_verbose = config.get_verbosity() > 0
+        self._screen = Screen(
+            runner, self._policy, s.repeatable, self._selection, next_part, other_tests, left_out, is_verbose
+        )
         began = time.monotonic()
         with interruptions.catching_signals(), contextlib.closing(self._workers):
             try:
-                runner.run(s.check if runner.uses_all_time else MAX_CHECK)
+                if runner.uses_all_time:
+                    runner.run(s.check)
+                else:
+                    runner.run(MAX_CHECK, MAX_FIRST_ROUND)
             finally:  # a closed terminal raises an error
                 results.runs, results.seconds = results.runs + 1, results.seconds + time.monotonic() - began
                 results.note_outputs(_digests(self._files(items) - code))
@@ -213,18 +220,25 @@ class CheckSession:
     # --- output ---
 
     def _progress(self, seconds_left: float) -> None:
-        """Keep one line up to date in a terminal. In a pipe or a file, print one line."""
+        """Keep one line up to date in a terminal. In a pipe or a file, print a line at first, and one about a delay."""
         reporter, now = self._config.pluginmanager.getplugin("terminalreporter"), time.monotonic()
         if reporter is None or self._screen is None:
             return
-        if not reporter.isatty and not self._shown_at:
-            reporter.write_line(f"checking {joined(part.title for part in self._screen.runner.parts)} ...")
+        runner = self._screen.runner
+        minutes = counted(max(1, round(seconds_left / 60)), "minute")
+        if reporter.isatty:
+            if now > self._shown_at + SECONDS_BETWEEN_LINES:
+                left = f"about {minutes}" if runner.is_prolonged else f"{seconds_left:.0f} s"
+                self._replace_line(f"checking, {left} left: {self._screen.progress()}")
+                self._shown_at = now
+        elif not self._shown_at:
+            reporter.write_line(f"checking {joined(part.title for part in runner.parts)} ...")
             reporter.flush()
-        elif reporter.isatty and now > self._shown_at + SECONDS_BETWEEN_LINES:
-            self._replace_line(f"checking, at most {seconds_left:.0f} s left: {self._screen.progress()}")
-        else:
-            return
-        self._shown_at = now
+            self._shown_at = now
+        elif runner.is_prolonged and now > self._shown_at + MAX_CHECK and not self._has_announced_delay:
+            reporter.write_line(f"nothing has failed; the remaining trials need about {minutes} ...")
+            reporter.flush()
+            self._has_announced_delay = True
 
     def _replace_line(self, line: str) -> None:
         reporter, width = self._config.pluginmanager.getplugin("terminalreporter"), terminal_width(self._config) - 1
@@ -242,8 +256,11 @@ class CheckSession:
             pytest_internals.replace_last_line(reporter, lambda: self._show(reporter, screen))
 
     def _show(self, reporter: pytest.TerminalReporter, screen: Screen) -> None:
+        width = terminal_width(self._config)
+        if reports := screen.reports(width):
+            reporter.write_line(colour_code("\n".join(reports), self._config))
         reporter.write_sep("=", screen.title, **{screen.colour: True})
-        reporter.write_line(colour_code("\n".join(screen.lines(terminal_width(self._config))), self._config))
+        reporter.write_line("\n".join(screen.lines(width)))
 
 
 def needed_parts(parts: Sequence[str], graded: Sequence[str]) -> Sequence[str]:

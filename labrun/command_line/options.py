@@ -80,6 +80,7 @@ class Amount(NamedTuple):
 
 DEFAULT_AMOUNT = "30"
 MAX_CHECK = 120  # s, if --check has no value
+MAX_FIRST_ROUND = 600  # s, if it also finds nothing
 DEFAULTS_IF_ALONE = {"--hunt": DEFAULT_AMOUNT, "--check": ""}
 """The options whose value may be omitted."""
 
@@ -114,7 +115,7 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "type": _parse_seconds,
         "help": "answer 'Am I done?': run the tests in every mode, such as hunts, the race detector and "
         "real threads, on all cores, and add up the results while the solution is unchanged "
-        f"(default: while it finds new mistakes, for at most {MAX_CHECK} s)",
+        f"(default: while it finds new mistakes, for {MAX_CHECK} s; up to {MAX_FIRST_ROUND} s if nothing fails)",
     },
     "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the ini setting trials)"},
     "--seed": {

@@ -9,9 +9,11 @@ Import this module only when lab tests run, because it imports the lab, the simu
 
 from __future__ import annotations
 
+import os
 import warnings
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, nullcontext
+from dataclasses import replace
 
 import pytest
 
@@ -31,11 +33,11 @@ from labrun.trials.evidence import worded
 from labrun.trials.excerpts import with_explanation
 from labrun.watchers.refused_calls import debugger_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
-from labrun.worded_finding import printed_warning, warning_of
+from labrun.worded_finding import LEAK, printed_warning, warning_of
 
 __tracebackhide__ = True
 
-RECORDED_WARNINGS = ("LabgobWarning", "LeakWarning")  # names, as each simulated world has its own copy of the classes
+RECORDED_WARNINGS = ("LabgobWarning", LEAK)  # names, as each simulated world has its own copy of the classes
 
 
 class LabTestRunner(ItemRunner):
@@ -129,7 +131,9 @@ class LabTestRunner(ItemRunner):
             if category == "SwallowedExitWarning" or getattr(warning.message, "kind", "") == "changed":
                 self.warnings.append(warning_of(category, shown(str(warning.message)), "python", counts=False))
             elif category in RECORDED_WARNINGS:
-                self.warnings.append(warning_of(category, shown(f"{category}: {warning.message}"), "python"))
+                finding = warning_of(category, shown(f"{category}: {warning.message}"), "python")
+                line = shown(f"{os.path.basename(warning.filename)}:{warning.lineno}")
+                self.warnings.append(replace(finding, lines=(line,)) if category == LEAK else finding)
 
 
 def _option_that_started(config: pytest.Config) -> str:

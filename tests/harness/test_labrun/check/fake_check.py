@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import pytest
@@ -85,7 +85,7 @@ class Machine:
         self.most_open = max(self.most_open, sum(process.job.check.name != "real" for process in self.open))
         return self.open[-1]
 
-    def check(self, seconds: float = 120, **options: Any) -> Screen:
+    def check(self, seconds: float = 120, longest: float = 0, **options: Any) -> Screen:
         checks = checks_for(self.parts, self.policy, can_isolate=self.can_isolate)
         graded = graded_tests(self.policy) if self.policy else ()
         runner = Runner(
@@ -104,7 +104,7 @@ class Machine:
         self.screen = Screen(runner, self.policy, ["--raft", "my.py"], [], next_part="2D")
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(runner_module, "time", self)
-            runner.run(seconds)
+            runner.run(seconds, longest)
         return self.screen
 
     def trials(self) -> list[tuple[str, str, int]]:
@@ -162,8 +162,9 @@ class FakeProcess:
         self.machine.open.remove(self)
 
 
-def text_of(screen: Screen) -> str:
-    return "\n".join(screen.lines(80))
+def text_of(screen: Screen, *, is_verbose: bool = False) -> str:
+    screen = replace(screen, is_verbose=is_verbose)
+    return "\n".join([*screen.reports(80), *screen.lines(80)])
 
 
 class Cache(dict[str, Any]):

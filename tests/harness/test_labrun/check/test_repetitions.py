@@ -214,7 +214,7 @@ class Student(RuleBasedStateMachine):
         selected = [mistake for mistake in self.mistakes if trial_of(mistake.test).part in parts]
         if selected and machine.screen.is_done:
             assert "failed before your last edit" in text_of(machine.screen)
-        if any(mistake.version == self.version for mistake in selected):
+        if any(afresh or mistake.version == self.version for mistake in selected):
             assert "Done" not in text_of(machine.screen)
             assert afresh or machine.screen.status != 0
         assert not (afresh and any(job.repeats for job in machine.jobs))
@@ -260,8 +260,9 @@ def test_fixed_failures_wait_for_the_first_round_and_get_a_share_of_the_time(tmp
     assert (screen.is_done, screen.status) == (True, 0)
     assert "failed before your last edit, and left for a later check: Test" in text_of(screen)
     virtual = [job for job in machine.jobs if not job.is_real]
-    before = itertools.takewhile(lambda job: not job.repeats, virtual)
-    assert len({(job.check, test) for job in before for test, _ in job.trials}) == 3 * 3 + 1
+    assert virtual[0].repeats.test == "TestZ2A"
+    before = itertools.takewhile(lambda job: not job.repeats, virtual[1:])
+    assert len({(job.check, test) for job in [virtual[0], *before] for test, _ in job.trials}) == 3 * 3 + 1
     assert [seed for job in virtual if job.repeats for _, seed in job.trials].count(1009) in (2, 3)
     assert {seed for job in virtual if job.repeats for _, seed in job.trials} == {1009, 1003}
     assert sum(job.seconds for job in virtual if job.repeats) <= 30 + 8

@@ -20,7 +20,7 @@ from labrun.record import WordedFinding
 from labrun.scoring import Scoring
 from labrun.trial_id import Key
 from labrun.watchers.polling import Polling
-from labrun.worded_finding import Excerpt, ShownCode, Statement
+from labrun.worded_finding import LEAK, Excerpt, ShownCode, Statement, warning_of
 from labrun.worker.exchange import Outcome
 from test_labrun.check.fake_check import (
     EXTENDED,
@@ -111,7 +111,7 @@ def test_short_trials_come_first_if_not_all_can_fit() -> None:
 
 
 def test_next_command_has_the_time_for_the_remaining_trials() -> None:
-    first = Machine(costs_of({"TestZ2C": 50}))
+    first = Machine(costs_of({"TestZ2C": 100}))
     seconds = text_of(first.check()).rpartition(" ")[2]
     assert "Done" in text_of(Machine(first.verdict, first.results).check(float(seconds)))
 
@@ -121,7 +121,27 @@ def test_trial_that_cannot_end_in_time_is_not_started_and_is_named() -> None:
     text = text_of(machine.check())
     assert ("race", "TestZ2C", 1) not in machine.trials()
     assert "did not fit into the time: 2C race (1 test), isolated (1 test)" in text
-    assert "Next, run the remaining checks:\npytest --raft my.py --check " in text
+    assert text.endswith("Next, run the remaining checks:\npytest --raft my.py --check")
+
+
+def test_default_check_finishes_its_first_round_and_then_ends() -> None:
+    machine = Machine(costs_of({"TestZ2C": 40}))
+    assert machine.check(120, 600, uses_all_time=False).is_done
+    assert 40 + 200 < machine.now < 300
+
+
+def test_default_check_waits_for_a_slow_trial_on_real_threads() -> None:
+    machine = Machine(lambda check, test, seed: {"elapsed": 200} if check == "real" else {})
+    assert machine.check(120, 600, uses_all_time=False).is_done
+    assert machine.now < 250
+
+
+@pytest.mark.parametrize(("trouble", "end"), [({"cause": "lab"}, 120), ({"elapsed": 1e6}, 600)])
+def test_default_check_lasts_longer_only_without_a_failure_and_only_up_to_its_limit(trouble, end) -> None:
+    slow = costs_of({"TestZ2C": 40})
+    machine = Machine(lambda *trial: trouble if trial == ("tests", "TestY2A", 1) else slow(*trial))
+    assert not machine.check(120, 600, uses_all_time=False).is_done
+    assert end - 60 < machine.now < end + 10
 
 
 def test_trial_that_never_ends_is_stopped() -> None:
@@ -189,7 +209,7 @@ def test_killed_job_runs_again() -> None:
     text = text_of(machine.check())
     (retry,) = [job for job in machine.jobs if job.is_retry]
     assert retry.trials == machine.jobs[0].trials
-    assert "started 1 job again" in text
+    assert "1 job restarted" in text
     assert "Done" in text
 
 
@@ -249,7 +269,7 @@ def test_check_goes_on_after_a_failure_but_not_for_all_of_its_time(check: str, t
     machine = Machine(fails(check, test))
     lines = machine.check(3000).lines(80)
     assert [line.split("  ")[-1] for line in lines[1:4]] == ["nothing found", "FAILED", "nothing found"]
-    assert lines[-2] == "Not done: 1 failure. After your changes, run:"
+    assert lines[-3] == "Not done: 1 failure. Check again after your changes."
     assert machine.now < 300
 
 
@@ -281,14 +301,14 @@ def test_real_threads_run_for_all_parts_from_the_beginning() -> None:
     lines = machine.check().lines(80)
     assert [line.endswith("FAILED") for line in lines[1:4]] == [False, False, True]
     assert "estimate: 80 of 90 points, from the trials that have run" in lines
-    assert machine.trials().index(("real", "TestX2C", 1)) < machine.trials().index(("tests", "TestX2B", 1))
+    assert machine.trials().index(("real", "TestX2C", 1)) < machine.trials().index(("tests", "TestY2B", 1))
 
 
 def test_warnings_and_unchecked_rules_are_shown_once() -> None:
     found = lambda check, test, seed: {"warnings": (f"server {seed} is odd",), "unchecked": ("not checked: votes",)}  # noqa: E731
     screen = Machine(found).check(20)
     assert not screen.is_wrong
-    assert (text_of(screen).count("server 1 is odd"), text_of(screen).count("not checked: votes")) == (1, 1)
+    assert (text_of(screen).count("\nserver 1 is odd"), text_of(screen).count("not checked: votes")) == (1, 1)
     assert "server 2" not in text_of(screen)
 
 
@@ -301,26 +321,28 @@ def test_machine_without_isolation_says_so() -> None:
 def test_long_finding_fits_on_one_screen() -> None:
     facts = tuple(f"a fact {n}" for n in range(6))
     long = {"message": "word " * 100, "facts": facts, "causes": ("cause " * 50,), "unchecked": ("u " * 99,)}
-    lines = text_of(Machine(fails("", "TestX2B", **long), policy=POLICY).check()).split("\n\n")[1].splitlines()
+    lines = text_of(Machine(fails("", "TestX2B", **long), policy=POLICY).check()).split("\n\n")[0].splitlines()[1:]
     assert len(lines) <= 20
     assert max(map(len, lines)) <= 80
     assert "a fact 0" in lines
     assert " ".join(lines).split().count("cause") == 50
 
 
-LEAKS = {
-    "warnings": (*(f"LeakWarning: a thread still runs in {name}. {'Advice ' * 20}" for name in "abc"), "an election"),
-    "warning_kinds": (*["LeakWarning"] * 3, "needless election"),
-}
+WARNINGS = (
+    *(replace(warning_of(LEAK, f"a thread in {n}", "python"), lines=(f"my.py:{n}",)) for n in (1, 2, 3)),
+    *(warning_of("LabgobWarning", f"field {name}", "python") for name in "ab"),
+    warning_of("needless election", "an election"),
+)
 
 
 @pytest.mark.parametrize(
     ("failure", "verdict"), [({}, "Nothing failed, but the list has"), ({"cause": "lab"}, "Not done: 1 failure and")]
 )
-def test_each_warning_has_an_entry(failure: dict[str, Any], verdict: str) -> None:
-    text = text_of(Machine(lambda check, *_: failure if check == "race" else LEAKS).check(30))
+def test_each_warning_has_an_entry_and_all_leaks_share_one(failure: dict[str, Any], verdict: str) -> None:
+    text = text_of(Machine(lambda check, *_: failure if check == "race" else {"all_findings": WARNINGS}).check(30))
     assert f"{verdict} 4 warnings." in text
-    assert all(text.count(warning) == 1 for warning in ("in a.", "in b.", "in c.", "an election"))
+    assert "also at my.py:2 and my.py:3" in text
+    assert all(warning in text for warning in ("warning  my.py:1", "field a", "field b", "an election"))
 
 
 # --- the limits of a verdict ---
@@ -336,7 +358,7 @@ def coverage_of(job: Job) -> dict[str, Any]:
 
 def test_unchecked_rules_and_unreached_situations_get_one_line_each() -> None:
     machine = Machine(lambda *trial: {"unchecked": UNCHECKED}, details=coverage_of)
-    lines = machine.check().lines(80)
+    lines = text_of(machine.check(), is_verbose=True).splitlines()
     tries = 3 * sum(bool(coverage_of(job)) for job in machine.jobs)
     assert lines[4:7] == [*UNCHECKED, f"never reached in {tries} scenarios of 2A: rare"]
 
@@ -345,8 +367,10 @@ def test_limits_and_polling_are_kept_for_the_next_check() -> None:
     polls = {"TestY2A": Polling(3, "three times"), "TestX2C": Polling(2, "twice")}
     first = Machine(details=lambda job: coverage_of(job) | {"polling": polls.get(job.trials[0].test)})
     first.check()
-    text = text_of(Machine(results=reloaded(first.results, "version")).check())
-    assert "of 2A: rare\nthe hunts have ended before they tried 1 situation\nthree times\n\nDone" in text
+    screen = Machine(results=reloaded(first.results, "version")).check()
+    assert "found\nremarks (more with -v): 2 situations not reached; slow polling\n\nDone" in text_of(screen)
+    whole = text_of(screen, is_verbose=True)
+    assert "of 2A: rare\nthe hunts have ended before they tried 1 situation\nthree times\n\nDone" in whole
 
 
 # --- fixed scenarios and hunts ---
@@ -363,7 +387,7 @@ def test_done_needs_all_fixed_scenarios_and_the_next_check_continues() -> None:
     second = Machine(parts=WITH_FIXED, results=reloaded(first.results, "version"))
     screen = second.check()
     assert screen.is_done
-    assert "never reached in 1 scenario of 2A: ruled out" in text_of(screen)
+    assert "never reached in 1 scenario of 2A: ruled out" in text_of(screen, is_verbose=True)
     assert not any("situation 0" in job.fixed for job in second.jobs)
 
 
@@ -373,6 +397,19 @@ def test_warning_of_a_fixed_scenario_is_stored_for_each_part(tmp_path: Path) -> 
     machine = Machine(parts=parts, scenarios=lambda job: [warned] if job.fixed else [], store=KnownFailures(tmp_path))
     machine.check(60)
     assert len(machine.store.of("mine")) == len(parts)
+
+
+def test_own_fixed_scenarios_come_before_other_tests_and_those_of_earlier_parts_last() -> None:
+    situations = [f"situation {n}" for n in range(3)]
+    parts = [replace(part, fixed=tuple(situations[: n + 1])) for n, part in enumerate(PARTS)]
+    machine = Machine(parts=parts)
+    assert machine.check().is_done
+    jobs = [job for job in machine.jobs if not job.is_real]
+    fixed = [job for job in jobs if job.fixed]
+    assert [job.fixed for job in fixed] == [*zip(situations), tuple(situations[:1]), tuple(situations[:2])]
+    before = {test for job in jobs[: jobs.index(fixed[2])] for test, _ in job.trials}
+    assert before <= {f"Test{name}{part.name}" for part in parts for name in ("X", "Hunt")}
+    assert not any(job.check in (RACE, ISOLATED) and job.first_seed == 1 for job in jobs[jobs.index(fixed[3]) :])
 
 
 def test_selected_tests_get_no_fixed_scenarios() -> None:
@@ -460,7 +497,7 @@ def test_listed_rule_hides_no_other_mistake_and_still_costs_points() -> None:
     machine = BreaksRule(parts=PARTS[:1], policy=replace(POLICY, paper="fail", scoring=Scoring(20, rule="share")))
     machine.details = lambda job: {"listed_rules": tuple(job.listed_rules)}
     text = text_of(machine.check())
-    assert 'a rare one\n(this may be an effect of another entry: its trial also broke "two votes")' in text
+    assert "a rare one\n(this may be an effect of entry 1, whose rule its trial also broke)" in text
     assert "estimate: 0 of 90" in text
 
 
@@ -485,18 +522,51 @@ def test_different_failure_is_no_effect() -> None:
     assert len(listed({"2A": [with_warning, stuck, stuck | {"message": "apply error"}]})) == 3
 
 
-@pytest.mark.parametrize(("rule", "has_entry"), [("vote for an older log", True), ("two leaders", False)])
-def test_only_a_rule_about_several_servers_shares_an_entry(rule: str, has_entry: bool) -> None:
-    part = replace(PARTS[0], joint_rules=frozenset({"two leaders"}))
+def test_rules_with_one_diagnosis_at_one_line_share_an_entry() -> None:
     at_one_line = TWO_VOTES | {"code": VOTE.code}
-    results = Results("version", 1)
-    for fields in (at_one_line, at_one_line | {"broken_rules": (rule,)}):
-        results.add_entries(part, TESTS, Outcome(record_of("TestY2A", **fields)))
-    results.add_entries(part, TESTS, Outcome(record_of("TestZ2A", cause="lab"), listed_rules=(rule,)))
-    screen = Machine(results=results, parts=[part]).check(30)
-    assert len(screen.mistakes) == 2 + has_entry
-    assert ("an effect of another entry" in text_of(screen)) == has_entry
-    assert ("the same likely cause as in entry 1" in text_of(screen)) == has_entry
+    other_rule = at_one_line | {"broken_rules": ("older term",), "message": "its term went back"}
+    screen = Machine(scenarios=lambda job: [at_one_line, other_rule]).check(30)
+    assert len(screen.mistakes) == 1
+    assert "also seen: its term went back" in text_of(screen)
+
+
+@pytest.mark.parametrize(
+    ("effect", "is_own_entry"),
+    [
+        ({"cause": "paper", "broken_rules": ("two leaders",)}, False),
+        ({"cause": "paper", "broken_rules": ("older term",)}, True),
+        ({"cause": "died", "all_findings": (replace(VOTE, kind="two votes", found_by="diagnosis"),)}, False),
+        ({"cause": "died", "all_findings": (replace(VOTE, found_by="diagnosis"),)}, True),
+    ],
+)
+@pytest.mark.parametrize("also_alone", [False, True])
+def test_effect_of_a_listed_rule_joins_its_entry(effect, is_own_entry, also_alone) -> None:
+    part, results = replace(PARTS[0], joint_rules=frozenset({"two leaders"})), Results("version", 1)
+    record = record_of("TestY2A", message="an effect", **effect)
+    outcomes = [Outcome(record_of("TestY2A", **TWO_VOTES)), Outcome(record, listed_rules=("two votes",))]
+    for outcome in outcomes + [Outcome(record)] * also_alone:
+        results.add_entries(part, TESTS, outcome)
+    screen = Machine(results=results, parts=[part]).check(10)
+    assert len(screen.mistakes) == 1 + (is_own_entry or also_alone)
+    assert ("also seen: an effect" in text_of(screen)) == (len(screen.mistakes) == 1)
+
+
+def test_wrong_step_without_a_line_joins_a_failure_of_its_part() -> None:
+    wrong_result = {"findings": (WordedFinding("wrong history", "proved", "", "a wrong result"),)}
+    assert listed({"2A": [wrong_result, TWO_VOTES]}) == [("2A", "failure", "my.py:5")]
+    assert len(listed({"2A": [wrong_result], "2B": [TWO_VOTES]})) == 2
+
+
+def test_last_screen_has_an_index_of_nine_entries_and_the_command_for_the_first() -> None:
+    steps = [replace(VOTE, place=f"my.py:{n}", text=f"step {n} " * 30) for n in range(1, 10)]
+    screen = Machine(scenarios=lambda job: [{"findings": tuple(steps)}], policy=POLICY).check(40)
+    lines = screen.lines(80)
+    assert len(lines) + len([screen.title, "the prompt"]) <= 24
+    assert max(map(len, lines)) <= 80
+    index = [line.split()[:5] for line in lines if "my.py:" in line]
+    assert index == [[f"{n}.", "2A", "wrong", "step", f"my.py:{n}"] for n in range(1, 10)]
+    assert "(for 2B and 2C, see entry 1)" in lines
+    assert lines[-1] == screen.mistakes[0].record.repeat
 
 
 def test_warning_never_hides_a_failure() -> None:
@@ -509,10 +579,10 @@ def test_wrong_step_prevents_done_and_costs_no_points() -> None:
     assert "FAILED" not in text
     for said in (
         "estimate: 90 of 90",
-        "it voted twice",
+        "\nit voted twice",
         "   10 | vote = 1",
         "a fact",
-        "pytest TestHunt2A 1",
+        "1.  2A  wrong step  my.py:10  it voted twice",
         "Not done: 1 wrong",
     ):
         assert text.count(said) == 1, said
@@ -567,8 +637,23 @@ def test_check_first_repeats_what_failed(store: KnownFailures, version: str, is_
         second.verdict = first.verdict
     text = text_of(second.check())
     assert second.trials()[0] == ("race", "TestY2B", 1)
-    assert ("Done" in text, "has not come back in" in text) == (is_repaired, is_repaired)
+    assert ("Done" in text, "1 earlier failure gone" in text) == (is_repaired, is_repaired)
     assert ("FAILED" in text, bool(store.of("mine"))) == (not is_repaired, not is_repaired)
+
+
+def test_newest_quick_failure_from_before_an_edit_runs_first(store: KnownFailures) -> None:
+    for test, way, seed in [("TestX2A", ("--sim",), 7000), ("TestZ2C", ("--race",), 8000), ("TestY2A", (), 9000)]:
+        store.add(KnownFailure("mine", test, way), seed, version="before")
+    machine = Machine(store=store)
+    machine.check()
+    assert (machine.trials()[0], machine.jobs[1].repeats) == (("race", "TestZ2C", 8000), None)
+
+
+def test_failure_that_a_seed_keeps_from_running_prevents_done_after_an_edit(store: KnownFailures) -> None:
+    store.add(KnownFailure("mine", "TestX2A", ("--sim",)), 7000, version="before")
+    text = text_of(Machine(store=store).check(starts_afresh=True))
+    assert "failed earlier, and is not repeated with --seed: TestX2A" in text
+    assert "Done" not in text
 
 
 def test_failure_that_does_not_fit_into_the_time_stays_stored(store: KnownFailures) -> None:
@@ -576,7 +661,7 @@ def test_failure_that_does_not_fit_into_the_time_stays_stored(store: KnownFailur
     screen = Machine(lambda check, test, seed: {"elapsed": 1e6} if seed == 7000 else {}, store=store).check()
     assert "failed earlier, and needs more trials: TestZ2C on real threads" in text_of(screen)
     assert (screen.status, screen.is_done, len(store.of("mine"))) == (3, False, 1)
-    assert int(text_of(screen).rpartition("--check ")[2]) > 2 * 120
+    assert screen.runner.seconds_until_done() > 2 * 120
 
 
 @pytest.mark.parametrize(("without_option", "advice"), [(None, "Done"), ({"cause": "died"}, "--cache-clear")])
@@ -623,8 +708,8 @@ def test_damaged_cache_is_ignored() -> None:
 
 def test_failing_part_gets_a_trial_of_each_test_for_the_estimate() -> None:
     text = text_of(Machine(fails("", "TestX2B"), policy=POLICY).check())
-    assert "estimate: 50 of 90 points" in text
-    assert "not run yet, and worth 30 more points: 2C\n" in text
+    assert "estimate: 60 of 90 points" in text
+    assert "not run yet, and worth 20 more points: TestY2C" in text
     assert "cost no points" not in text
 
 

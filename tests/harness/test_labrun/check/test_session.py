@@ -49,12 +49,14 @@ def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
     assert result.ret == pytest.ExitCode.TESTS_FAILED
     result.stdout.fnmatch_lines(
         [
-            "2A * (? failed) * FAILED",
-            "2B * not run",
             "*= 1. 2A, failure in TestInitialElection2A in virtual time =*",
             "expected one leader, got none*",
             "pytest -m 2A -k TestInitialElection2A --raft raft.skeleton -c * --sim --paper --seed 1",
+            "2A * (? failed) * FAILED",
+            "2B * not run",
+            "1.  2A  failure  *expected one leader, got none*",
             "Not done: 1 failure. *",
+            "pytest -m 2A -k TestInitialElection2A *",
         ]
     )
 

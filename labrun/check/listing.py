@@ -1,0 +1,81 @@
+"""The list of mistakes that --check prints: a report for each one, and an index with one line for each."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from labrpc.harness.wording import joined, shown
+from labrun.check.checks import HUNT
+from labrun.check.entries import Entry
+from labrun.layout.sections import fit_failure, rows_of
+from labrun.layout.wrapping import wrap
+from labrun.trials_table import table
+
+MAX_REPORT = 20  # rows
+MAX_EFFECTS = 3  # that a report mentions
+MIN_TEXT = 20  # characters of a message in the index, however narrow the terminal is
+WAYS = {
+    "tests": "in virtual time",
+    "steps": "in virtual time",
+    "race": "with the race detector",
+    "isolated": "with isolated servers",
+    "real": "on real threads",
+}
+
+
+@dataclass(frozen=True)
+class Listing:
+    """`groups` has the entries of each mistake, the best one first. Mistakes are numbered from 1."""
+
+    groups: Sequence[Sequence[Entry]]
+
+    def numbered(self) -> Iterator[tuple[int, Entry]]:
+        return enumerate((best for best, *_ in self.groups), 1)
+
+    def number_of(self, entry: Entry) -> int:
+        """Return the number of the mistake to which an entry belongs."""
+        return next(number for number, group in enumerate(self.groups, 1) if entry in group)
+
+    def title(self, number: int) -> str:
+        entry = self.groups[number - 1][0]
+        part = f"{entry.part}, " if entry.part else ""
+        where = "a hunt" if entry.check == HUNT.name else f"{entry.record.test} {WAYS[entry.check]}"
+        return f"{number}. {part}{entry.level} in {where}"
+
+    def report(self, number: int, width: int) -> list[str]:
+        """Show a mistake as a run of the tests shows its first failure."""
+        entry, *others = self.groups[number - 1]
+        note = [*self._possible_cause(entry, width), *_other_sightings(entry, others, width)]
+        screen = fit_failure(entry.record, entry.finding.text, width, MAX_REPORT)
+        return [*screen.message, *note, *rows_of(screen.sections, width)]
+
+    def _possible_cause(self, entry: Entry, width: int) -> list[str]:
+        causes = [str(number) for number, other in self.numbered() if other.symptom in entry.listed_rules]
+        if entry.stands_alone or not causes:
+            return []
+        return wrap(f"(this may be an effect of entry {joined(causes, 'or')}, whose rule its trial also broke)", width)
+
+    def index(self, width: int) -> list[str]:
+        """Return one line for each mistake, with as much of its message as fits."""
+        rows = [[f"{number}.", entry.part, entry.level, entry.place] for number, entry in self.numbered()]
+        heads = table(rows, left=len(rows[0]))
+        indent = max(map(len, heads)) + 2
+        texts = (_first_row(entry, max(width - indent, MIN_TEXT)) for _, entry in self.numbered())
+        return [head.ljust(indent) + text for head, text in zip(heads, texts, strict=True)]
+
+
+def _other_sightings(entry: Entry, others: Sequence[Entry], width: int) -> list[str]:
+    """Name the further lines with the same warning, and the different failures and wrong steps of a mistake."""
+    rows = []
+    places = [other.place for other in others if (other.level, other.finding.kind) == ("warning", entry.finding.kind)]
+    if further := [place for place in dict.fromkeys(places) if place and place != entry.place]:
+        rows += wrap(f"also at {joined(further)}", width)
+    effects = {other.symptom or other.finding.kind: other for other in others if other.level != "warning"}
+    for name in (entry.symptom, entry.finding.kind):
+        effects.pop(name, None)
+    return rows + [_first_row(effect, width, "also seen: ") for effect in list(effects.values())[:MAX_EFFECTS]]
+
+
+def _first_row(entry: Entry, width: int, label: str = "") -> str:
+    return shown(label + entry.record.message.partition("\n")[0], width)
