@@ -21,7 +21,7 @@ from labrun.trial_id import TrialId
 MAX_SEED = 2**31
 SAVED_SEED = "lab/seed"  # a key in pytest's cache
 FAILED_SEEDS = "lab/failed-seeds"  # another one; see Seeds.failed
-REPEATING_OPTIONS = ("lf", "failedfirst", "stepwise")  # pytest's names for --lf, --ff and --sw
+FAILURES_FIRST = ("failedfirst", "stepwise", "stepwise_skip", "stepwise_reset")  # pytest's names for --ff and --sw
 
 _RANDOM_SEED = pytest.StashKey[int]()
 _STORE = pytest.StashKey[KnownFailures]()
@@ -70,8 +70,12 @@ def _name_of(trial: TrialId) -> str:
 
 
 def last_failed(config: pytest.Config) -> list[str]:
-    """Return the node ids that --lf, --ff or --sw repeats; none without these options."""
-    is_repeating = any(config.getoption(option, False) for option in REPEATING_OPTIONS)
+    """Return the node ids that --lf, --ff or --sw repeats; none without these options.
+
+    --ff and --sw are often among a project's settings, so they leave a command with --seed as it is.
+    """
+    is_first = any(config.getoption(option, False) for option in FAILURES_FIRST)
+    is_repeating = config.getoption("lf", False) or (is_first and get_option(config, "--seed") is None)
     return list(config.cache.get("cache/lastfailed", {})) if is_repeating else []
 
 

@@ -36,7 +36,7 @@ def test_last_failed_repeats_the_seeds_of_several_runs(lab, option):
 
 
 @pytest.mark.slow_except("--ff")
-@pytest.mark.parametrize("option", ["--ff", "--sw"])
+@pytest.mark.parametrize("option", ["--ff", "--sw", "--sw-skip"])
 def test_other_options_keep_the_seed_of_a_failure_until_it_has_passed(lab, option):
     assert seeds_of(lab, "-ktest_one", option, "--seed=7") == [7]
     assert seeds_of(lab, "-ktest_one", option) == [7]
@@ -54,6 +54,12 @@ def test_failures_with_and_without_trials_are_repeated_together(lab, options):
     seeds_of(lab, "-ktest_one", f"--seed={FAR}")
     seeds_of(lab, "-ktest_two", "--trials=2", "--seed=7")
     assert {7, 8, FAR} <= set(seeds_of(lab, *options.split()))
+
+
+@pytest.mark.slow
+def test_failed_first_adds_no_trial_to_a_command_with_a_seed(lab):
+    seeds_of(lab, "-ktest_one", "--trials=2")
+    assert seeds_of(lab, "-ktest_one", "--ff", "--seed=7") == [7]
 
 
 @pytest.mark.slow
