@@ -35,17 +35,14 @@ class Entry(Occurrence):
         return self.finding.place or next(iter(self.finding.lines), "")
 
     def follows_from(self, other: Entry) -> bool:
-        """Whether this entry looks like an effect of a failure, and names no other mistake.
+        """Whether this entry may be an effect of the failure `other`, and proves no mistake of its own.
 
-        A wrong step without a line has only seen wrong results. A trial that went on past a listed rule may break a
-        rule about several servers, or fail with the diagnosis that the listed rule has.
+        That holds for a wrong step without a line, which has only seen wrong results. It also holds for a failure in a
+        trial that went on past the other's broken rule, such as an apply error after a vote for an older log.
         """
         if self.level == "wrong step":
             return not self.finding.place and other.level == "failure" and other.part == self.part
-        if self.stands_alone or other.symptom not in self.listed_rules:
-            return False
-        diagnoses = [finding.kind for finding in self.record.found_by("diagnosis")]
-        return self.level == "failure" and (self.record.cause == "paper" or other.finding.kind in diagnoses)
+        return self.level == "failure" and not self.stands_alone and other.symptom in self.listed_rules
 
 
 def group_entries(entries: Iterable[Entry]) -> list[list[Entry]]:

@@ -46,22 +46,15 @@ class Listing:
     def report(self, number: int, width: int) -> list[str]:
         """Show a mistake as a run of the tests shows its first failure."""
         entry, *others = self.groups[number - 1]
-        note = [*self._possible_cause(entry, width), *_other_sightings(entry, others, width)]
         screen = fit_failure(entry.record, entry.finding.text, width, MAX_REPORT)
-        return [*screen.message, *note, *rows_of(screen.sections, width)]
-
-    def _possible_cause(self, entry: Entry, width: int) -> list[str]:
-        causes = [str(number) for number, other in self.numbered() if other.symptom in entry.listed_rules]
-        if entry.stands_alone or not causes:
-            return []
-        return wrap(f"(this may be an effect of entry {joined(causes, 'or')}, whose rule its trial also broke)", width)
+        return [*screen.message, *_other_sightings(entry, others, width), *rows_of(screen.sections, width)]
 
     def index(self, width: int) -> list[str]:
         """Return one line for each mistake, with as much of its message as fits."""
         rows = [[f"{number}.", entry.part, entry.level, entry.place] for number, entry in self.numbered()]
         heads = table(rows, left=len(rows[0]))
         indent = max(map(len, heads)) + 2
-        texts = (_first_row(entry, max(width - indent, MIN_TEXT)) for _, entry in self.numbered())
+        texts = (_in_one_row(entry, max(width - indent, MIN_TEXT)) for _, entry in self.numbered())
         return [head.ljust(indent) + text for head, text in zip(heads, texts, strict=True)]
 
 
@@ -74,8 +67,8 @@ def _other_sightings(entry: Entry, others: Sequence[Entry], width: int) -> list[
     effects = {other.symptom or other.finding.kind: other for other in others if other.level != "warning"}
     for name in (entry.symptom, entry.finding.kind):
         effects.pop(name, None)
-    return rows + [_first_row(effect, width, "also seen: ") for effect in list(effects.values())[:MAX_EFFECTS]]
+    return rows + [_in_one_row(effect, width, "also seen: ") for effect in list(effects.values())[:MAX_EFFECTS]]
 
 
-def _first_row(entry: Entry, width: int, label: str = "") -> str:
-    return shown(label + entry.record.message.partition("\n")[0], width)
+def _in_one_row(entry: Entry, width: int, label: str = "") -> str:
+    return shown(label + " ".join(entry.record.message.split()), width)

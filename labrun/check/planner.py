@@ -71,7 +71,7 @@ class Planner:
         return (
             self._opening_job(time_left)
             or self._first_job(checks, time_left)
-            or self._repeated_fixed_job(time_left)
+            or self._remaining_fixed_job(time_left)
             or self._further_job(checks, time_left)
         )
 
@@ -114,7 +114,7 @@ class Planner:
                 return job
         return None
 
-    def _repeated_fixed_job(self, time_left: float) -> Job | None:
+    def _remaining_fixed_job(self, time_left: float) -> Job | None:
         jobs = (self._fixed_job(part, self.missing_fixed(part), time_left) for part in self.parts)
         return next(filter(None, jobs), None)
 
@@ -144,11 +144,13 @@ class Planner:
             return graded
         return [min(untried, key=lambda test: self.cost(part, check, test))]
 
-    def seconds_for_first_round(self) -> float:
+    def seconds_needed(self, *, with_real: bool) -> float:
         """Estimate how long the rest of the first round takes. The result is 0 only if the round is over."""
         costs = [self.cost(*trial) for trial in self._due_trials()]
         costs += [len(self.missing_fixed(part)) * self.cost_of_scenario(part) for part in self.parts]
         real = [self.cost(part, self._real, test) for part in self.parts for test in self._due(part, self._real)]
+        if not with_real:
+            real = []
         return MARGIN * max(sum(costs) / self.cores, sum(real) / (REAL_PER_CORE * self.cores), *costs, *real)
 
     def has_begun_first_round(self, *, is_real: bool) -> bool:

@@ -236,7 +236,7 @@ class CheckSession:
             reporter.flush()
             self._shown_at = now
         elif runner.is_prolonged and now > self._shown_at + MAX_CHECK and not self._has_announced_delay:
-            reporter.write_line(f"nothing has failed; the remaining trials need about {minutes} ...")
+            reporter.write_line(f"nothing found so far; the remaining trials need about {minutes} ...")
             reporter.flush()
             self._has_announced_delay = True
 
@@ -290,8 +290,12 @@ def _parts_of(items: Sequence[pytest.Item]) -> list[Part]:
 
 def _part(name: str, items: Sequence[pytest.Item]) -> Part:
     lab = _lab_of(items[0])
-    scenarios_last = sorted(items, key=lambda item: item.stash[TRIAL].is_scenario)
-    tests = tuple(dict.fromkeys(map(_name_of, scenarios_last)))
+
+    def as_written(item: pytest.Item) -> tuple[bool, bool, Path, int]:
+        """The lab's tests come first, and saved scenarios last. pytest's order may differ, as with --ff."""
+        return item.stash[TRIAL].is_scenario, item.path.parent != lab.tests, item.path, item.location[1] or 0
+
+    tests = tuple(dict.fromkeys(map(_name_of, sorted(items, key=as_written))))
     described = lab.part(name)
     has_hunt = lab.has_hunts and described is not None
     rules = tools_of(lab).rules()

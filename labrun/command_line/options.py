@@ -115,7 +115,7 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "type": _parse_seconds,
         "help": "answer 'Am I done?': run the tests in every mode, such as hunts, the race detector and "
         "real threads, on all cores, and add up the results while the solution is unchanged "
-        f"(default: while it finds new mistakes, for {MAX_CHECK} s; up to {MAX_FIRST_ROUND} s if nothing fails)",
+        f"(default: while it finds new mistakes, for {MAX_CHECK} s; up to {MAX_FIRST_ROUND} s if it finds none)",
     },
     "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the ini setting trials)"},
     "--seed": {

@@ -133,7 +133,8 @@ class LabTestRunner(ItemRunner):
             elif category in RECORDED_WARNINGS:
                 finding = warning_of(category, shown(f"{category}: {warning.message}"), "python")
                 line = shown(f"{os.path.basename(warning.filename)}:{warning.lineno}")
-                self.warnings.append(replace(finding, lines=(line,)) if category == LEAK else finding)
+                has_line = category == LEAK and warning.lineno > 0  # an isolated server's warning has none
+                self.warnings.append(replace(finding, lines=(line,)) if has_line else finding)
 
 
 def _option_that_started(config: pytest.Config) -> str:

@@ -136,12 +136,20 @@ def test_default_check_waits_for_a_slow_trial_on_real_threads() -> None:
     assert machine.now < 250
 
 
-@pytest.mark.parametrize(("trouble", "end"), [({"cause": "lab"}, 120), ({"elapsed": 1e6}, 600)])
-def test_default_check_lasts_longer_only_without_a_failure_and_only_up_to_its_limit(trouble, end) -> None:
+@pytest.mark.parametrize(
+    ("trouble", "end"), [({"cause": "lab"}, 120), ({"warnings": ("odd",)}, 120), ({"elapsed": 1e6}, 600)]
+)
+def test_default_check_lasts_longer_only_without_an_entry_and_only_up_to_its_limit(trouble, end) -> None:
     slow = costs_of({"TestZ2C": 40})
     machine = Machine(lambda *trial: trouble if trial == ("tests", "TestY2A", 1) else slow(*trial))
     assert not machine.check(120, 600, uses_all_time=False).is_done
     assert end - 60 < machine.now < end + 10
+
+
+def test_default_check_does_not_wait_for_a_machine_that_stays_too_busy() -> None:
+    machine = Machine(lambda check, test, seed: {"cause": "load", "elapsed": 10} if check == "real" else {})
+    assert "too busy" in text_of(machine.check(120, 600, uses_all_time=False))
+    assert machine.now < 130
 
 
 def test_trial_that_never_ends_is_stopped() -> None:
@@ -336,7 +344,7 @@ WARNINGS = (
 
 
 @pytest.mark.parametrize(
-    ("failure", "verdict"), [({}, "Nothing failed, but the list has"), ({"cause": "lab"}, "Not done: 1 failure and")]
+    ("failure", "verdict"), [({}, "Not done, although nothing failed:"), ({"cause": "lab"}, "Not done: 1 failure and")]
 )
 def test_each_warning_has_an_entry_and_all_leaks_share_one(failure: dict[str, Any], verdict: str) -> None:
     text = text_of(Machine(lambda check, *_: failure if check == "race" else {"all_findings": WARNINGS}).check(30))
@@ -497,7 +505,7 @@ def test_listed_rule_hides_no_other_mistake_and_still_costs_points() -> None:
     machine = BreaksRule(parts=PARTS[:1], policy=replace(POLICY, paper="fail", scoring=Scoring(20, rule="share")))
     machine.details = lambda job: {"listed_rules": tuple(job.listed_rules)}
     text = text_of(machine.check())
-    assert "a rare one\n(this may be an effect of entry 1, whose rule its trial also broke)" in text
+    assert "also seen: a rare one" in text
     assert "estimate: 0 of 90" in text
 
 
@@ -535,8 +543,7 @@ def test_rules_with_one_diagnosis_at_one_line_share_an_entry() -> None:
     [
         ({"cause": "paper", "broken_rules": ("two leaders",)}, False),
         ({"cause": "paper", "broken_rules": ("older term",)}, True),
-        ({"cause": "died", "all_findings": (replace(VOTE, kind="two votes", found_by="diagnosis"),)}, False),
-        ({"cause": "died", "all_findings": (replace(VOTE, found_by="diagnosis"),)}, True),
+        ({"cause": "lab", "mistake_kind": "two commands", "mistake_place": "my.py:9", "code": VOTE.code}, False),
     ],
 )
 @pytest.mark.parametrize("also_alone", [False, True])

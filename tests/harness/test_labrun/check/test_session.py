@@ -62,6 +62,13 @@ def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
 
 
 @pytest.mark.slow
+def test_failed_first_does_not_change_the_first_test_of_a_part(lab: Lab) -> None:
+    lab.run("--raft=raft.skeleton", "-kTestManyElections2A", "--sim").assert_outcomes(failed=1)
+    result = lab.run("--raft=raft.skeleton", "--ff", "--check", "-n2")
+    result.stdout.fnmatch_lines(["*= 1. 2A, failure in TestInitialElection2A in virtual time =*"])
+
+
+@pytest.mark.slow
 def test_real_worker_repeats_an_earlier_failure_in_its_way(lab: Lab) -> None:
     source = f"""{MARKED}
 @pytest.fixture
