@@ -389,11 +389,22 @@ def _one_report_of_each_mistake(
     for report in failed:
         if report not in shown:
             pytest_internals.show_in_summary_only(report)
-    if failed and (s.trials > 1 or reporter.isatty):  # a script may read the short summary of a single run
+    if failed and reporter.isatty:
         reporter.stats["failed"] = shown
+    elif failed and s.trials > 1:  # a script may read the short summary, so each failed test keeps a line
+        reporter.stats["failed"] = _with_each_test(shown, in_order)
     yield shown
     if failed:
         reporter.stats["failed"] = failed
+
+
+def _with_each_test(shown: list[pytest.TestReport], failed: list[pytest.TestReport]) -> list[pytest.TestReport]:
+    """Add the first failure of each lab test that has none among the `shown` reports."""
+    of_test: dict[str, pytest.TestReport] = {}
+    for report in (*shown, *failed):
+        if hasattr(report, "lab"):
+            of_test.setdefault(report.lab.test, report)
+    return [*shown, *(report for report in of_test.values() if report not in shown)]
 
 
 def _first_of_each_mistake(failed: list[pytest.TestReport]) -> list[pytest.TestReport]:

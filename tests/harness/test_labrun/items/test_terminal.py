@@ -93,6 +93,7 @@ def test_one_mistake_gets_one_report_but_scripts_get_all(lab: Lab, options: list
     trials = json.loads(Path("out/results.json").read_text())["trials"]
     assert all(trial["causes"] and trial["log"] for trial in trials if trial["test"] == "TestOther2B")
     assert "-k TestOther2B" in Path("junit.xml").read_text()
+    assert sum(line.startswith("FAILED") for line in result.outlines) == 3
 
 
 @pytest.mark.slow
