@@ -35,14 +35,18 @@ class Entry(Occurrence):
         return self.finding.place or next(iter(self.finding.lines), "")
 
     def follows_from(self, other: Entry) -> bool:
-        """Whether this entry may be an effect of the failure `other`, and proves no mistake of its own.
+        """Whether this entry may be an effect of the failure `other`, and has no evidence of its own.
 
-        That holds for a wrong step without a line, which has only seen wrong results. It also holds for a failure in a
-        trial that went on past the other's broken rule, such as an apply error after a vote for an older log.
+        A wrong step without a line has only seen wrong results. So has a test whose trial went on past the other's
+        broken rule, as with an apply error after a vote for an older log. An exception or a data race shows its own
+        line, and follows only if it has the other's diagnosis.
         """
         if self.level == "wrong step":
             return not self.finding.place and other.level == "failure" and other.part == self.part
-        return self.level == "failure" and not self.stands_alone and other.symptom in self.listed_rules
+        if self.level == "warning" or self.stands_alone or other.symptom not in self.listed_rules:
+            return False
+        diagnoses = [finding.kind for finding in self.record.found_by("diagnosis")]
+        return self.record.cause in ("lab", "paper") or other.finding.kind in diagnoses
 
 
 def group_entries(entries: Iterable[Entry]) -> list[list[Entry]]:

@@ -13,7 +13,6 @@ from labrun.layout.wrapping import wrap
 from labrun.trials_table import table
 
 MAX_REPORT = 20  # rows
-MAX_EFFECTS = 3  # that a report mentions
 MIN_TEXT = 20  # characters of a message in the index, however narrow the terminal is
 WAYS = {
     "tests": "in virtual time",
@@ -67,7 +66,9 @@ def _other_sightings(entry: Entry, others: Sequence[Entry], width: int) -> list[
     effects = {other.symptom or other.finding.kind: other for other in others if other.level != "warning"}
     for name in (entry.symptom, entry.finding.kind):
         effects.pop(name, None)
-    return rows + [_in_one_row(effect, width, "also seen: ") for effect in list(effects.values())[:MAX_EFFECTS]]
+    for effect in effects.values():
+        rows.append(_in_one_row(effect, width, f"also seen at {effect.place}: " if effect.place else "also seen: "))
+    return rows
 
 
 def _in_one_row(entry: Entry, width: int, label: str = "") -> str:

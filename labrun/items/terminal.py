@@ -399,7 +399,7 @@ def _one_report_of_each_mistake(
 
 
 def _with_each_test(shown: list[pytest.TestReport], failed: list[pytest.TestReport]) -> list[pytest.TestReport]:
-    """Add the first failure of each lab test that has none among the `shown` reports."""
+    """Add the first failure of each lab test that has no report in `shown`."""
     of_test: dict[str, pytest.TestReport] = {}
     for report in (*shown, *failed):
         if hasattr(report, "lab"):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -150,6 +151,13 @@ def test_default_check_does_not_wait_for_a_machine_that_stays_too_busy() -> None
     machine = Machine(lambda check, test, seed: {"cause": "load", "elapsed": 10} if check == "real" else {})
     assert "too busy" in text_of(machine.check(120, 600, uses_all_time=False))
     assert machine.now < 130
+
+
+def test_default_check_waits_for_a_busy_machine_that_gives_some_verdicts() -> None:
+    causes = itertools.cycle(["load", "load", ""])
+    machine = Machine(policy=replace(POLICY, mode="real"))
+    machine.verdict = lambda check, test, seed: {"elapsed": 40, "cause": next(causes)} if check == "real" else {}
+    assert machine.check(120, 600, uses_all_time=False).is_done
 
 
 def test_trial_that_never_ends_is_stopped() -> None:
@@ -535,7 +543,7 @@ def test_rules_with_one_diagnosis_at_one_line_share_an_entry() -> None:
     other_rule = at_one_line | {"broken_rules": ("older term",), "message": "its term went back"}
     screen = Machine(scenarios=lambda job: [at_one_line, other_rule]).check(30)
     assert len(screen.mistakes) == 1
-    assert "also seen: its term went back" in text_of(screen)
+    assert "also seen at my.py:5: its term went back" in text_of(screen)
 
 
 @pytest.mark.parametrize(
@@ -544,6 +552,9 @@ def test_rules_with_one_diagnosis_at_one_line_share_an_entry() -> None:
         ({"cause": "paper", "broken_rules": ("two leaders",)}, False),
         ({"cause": "paper", "broken_rules": ("older term",)}, True),
         ({"cause": "lab", "mistake_kind": "two commands", "mistake_place": "my.py:9", "code": VOTE.code}, False),
+        ({"cause": "race"}, True),
+        ({"cause": "died", "all_findings": (replace(VOTE, found_by="diagnosis"),)}, True),
+        ({"cause": "died", "all_findings": (replace(VOTE, kind="two votes", found_by="diagnosis"),)}, False),
     ],
 )
 @pytest.mark.parametrize("also_alone", [False, True])
@@ -555,7 +566,7 @@ def test_effect_of_a_listed_rule_joins_its_entry(effect, is_own_entry, also_alon
         results.add_entries(part, TESTS, outcome)
     screen = Machine(results=results, parts=[part]).check(10)
     assert len(screen.mistakes) == 1 + (is_own_entry or also_alone)
-    assert ("also seen: an effect" in text_of(screen)) == (len(screen.mistakes) == 1)
+    assert ("also seen" in text_of(screen)) == (len(screen.mistakes) == 1)
 
 
 def test_wrong_step_without_a_line_joins_a_failure_of_its_part() -> None:
