@@ -1,7 +1,9 @@
 """Group findings by their likely mistake, so that the terminal, --check and the grader report each mistake once.
 
-Two different failures share a group only if both have the same diagnosis at the same line. Only a warning can join a
-group as an effect. The groups only choose what to show: verdicts and points count all trials.
+Two different failures share a group only if both have the same diagnosis at the same line. A broken rule about one
+server's own decision, such as a vote, never shares its group with a different failure: one wrong diagnosis would join
+two mistakes. Only a warning can join a group as an effect. The groups only choose what to show: verdicts and points
+count all trials.
 """
 
 from __future__ import annotations
@@ -58,7 +60,7 @@ class Occurrence:
             return other.symptom == self.symptom and theirs.code == mine.code
         if other.symptom != self.symptom:
             has_diagnosis = bool(theirs.code or (theirs.place and theirs.kind != other.symptom))
-            return has_diagnosis and theirs.key == mine.key
+            return has_diagnosis and theirs.key == mine.key and not other.stands_alone
         if theirs.code or theirs.key == mine.key:
             return theirs.key == mine.key
         if theirs.kind != other.symptom:  # without a recording, the same diagnosis names only a function

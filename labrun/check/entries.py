@@ -52,7 +52,7 @@ class Entry(Occurrence):
 def group_entries(entries: Iterable[Entry]) -> list[list[Entry]]:
     """Return a group for each mistake. A group that has only effects of another one joins it."""
     groups = by_mistake(entries)
-    for group in list(groups):
+    for group in groups[::-1]:  # if two groups follow from each other, the earlier one stays
         for other in groups:
             if other is not group and all(any(map(entry.follows_from, other)) for entry in group):
                 groups.remove(group)

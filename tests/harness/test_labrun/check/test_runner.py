@@ -538,12 +538,13 @@ def test_different_failure_is_no_effect() -> None:
     assert len(listed({"2A": [with_warning, stuck, stuck | {"message": "apply error"}]})) == 3
 
 
-def test_rules_with_one_diagnosis_at_one_line_share_an_entry() -> None:
+def test_rule_about_several_servers_shares_the_entry_that_has_its_diagnosis() -> None:
+    part = replace(PARTS[0], joint_rules=frozenset({"two leaders"}))
     at_one_line = TWO_VOTES | {"code": VOTE.code}
-    other_rule = at_one_line | {"broken_rules": ("older term",), "message": "its term went back"}
-    screen = Machine(scenarios=lambda job: [at_one_line, other_rule]).check(30)
+    other_rule = at_one_line | {"broken_rules": ("two leaders",), "message": "both lead"}
+    screen = Machine(scenarios=lambda job: [at_one_line, other_rule], parts=[part]).check(30)
     assert len(screen.mistakes) == 1
-    assert "also seen at my.py:5: its term went back" in text_of(screen)
+    assert "also seen at my.py:5: both lead" in text_of(screen)
 
 
 @pytest.mark.parametrize(
@@ -567,6 +568,13 @@ def test_effect_of_a_listed_rule_joins_its_entry(effect, is_own_entry, also_alon
     screen = Machine(results=results, parts=[part]).check(10)
     assert len(screen.mistakes) == 1 + (is_own_entry or also_alone)
     assert ("also seen" in text_of(screen)) == (len(screen.mistakes) == 1)
+
+
+def test_one_wrong_diagnosis_does_not_join_two_mistakes() -> None:
+    two_votes = TWO_VOTES | {"code": VOTE.code}
+    misread = two_votes | {"broken_rules": ("older term",)}
+    older_term = misread | {"code": "", "mistake_kind": "older term", "mistake_place": "my.py:9"}
+    assert len(listed({"2A": [two_votes, misread, older_term]})) == 2
 
 
 def test_wrong_step_without_a_line_joins_a_failure_of_its_part() -> None:
