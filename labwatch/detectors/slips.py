@@ -192,8 +192,10 @@ def _is_unused(thread: ast.Call, source: Source) -> bool:
     _, parent, *_ = source.around(thread)
     if isinstance(parent, ast.Expr) or (isinstance(parent, ast.Attribute) and parent.attr == "run"):
         return True
+    if not source.attributes("start"):  # wherever the thread is passed
+        return True
     if not isinstance(parent, ast.Assign) or len(parent.targets) > 1 or not (name := name_of(parent.targets[0])):
-        return not source.attributes("start")
+        return False
     is_local = isinstance(parent.targets[0], ast.Name)
     nodes = ast.walk(source.functions_around(thread)[-1]) if is_local else source.attributes(name)
     for use in (node for node in nodes if name_of(node) == name and not _is_store(node) and node in source.lines):
