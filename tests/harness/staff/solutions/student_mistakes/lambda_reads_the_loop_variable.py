@@ -1,9 +1,10 @@
 """The threads that ask for votes read the loop's variable when they run.
 
-A closure holds the variable, not its value, so most requests go to the last peer.
+A closure holds the variable, not its value, so most requests go to the last peer. Its vote may then count twice.
 
 Test: TestReElection2A
 Cause: late binding
+Cause: leader without a majority
 """
 
 import threading
