@@ -1,9 +1,8 @@
 """Group findings by their likely mistake, so that the terminal, --check and the grader report each mistake once.
 
-Two different failures share a group only if both have the same diagnosis at the same line. A broken rule about one
-server's own decision, such as a vote, never shares its group with a different failure: one wrong diagnosis would join
-two mistakes. Only a warning can join a group as an effect. The groups only choose what to show: verdicts and points
-count all trials.
+Two different failures share a group only if both have the same diagnosis at the same line. In --check, two broken rules
+about a server's own decision, such as a vote, stay apart even then: one wrong diagnosis would join two mistakes. Only a
+warning can join a group as an effect. The groups only choose what to show: verdicts and points count all trials.
 """
 
 from __future__ import annotations

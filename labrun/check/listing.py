@@ -63,9 +63,12 @@ def _other_sightings(entry: Entry, others: Sequence[Entry], width: int) -> list[
     places = [other.place for other in others if (other.level, other.finding.kind) == ("warning", entry.finding.kind)]
     if further := [place for place in dict.fromkeys(places) if place and place != entry.place]:
         rows += wrap(f"also at {joined(further)}", width)
-    effects = {other.symptom or other.finding.kind: other for other in others if other.level != "warning"}
-    for name in (entry.symptom, entry.finding.kind):
-        effects.pop(name, None)
+    own_names = entry.symptom, entry.finding.kind
+    effects = {
+        (name, other.place): other
+        for other in others
+        if other.level != "warning" and (name := other.symptom or other.finding.kind) not in own_names
+    }
     for effect in effects.values():
         rows.append(_in_one_row(effect, width, f"also seen at {effect.place}: " if effect.place else "also seen: "))
     return rows

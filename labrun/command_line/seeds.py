@@ -34,7 +34,7 @@ class Seeds:
     `first` is the seed of trial 0, and each further trial adds 1. With `--seed failed`, and in a worker of --check or
     of the grader, `only` has the trials that run, by the name or the address of their test (labrun.trial_id).
 
-    --lf repeats failures of several runs. So `failed` has the seed with which each trial has last failed.
+    --lf, --ff and --sw repeat failures of several runs. So `failed` has the seed of each trial's last failure.
     """
 
     first: int

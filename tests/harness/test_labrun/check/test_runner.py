@@ -570,6 +570,16 @@ def test_effect_of_a_listed_rule_joins_its_entry(effect, is_own_entry, also_alon
     assert ("also seen" in text_of(screen)) == (len(screen.mistakes) == 1)
 
 
+def test_report_names_each_line_of_its_effects() -> None:
+    results = Results("version", 1)
+    results.add_entries(PARTS[0], TESTS, Outcome(record_of("TestY2A", **TWO_VOTES)))
+    for place in ("my.py:100", "my.py:200"):
+        record = record_of("TestZ2A", cause="lab", mistake_kind="stuck", mistake_place=place, code=f"{place} | wait()")
+        results.add_entries(PARTS[0], TESTS, Outcome(record, listed_rules=("two votes",)))
+    text = text_of(Machine(results=results, parts=PARTS[:1]).check(10))
+    assert "also seen at my.py:100: it broke\nalso seen at my.py:200: it broke\n" in text
+
+
 def test_one_wrong_diagnosis_does_not_join_two_mistakes() -> None:
     two_votes = TWO_VOTES | {"code": VOTE.code}
     misread = two_votes | {"broken_rules": ("older term",)}
