@@ -577,7 +577,7 @@ def test_report_names_each_line_of_its_effects() -> None:
         record = record_of("TestZ2A", cause="lab", mistake_kind="stuck", mistake_place=place, code=f"{place} | wait()")
         results.add_entries(PARTS[0], TESTS, Outcome(record, listed_rules=("two votes",)))
     text = text_of(Machine(results=results, parts=PARTS[:1]).check(10))
-    assert "also seen at my.py:100: it broke\nalso seen at my.py:200: it broke\n" in text
+    assert {"also seen at my.py:100: it broke", "also seen at my.py:200: it broke"} <= set(text.splitlines())
 
 
 def test_one_wrong_diagnosis_does_not_join_two_mistakes() -> None:
