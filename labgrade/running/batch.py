@@ -60,6 +60,7 @@ class Batch:
         self.processes = Processes(graded_class.grading, graded_class.out, secrets)
         self.stage: Stage = STAGES[0]  # the current one
         self.current: list[str] = []  # names of the submissions whose trials are running
+        self.has_workers = True  # false while the trials wait for a cluster's first worker
 
     def news(self) -> list[str]:
         """The lines that a person should read before the trials run."""
@@ -123,6 +124,7 @@ class Batch:
             if not running:
                 return found_any
             self.current = list(dict.fromkeys(block.graded.name for block in running.values()))
+            self.has_workers = engine.has_workers
             done, _ = wait(running, POLL, FIRST_COMPLETED)
             for future in done:
                 del running[future]

@@ -51,6 +51,8 @@ MIN_FREE = 1_000_000  # bytes on the disk; with less, a failure may not be the s
 class Runner:
     """Runs blocks of one grading on this machine, for several threads at once. Cluster has the same methods."""
 
+    has_workers = True
+
     def __init__(self, processes: Processes, processors: int = 1, side_by_side: int = SIDE_BY_SIDE) -> None:
         self.grading = processes.grading
         self.processes = processes

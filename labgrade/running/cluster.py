@@ -119,6 +119,7 @@ class Cluster:
         self._lost_worker: type[Exception] = distributed.scheduler.KilledWorker
         self._last_answer = time.monotonic()
         self._stop = threading.Event()
+        self.has_workers = True  # when `max_blocks` last asked the scheduler
 
     def _error(self, text: str) -> GradingError:
         return GradingError(f"--cluster {self._address}: {text}")
@@ -128,6 +129,7 @@ class Cluster:
         threads = 0
         with contextlib.suppress(Exception):  # `_store` reports a lost scheduler
             threads = sum(self._client.nthreads().values())
+            self.has_workers = threads > 0
         return BLOCKS_PER_THREAD * threads or 1
 
     def run(self, block: Block) -> None:

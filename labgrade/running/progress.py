@@ -40,7 +40,9 @@ class Progress:
         if rate and counts.done < counts.total:
             seconds = int((counts.total - counts.done) / rate)
             text += f", {seconds // 60}:{seconds % 60:02} left"
-        if self._batch.current:
+        if not self._batch.has_workers:
+            text = f"the cluster has no worker: can the workers reach the scheduler? {text}"
+        elif self._batch.current:
             text += f"; now {', '.join(self._batch.current[:SHOWN])}"
         if self._terminal:
             text = f"\r\x1b[K{text[: shutil.get_terminal_size().columns - 1]}"

@@ -20,6 +20,7 @@ from labgrade.base.policy import Grading
 from labgrade.running import cluster
 from labgrade.running.block_runner import Runner
 from labgrade.running.launch import Processes
+from labgrade.running.progress import Progress
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import Submission
 from labrun.trial_id import Key
@@ -167,6 +168,26 @@ def test_closed_client_is_reported_as_a_lost_scheduler(engine, block):
     assert not logging.getLogger("distributed.client").isEnabledFor(logging.ERROR)
     with pytest.raises(cluster.GradingError, match="the scheduler does not answer any more"):
         engine.run(block)
+
+
+@pytest.mark.slow
+def test_progress_says_that_the_cluster_has_no_worker(tmp_path, monkeypatch, capsys):
+    import distributed
+
+    def show_and_stop(self, last=False):
+        show(self, last=True)
+        if not last:
+            raise KeyboardInterrupt
+
+    show = Progress.show
+    monkeypatch.setattr(Progress, "show", show_and_stop)
+    (tmp_path / "ann.py").write_text(GOOD)
+    with distributed.LocalCluster(n_workers=0, processes=False, dashboard_address="127.0.0.1:0") as empty:
+        command = ["grade", f"{tmp_path}/ann.py", *HOW, f"--out={tmp_path}/out", f"--cluster={empty.scheduler_address}"]
+        assert main(command) == 130
+    printed = capsys.readouterr().err
+    assert "the cluster has no worker" in printed
+    assert "now ann" not in printed
 
 
 @pytest.mark.slow
