@@ -1,5 +1,8 @@
 name: Grade
 on: [push, workflow_dispatch]
+concurrency: # a newer push cancels the run for an older one
+  group: grade-${{ github.ref }}
+  cancel-in-progress: true
 permissions:
   contents: read
 jobs:

@@ -7,6 +7,7 @@ import math
 from pathlib import Path
 
 import pytest
+import yaml
 
 from labgrade.base.policy import Grading
 from labgrade.handout import lab_copy
@@ -30,6 +31,12 @@ def template(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.Fi
         manifest["files"] = {name: digest for name, digest in manifest["files"].items() if ".github" not in name}
         (tmp_path / MANIFEST).write_text(json.dumps(manifest))
     return tmp_path
+
+
+def test_newer_push_cancels_the_run_of_its_branch(template: Path) -> None:
+    concurrency = yaml.safe_load((template / JOB).read_text())["concurrency"]
+    assert concurrency["cancel-in-progress"] is True
+    assert "github.ref" in concurrency["group"]
 
 
 def test_workflow_follows_the_policy(template: Path) -> None:
