@@ -22,6 +22,7 @@ import msgspec
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
+from labgrade.platforms import platform_called
 from labgrade.results.file_questions import describe_doubt, doubtful_work, question_after_trials, question_before_trials
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.outdated_results import CHANGED
@@ -331,6 +332,11 @@ def could_not_be_graded(g: Grade) -> bool:
 def has_score(g: Grade) -> bool:
     """Whether a submission's score is final. The number in `score` of any other one must not count."""
     return is_finished(g) and not g.withheld and not could_not_be_graded(g)
+
+
+def is_of_test_student(g: Grade) -> bool:
+    """Whether the staff has handed in this submission as the platform's test student, and assigned it to nobody."""
+    return bool(g.platform) and not g.names and platform_called(g.platform).is_test_student(g.student)
 
 
 def paper_summary(g: Grade) -> str:

@@ -15,7 +15,7 @@ from labgrade.results import gradebooks
 from labgrade.results.changes import WrittenScores, describe_changes, read_scores, with_new_scores
 from labgrade.results.feedback_files import write_feedback
 from labgrade.results.file_questions import question_after_trials
-from labgrade.results.grades import Grade, has_score, is_finished, pieces_in_question
+from labgrade.results.grades import Grade, has_score, is_finished, is_of_test_student, pieces_in_question
 from labgrade.results.pages import write_pages
 from labgrade.results.texts import Agenda, agenda_lines, missing_submissions, scores_from_partners, ungraded_submissions
 from labgrade.store.folder_lock import mark_results_written
@@ -69,7 +69,7 @@ def return_grades(
     out = Path(shown_path(out))
     matches, grades = results.matches, list(results.grades.values())
     pieces = results.grading.pieces_of({t.test: t.part for g in grades for t in g.tests})
-    outlines = {name: s.outlines_of(pieces) for name, s in results.submissions.items()}
+    outlines = {g.name: results.submissions[g.name].outlines_of(pieces) for g in grades if not is_of_test_student(g)}
     parts = {t.part for g in grades for t in g.tests}
     similar = alike(outlines, results.grading.syllabus, results.grading.solution_outlines.values(), parts)
     optional = [own_file(out, name) for name in (*PLATFORM_CSV.values(), FEEDBACK_ZIP)]

@@ -25,7 +25,7 @@ from typing import NamedTuple
 from labgrade.base.policy import MODES, Grading
 from labgrade.base.scratch import keep_only, update_file
 from labgrade.platforms import platform_called
-from labgrade.results.grades import Grade, has_score, on_class_scale
+from labgrade.results.grades import Grade, has_score, is_of_test_student, on_class_scale
 from labgrade.results.pages.anonymous import anonymize
 from labgrade.results.pages.rendering import STATES, render, state
 from labgrade.results.texts import Agenda, describe_submission, how_to_get_facts, repeat_on_windows
@@ -63,7 +63,7 @@ def write_pages(out: Path, grades: Sequence[Grade], grading: Grading, agenda: Ag
         update_file(out / g.name / "feedback.html", _feedback(g, grading, files))
     update_file(out / "index.html", _class_page(grades, grading, agenda))
     anonymous = out / "anonymous"
-    hidden = anonymize(grades, grading.syllabus.piece)
+    hidden = anonymize(_of_students(grades), grading.syllabus.piece)
     keep_only(anonymous, [f"{g.name}.html" for g in hidden])
     for g in hidden:
         update_file(anonymous / f"{g.name}.html", _feedback(g, grading, {}))
@@ -106,7 +106,9 @@ def _with_students_paths(text: str, grading: Grading) -> str:
 def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None) -> bytes:
     """The class page, whose lists are in the order of `grades`. The anonymous one has no agenda."""
     tests = [t.test for t in grades[0].tests]
-    scores, max_score = [g.score for g in grades if has_score(g)], max(g.max_score for g in grades)
+    of_students = _of_students(grades)
+    scores = [g.score for g in of_students if has_score(g)]
+    max_score = max(g.max_score for g in grades)
     lab = next((f"; lab {g.lab}" for g in grades if g.lab), "")
     trials = f"{counted(grading.all_trials, 'trial')} of each test in {MODES[grading.mode]}"
     return render(
@@ -119,14 +121,19 @@ def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None
         grades=grades,
         tests=tests,
         median=round(statistics.median(scores), 2) if scores else None,
-        without_score=len(grades) - len(scores),
+        without_score=len(of_students) - len(scores),
         max_score=max_score,
         histogram=_histogram(scores, max_score or 1.0),
-        states=_count_states(grades),
+        states=_count_states(of_students),
         failures=_kinds_of_failure(grades),
         remarks=[Remark(g, text) for g in grades for text in (agenda.remarks_on(g) if agenda else g.look)],
         notes=[Remark(g, text) for g in grades for text in agenda.notes_on(g)] if agenda else [],
     )
+
+
+def _of_students(grades: Sequence[Grade]) -> Sequence[Grade]:
+    """The grades that count in the statistics. The test student's counts only while it is the only one."""
+    return [g for g in grades if not is_of_test_student(g)] or grades
 
 
 def _histogram(scores: Sequence[float], max_score: float) -> Histogram:

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from labrun.record import from_line, to_line
+from support.course.grading import GOOD
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 
@@ -27,6 +28,16 @@ def test_canvas_test_student_causes_no_question(canvas):
     canvas.write("in/studenttest_99_5002_raft.py", FAILS)
     assert "questions" not in canvas.grade("--roster=class.csv")
     assert canvas.upload() == {"Bos, Ada": "10"}
+
+
+def test_canvas_test_student_counts_neither_in_the_statistics_nor_as_a_copy(canvas):
+    canvas.write(UPLOAD, GOOD)
+    canvas.write("in/studenttest_99_5002_raft.py", GOOD)
+    assert "the same code" not in canvas.grade("--roster=class.csv")
+    assert "to 10 points: 1<" in Path("out/index.html").read_text()
+    assert len(list(Path("out/anonymous").glob("submission-*"))) == 1
+    canvas.write("in/chenwei_12_5003_raft.py", GOOD)
+    assert "layout:\n  bosada_11, chenwei_12\n" in canvas.grade()
 
 
 def test_column_chooses_among_several_assignments(canvas):
