@@ -161,7 +161,8 @@ def _raised(source: Source, error: BaseException) -> Raised:
         if is_of_program(frame)
     ]
     line = lines[-1] if lines else None
-    return Raised(describe_exception(error), line, _caller_in(lines, source), message, servers, spinning)
+    place = getattr(error, "remote_place", "")
+    return Raised(describe_exception(error), line, _caller_in(lines, source), message, servers, spinning, place)
 
 
 def _caller_in(stack: list[Line], source: Source) -> Line | None:

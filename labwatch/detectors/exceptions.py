@@ -29,12 +29,12 @@ def exception(trial: AnyTrial) -> Iterator[Finding]:
     error, state, source = trial.evidence.error, trial.state, trial.evidence.source
     died = next((e for e in trial.evidence.journal.events if isinstance(e, j.Died)), None)
     line = error.line if error and error.line and source.has_file(error.line.file) else None
+    if error and line is None:
+        line = _line_in(died.where if died else error.place, source)
     raised = state.recording.raised if state else None
     if error is None or trial.evidence.failure == "no return" or not (line or died or raised):
         return
     starts = _starts_of_thread(source, died) if died else []
-    if died and line is None:  # isolated servers send no traceback
-        line = _line_in(died.where, source)
     facts = list(_state_at(state, raised, error.text)) if state and raised else []
     found = Finding(facts=facts, quoted=line or source.first(starts), lines=[error.caller], explains=(STAGE,))
     if starts and line is None and "argument after * must be an iterable" in error.text:

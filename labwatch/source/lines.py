@@ -61,6 +61,7 @@ class Raised(NamedTuple):
     message: str = ""  # as in the trial's record
     servers: tuple[int, ...] = ()  # that a check of the lab has failed for
     spinning: tuple[Line, ...] = ()  # the stack of a thread that has computed for too long, innermost first
+    place: str = ""  # an isolated server sends no traceback, but a text that ends with PATH:NUMBER
 
 
 def distinct(lines: Iterable[Line | None]) -> list[Line]:

@@ -30,6 +30,10 @@ class Died(LabFailure):
 class RemoteTraceback(Exception):
     """The traceback of an exception in another process."""
 
+    def __init__(self, traceback: str, remote_place: str = "") -> None:
+        super().__init__(traceback)
+        self.remote_place = remote_place  # the solution's innermost line, as in "in GetState, raft.py:110"
+
 
 class Reports:
     """Collects the reports of one trial, and passes its failures on to the harness.
@@ -73,7 +77,7 @@ class Reports:
             f"{self.name_of(me)}, {frame.where}, at {self._now() - self._began:.2f} s",
             cause="memory" if frame.what.startswith("MemoryError") else "died",
         )
-        failure.__cause__ = RemoteTraceback(frame.traceback)
+        failure.__cause__ = RemoteTraceback(frame.traceback, frame.where)
         self.fail(failure)
 
     def warn(self, me: int, frame: wire.Complaint) -> None:

@@ -255,7 +255,7 @@ class Server:
         """The value of a method's answer. Raises LabFailure if there is none."""
         if isinstance(answer, wire.Raised):
             message = f"{method} of {self.name} raised {answer.what}"
-            raise LabFailure(message, answer.where, cause="died") from RemoteTraceback(answer.traceback)
+            raise LabFailure(message, answer.where, cause="died") from RemoteTraceback(answer.traceback, answer.where)
         value = answer.value if isinstance(answer, wire.Done) else None
         if value is None or len(value) > limit:
             raise self.refuse("sent an answer without a value, or with one that is too long")
