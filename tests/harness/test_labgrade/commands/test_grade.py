@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import csv
 import json
+import os
+import re
 import shutil
 import signal
 import subprocess
@@ -26,7 +28,7 @@ from labgrade.store.graded_class import Counts
 from labgrade.worker.run_folder import Run
 from labrun.lab_files import SOLUTIONS
 from labrun.record import Record
-from support.course.grading import HOSTILE, SITTING, grades_of
+from support.course.grading import GOOD, HOSTILE, SITTING, grades_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox, trouble
 from support.paths import STYLES
@@ -382,7 +384,7 @@ def test_remaining_time_is_estimated_for_each_stage(
 ) -> None:
     clock = [0.0]
     monkeypatch.setattr(time, "monotonic", lambda: clock[0])
-    batch: Any = SimpleNamespace(stage="trials", current=["ann"], counts=lambda: Counts(0, 0, 600))
+    batch: Any = SimpleNamespace(stage="trials", current=["ann"], has_workers=True, counts=lambda: Counts(0, 0, 600))
     line = Progress(batch)
 
     def said(at: float, stage: str, *counts: int) -> str:
@@ -395,3 +397,28 @@ def test_remaining_time_is_estimated_for_each_stage(
     )
     assert said(60, "hunt", 600, 600, 660) == "600 of 660 trials, 600 passed, 0 failed; now ann\n"
     assert said(80, "hunt", 610, 610, 660).endswith(", 0.5 a second, 1:40 left; now ann\n")
+
+
+@pytest.mark.slow
+def test_feedback_shows_the_line_of_a_crash_in_an_ascii_locale(tmp_path: Path) -> None:
+    (tmp_path / "class.csv").write_text("Name,ID\nBjörn Ö,1\nBen 王,2\n", encoding="utf-8")
+    crashes = {"Björn Ö.py": "def GetState(self", "Ben 王.py": "def RequestVote(self"}
+    for name, start in crashes.items():
+        source = re.sub(f"({re.escape(start)}.*\n)", r"\1        self.nöpe()\n", GOOD)
+        (tmp_path / name).write_text(source, encoding="utf-8")
+    command = [
+        sys.executable,
+        "-m",
+        "labgrade",
+        "grade",
+        *crashes,
+        "--out=out",
+        "--roster=class.csv",
+        "--sim",
+        "--trials=1",
+    ]
+    subprocess.run(command, cwd=tmp_path, env=os.environ | {"LC_ALL": "C", "PYTHONUTF8": "0"}, check=True)
+    assert (tmp_path / "out/scores.csv").read_text(encoding="utf-8").splitlines()[1:] == ["Björn Ö,1,0", "Ben 王,2,0"]
+    for name in ("Björn_Ö", "Ben_王"):
+        page = (tmp_path / "out" / name / "feedback.html").read_text(encoding="utf-8")
+        assert re.search(r"<pre>\w+\.py:\d+ \| self\.nöpe\(\)</pre>", page)
