@@ -190,7 +190,7 @@ def read(policy: Path | None, kept: Grading | None = None, **given: Any) -> Grad
     own_tests = [Path(name).absolute() for name in given.pop("tests", None) or []]
     lab = given.pop("lab", None)
     if policy is not None:
-        values = {name: _converted(name, value, str(policy)) for name, value in _table(policy).items()}
+        values = {name: _converted(name, value, str(policy)) for name, value in read_table(policy).items()}
         own_tests = [*(policy.absolute().parent / name for name in values.get("tests", [])), *own_tests]
         values["solutions"] = {key: _beside(policy, name) for key, name in values.get("solutions", {}).items()}
         if values.get("broken"):
@@ -276,7 +276,8 @@ def _converted(name: str, value: Any, source: str) -> Any:
         raise GradingError(f"{source}: {name} = {value!r}: {(choices and f'Expected {choices}') or e}") from None
 
 
-def _table(policy: Path) -> dict[str, Any]:
+def read_table(policy: Path) -> dict[str, Any]:
+    """Return the keys of a policy's file, unchecked. Raises GradingError."""
     try:
         data = read_course_file(policy, "a policy", MAX_MEGABYTES)
         return {**parse_toml(io.TextIOWrapper(io.BytesIO(data), "utf-8-sig").read())["tool"]["labgrade"]}

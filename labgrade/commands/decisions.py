@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import shlex
+from collections import defaultdict
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters
@@ -12,6 +14,8 @@ from labgrade.platforms.common import NOT_HANDED_IN, Status
 from labgrade.platforms.gradescope import Submitter
 from labgrade.results.file_questions import doubtful_work
 from labgrade.results.grades import grade, pieces_in_question, why_withheld
+from labgrade.results.hand_grades import UploadHistory
+from labgrade.store.folder_lock import mark_results_behind
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import GradesFolder, read_grading
 from labgrade.store.kept_roster import load_roster
@@ -57,27 +61,45 @@ def remove(folder: GradesFolder, names: Sequence[str]) -> None:
 
 
 def accept(folder: GradesFolder, names: Sequence[str]) -> None:
-    """Answer the open question of submissions with yes: count a draft, or confirm the files that were graded.
+    """Answer the open question of submissions with yes: confirm the files that were graded, or count a draft.
 
-    Without `names`, confirm the graded files of all submissions, but count no draft.
+    Without such a question, let the lab's score replace a grade that was entered by hand. Without `names`, confirm the
+    graded files of all submissions, and nothing else.
     """
     roster = load_roster(folder.out)
-    named = [s.name for s in find_stored(folder, names, roster)]
+    texts = defaultdict(list)  # by the names of their submissions
+    for text in names:
+        (s,) = find_stored(folder, [text], roster)
+        texts[s.name].append(text)
     confirmed = _with_confirmed_files(folder, roster)
+    history = UploadHistory.read(folder.out)
     accepted = []
-    for name in named or confirmed:
+    given_up = []
+    for name in list(texts or confirmed):
         s = folder.submissions[name]
+        students = [student for text in texts[name] for student in Lookup(roster).called(text)] if roster else []
         if name in confirmed:
             accepted.append(confirmed[name])
         elif status := _open_status(s, roster):
             accepted.append(s.deciding(removed=False, answered_status=status))
-        elif not any(map(s.is_chosen, s.work.values())):  # otherwise this repeats a command that was stopped
+        elif kept_grades := history.give_up(name, students):
+            given_up += kept_grades
+            accepted.append(s)
+        elif not _was_accepted(s):  # otherwise this repeats a command that was stopped
             raise GradingError(
-                f"{name} is neither a draft nor withdrawn in the class list, and no question asks to confirm its "
-                "files: nothing to accept"
+                f"{name} is neither a draft nor withdrawn in the class list, no question asks to confirm its files, "
+                "and no grade was entered by hand: nothing to accept"
             )
     folder.news.append(f"accepted {listed([s.name for s in accepted])}" if accepted else "nothing is left to accept")
+    if given_up:
+        folder.news += [f"the lab's score replaces the grade {one_line(x.grade)} of {x.student}" for x in given_up]
+        mark_results_behind(folder.out)
+        history.store(folder.out)
     return_class(folder, roster, accepted)
+
+
+def _was_accepted(s: Submission) -> bool:
+    return any(map(s.is_chosen, s.work.values())) or bool(s.left_out and s.left_out.why == "choice")
 
 
 def _with_confirmed_files(folder: GradesFolder, roster: Roster | None) -> dict[str, Submission]:
@@ -88,6 +110,8 @@ def _with_confirmed_files(folder: GradesFolder, roster: Roster | None) -> dict[s
     confirmed = {}
     for graded in graded_class:
         s = graded.submission
+        if s.left_out and s.left_out.why == "question":
+            s = confirmed[s.name] = replace(s, left_out=replace(s.left_out, why="choice"))
         if not doubtful_work(s, graded_class.pieces) or why_withheld(graded_class, graded):
             continue
         for work in s.work_on(pieces_in_question(s, grade(graded_class, graded), grading)).values():

@@ -19,17 +19,15 @@ from labgrade.base.course_solutions import find_solution, named_pieces
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.platforms.common import HandedInFile
-from labgrade.platforms.gradescope import read_receipts
-from labgrade.results.changes import read_scores
+from labgrade.results.changes import WrittenScores, read_scores
 from labgrade.results.grades import read_grades
+from labgrade.results.hand_grades import UploadHistory
 from labgrade.results.pages.rendering import load_templates
 from labgrade.results.publish import maximums_in_class_list, publish
 from labgrade.results.texts import closing_table
 from labgrade.results.uploads import ClassResults, return_grades
 from labgrade.running.batch import Batch, open_batch
 from labgrade.store import old_releases
-from labgrade.store.chosen_files import by_todays_rules, with_file
-from labgrade.store.class_list_changes import marked_if_newer
 from labgrade.store.folder_lock import mark_results_behind
 from labgrade.store.graded_class import GradedClass, open_class
 from labgrade.store.grades_folder import (
@@ -39,7 +37,6 @@ from labgrade.store.grades_folder import (
 )
 from labgrade.store.intake import with_facts
 from labgrade.store.kept_roster import is_kept, keep_roster
-from labgrade.store.resubmissions import examine_again, with_receipt
 from labgrade.students.matching import match
 from labgrade.students.open_questions import open_question
 from labgrade.students.readings import NameReader
@@ -48,7 +45,7 @@ from labgrade.students.score_column import ScoreColumn
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import outlines_of_solution
 from labgrade.submissions.submission import Submission, unexamined
-from labrpc.harness.wording import shown_path, whole_path
+from labrpc.harness.wording import shown_path
 
 
 def grade_class(
@@ -78,7 +75,7 @@ def grade_class(
         print(f"stopped. The same `grade` command goes on with what is left in {out}", file=sys.stderr)
         raise
     news = _follow_class_list(graded_class)
-    results = _publish(graded_class, folder)
+    results = _publish(graded_class, folder, scores)
     shown_rows = {graded.name for graded in (batch.graded if folder.anew else graded_class)}
     table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
     print(*news, *table, *return_grades(out, results, scores, shown_rows if folder.anew else ()), sep="\n")
@@ -92,24 +89,6 @@ def _has_missing_trials(batch: Batch) -> bool:
 
 def _questions_about_students(graded_class: GradedClass) -> list[str]:
     return [graded_class.question_about_list] if graded_class.question_about_list else graded_class.matches.questions
-
-
-def prepare_regrade(stored: Submission, read: NameReader, roster: Roster | None, file: str | None) -> Submission:
-    """Examine a submission's files as they are now, and apply `--file`. Raises GradingError."""
-    s = examine_again(stored, read)
-    if s is not None:
-        if s.receipt is None or s.receipt.problem:  # otherwise only `grade` can tell whether this export is the newest
-            s = with_receipt(s, read_receipts([s.path]).get(s.path, s.receipt))
-        s = by_todays_rules(s)
-    elif file:
-        s = stored
-    else:
-        raise GradingError(f"{whole_path(str(stored.path))} is gone: name the file of {stored.name} with --file")
-    if roster:
-        s = marked_if_newer(s, stored, roster)
-    if file:
-        s = with_file(replace(s, student=stored.student, id=stored.id), file, read)
-    return s.deciding(removed=False)
 
 
 def with_solution_outlines(grading: Grading, out: Path) -> tuple[Grading, list[str]]:
@@ -160,7 +139,7 @@ def return_class(
     answered = [] if is_current else [s.name for s in changed]
     about_list = [] if answered else _notes_on_class_list(graded_class)
     notes = [*graded_class.news, *about_list, *_follow_class_list(graded_class)]
-    print(*notes, *return_grades(out, _publish(graded_class, folder), scores, answered), sep="\n")
+    print(*notes, *return_grades(out, _publish(graded_class, folder, scores), scores, answered), sep="\n")
 
 
 def _results_of_first_release(out: Path, roster: Roster | None) -> ClassResults:
@@ -194,11 +173,21 @@ def _follow_class_list(graded_class: GradedClass) -> list[str]:
     return news
 
 
-def _publish(graded_class: GradedClass, folder: GradesFolder) -> ClassResults:
+def _publish(graded_class: GradedClass, folder: GradesFolder, before: WrittenScores | None) -> ClassResults:
+    out, grading, roster = folder.out, graded_class.grading, graded_class.roster
+    history = UploadHistory.open(out, before, roster, grading.assignment)
     grades = {g.name: g for g in publish(graded_class)}
-    submissions = {name: graded_class.submissions[name].submission for name in grades}
-    question = folder.export_order.question(folder.out)
-    return ClassResults(graded_class.grading, submissions, grades, graded_class.roster, graded_class.matches, question)
+    return ClassResults(
+        grading,
+        {name: graded_class.submissions[name].submission for name in grades},
+        grades,
+        roster,
+        graded_class.matches,
+        question_about_export=folder.export_order.question(out),
+        history=history,
+        removed=[s for s in folder.submissions.values() if s.decisions.removed],
+        changed_sources=folder.sources.changes(out),
+    )
 
 
 def _trust_class_list(graded_class: GradedClass) -> None:

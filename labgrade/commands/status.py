@@ -1,17 +1,23 @@
-"""The command `status`: the progress of a grading, read from its files at any time."""
+"""The command `status`: the progress of a grading and its corrections, read from its files at any time."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
+from labgrade.results.corrections import list_corrections
+from labgrade.results.hand_grades import UploadHistory
 from labgrade.running.progress import counts_in_words
 from labgrade.store import old_releases
 from labgrade.store.folder_lock import are_results_behind, is_locked
 from labgrade.store.graded_class import peek_at_class
-from labgrade.store.grades_folder import read_settings
+from labgrade.store.grades_folder import GradesFolder, read_settings, read_submissions
+from labgrade.store.kept_roster import load_roster
 from labgrade.store.trial_results import Graded
+from labgrade.students.matching import match
 from labgrade.worker.run_folder import Run
 from labrpc.harness.wording import counted
+from labrun.catalog.record import Piece
 from labrun.trials_table import table
 
 
@@ -42,7 +48,24 @@ def status(out: Path) -> list[str]:
         f"{counts_in_words(graded_class.counts(everybody))}; {finished} of {len(everybody)} submissions are done",
         *([] if running else notes_on_results(out)),
         *(["", *table(rows)] if len(rows) > 1 else []),
+        *_corrections(out, graded_class.pieces),
     ]
+
+
+def _corrections(out: Path, pieces: Sequence[Piece]) -> list[str]:
+    """The table of corrections, and the files whose changes are not applied."""
+    out = out.absolute()
+    submissions, roster = read_submissions(out).values(), load_roster(out)
+    matches = match([s for s in submissions if not s.decisions.removed], roster)
+    kept_grades = UploadHistory.read(out).kept.values()
+    lines = []
+    if corrections := list_corrections(out, submissions, roster, matches, pieces, kept_grades):
+        lines += ["", "corrections, each with the command that undoes it:"]
+    for student, counts, undo in corrections:
+        lines += [f"  {student}: {counts}", f"      {undo}"]
+    if changes := GradesFolder(out).sources.changes(out):
+        lines += ["", *changes]
+    return lines
 
 
 def _current_trial(graded: Graded) -> str:

@@ -56,6 +56,7 @@ class Platform:
     keeps_full_names = False  # whether a file's name spells the student's name as people do
     lists_status = False  # whether its class list describes each student's last attempt
     lists_groups = False  # whether its class list has the groups in which students hand in
+    rounds_grades = False  # whether its class list may show a grade with fewer decimals than were uploaded
     user_column = "canvasuserid"  # the title of a class list's column with Canvas's numbers, in the form of `letters`
     list_name = "class list"  # the platform's term
     place_of_maximum = "a column Max points"  # where the class list has the assignment's maximum

@@ -31,7 +31,7 @@ COLUMNS = ("Identifier", "Full name", "Grade", "Last modified (grade)")
 
 class Moodle(Platform):
     name, title = "moodle", "Moodle"
-    exports_folders = numbers_groups = keeps_full_names = lists_status = lists_groups = True
+    exports_folders = numbers_groups = keeps_full_names = lists_status = lists_groups = rounds_grades = True
     list_name = "grading worksheet"
     place_of_maximum = 'the column "Maximum grade"'
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Hashable, Mapping
+from collections.abc import Collection, Hashable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -51,8 +51,11 @@ def read_scores(out: Path, roster: Roster | None) -> WrittenScores | None:
     return WrittenScores(of_submissions, of_students, paths)
 
 
-def describe_changes(before: WrittenScores | None, now: WrittenScores | None) -> list[str]:
-    """A line for each change: of students if both sides are from one kind of class list, or else of submissions."""
+def describe_changes(before: WrittenScores | None, now: WrittenScores | None, kept: Collection[str] = ()) -> list[str]:
+    """A line for each change: of students if both sides are from one kind of class list, or else of submissions.
+
+    `kept` are the labels of the students who keep a grade that was entered by hand. They have lost no score.
+    """
     if before is None or now is None:
         return []
     old, new = before.of_students, now.of_students
@@ -60,7 +63,7 @@ def describe_changes(before: WrittenScores | None, now: WrittenScores | None) ->
         by_path = {path: name for name, path in now.paths.items()}  # the first release chose other names
         renamed = {name: by_path.get(path, name) for name, path in before.paths.items() if name not in now.paths}
         old, new = {renamed.get(name, name): x for name, x in before.of_submissions.items()}, now.of_submissions
-    return _differences(old, new)
+    return _differences({key: entry for key, entry in old.items() if entry.label not in kept}, new)
 
 
 def with_new_scores(before: WrittenScores | None, now: WrittenScores | None) -> set[str]:

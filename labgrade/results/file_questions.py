@@ -7,11 +7,14 @@ also if the other file has come with a later download.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable
+from pathlib import Path
 
+from labgrade.submissions.export_names import group_files
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import listed, one_line
+from labrpc.harness.wording import listed, one_line, shown_path, whole_path
 from labrun.catalog.record import Piece
 
 
@@ -55,6 +58,33 @@ def question_after_trials(s: Submission, pieces: Iterable[Piece], out: str) -> s
     answer = f"Confirm with `accept {out} {s.name}`, or choose with `regrade {out} {s.name} --file FILE`"
     reason = "a later download has added files to its folder" if s.has_newer_rival else "it has lost points"
     return f"{reason}, and {doubts}. {answer}"
+
+
+def question_about_left_out(s: Submission, out: str) -> str:
+    """The question about files that would replace the graded ones, and may be older; "" if there are none."""
+    if not (s.left_out and s.left_out.why == "question"):
+        return ""
+    graded, other = (whole_path(shown_path(path)) for path in (s.path, Path(s.left_out.path)))
+    if Path(s.left_out.path) in s.paths:
+        doubt = f"{other} is an earlier version again. The student may have gone back, or a repair was overwritten"
+    elif s.left_out.is_original:
+        doubt = f"{other} is an earlier version. The student may have gone back, or the graded {graded} is a repair"
+    else:
+        doubt = f"{other} differs from the graded {graded}, and may not be newer. One of them may be a repair"
+    regrade = command_for_left_out(s, out)
+    answers = f"Confirm the result with `accept {out} {s.name}`, or grade that file with `{regrade}`"
+    return f"{s.name} keeps its result, but {doubt}. {answers}"
+
+
+def command_for_left_out(s: Submission, out: str) -> str:
+    """The command that grades the files which are left out. It ends with FILE if they must be downloaded again."""
+    assert s.left_out
+    path, command = Path(s.left_out.path), f"regrade {out} {s.name} --file"
+    if not path.exists() or (s.left_out.why == "repair" and path in s.paths):
+        return f"{command} FILE"
+    if path not in s.paths and len(group_files([path], s.read_name)[0]) > 1:
+        path = path.parent  # the download stands for all files of the student in it
+    return f"{command} {whole_path(shlex.quote(shown_path(path)))}"
 
 
 def _uploaded_names(s: Submission, names: Iterable[str]) -> list[str]:

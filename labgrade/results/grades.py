@@ -26,7 +26,6 @@ from labgrade.platforms import platform_called
 from labgrade.results.file_questions import describe_doubt, doubtful_work, question_after_trials, question_before_trials
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.outdated_results import CHANGED
-from labgrade.store.resubmissions import before_repair
 from labgrade.store.trial_results import Graded
 from labgrade.students.lateness import why_lateness_is_open
 from labgrade.students.open_questions import open_question
@@ -234,9 +233,6 @@ def why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     if graded.outdated == CHANGED and s.is_from_staff:
         command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
         return f"{whole_path(shown_path(s.path))} has changed since you chose it. Name the right file with `{command}`"
-    if graded.outdated == CHANGED and before_repair(s, graded_class.out):
-        command = f"regrade {shlex.quote(out)} {s.name}"
-        return f"{whole_path(shown_path(s.path))} has changed again. If that undid a repair, repeat it. Run `{command}`"
     if graded.outdated:
         return f"{graded.outdated} since it was graded. Run `grade` again"
     if question := graded_class.question_about_list or open_question(s, graded_class.matches, shlex.quote(out)):

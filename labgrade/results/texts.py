@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
+from labgrade.results.corrections import Correction
 from labgrade.results.grades import (
     Failure,
     Grade,
@@ -207,6 +208,8 @@ class Agenda:
     similar: Sequence[Sequence[str]] = ()
     from_partners: Sequence[str] = ()  # scores that students get because of their group
     settled: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by submission: remarks about chosen files
+    corrections: Sequence[Correction] = ()
+    changed_sources: Sequence[str] = ()  # a policy or a class list whose file has changed
 
     def remarks_on(self, g: Grade) -> list[str]:
         """The remarks that a person should read, such as warnings."""

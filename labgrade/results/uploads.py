@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -13,9 +13,11 @@ from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import Platform
 from labgrade.results import gradebooks
 from labgrade.results.changes import WrittenScores, describe_changes, read_scores, with_new_scores
+from labgrade.results.corrections import list_corrections
 from labgrade.results.feedback_files import write_feedback
-from labgrade.results.file_questions import question_after_trials
+from labgrade.results.file_questions import question_about_left_out, question_after_trials
 from labgrade.results.grades import Grade, has_score, is_finished, is_of_test_student, pieces_in_question
+from labgrade.results.hand_grades import KeptGrade, UploadHistory
 from labgrade.results.pages import write_pages
 from labgrade.results.texts import Agenda, agenda_lines, missing_submissions, scores_from_partners, ungraded_submissions
 from labgrade.store.folder_lock import mark_results_written
@@ -42,6 +44,13 @@ class ClassResults:
     roster: Roster | None
     matches: Matches
     question_about_export: str = ""
+    history: UploadHistory | None = None  # None in a folder of the first release, which can keep no decision
+    removed: Sequence[Submission] = ()
+    changed_sources: Sequence[str] = ()  # labgrade.store.sources
+
+    @property
+    def kept_grades(self) -> list[KeptGrade]:
+        return list(self.history.kept.values()) if self.history else []
 
     @property
     def final(self) -> list[Grade]:
@@ -76,6 +85,7 @@ def return_grades(
     with disk_errors(out):
         existing = [file for file in optional if file.exists()]
         uploads, by_hand = _write_scores(out, results)
+        submissions = [*results.submissions.values(), *results.removed]
         agenda = Agenda(
             questions=[*matches.questions, *_questions(out, results), *by_hand],
             to_contact=ungraded_submissions(grades, matches),
@@ -83,6 +93,8 @@ def return_grades(
             similar=[group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1],
             from_partners=scores_from_partners([g.name for g in grades if has_score(g)], matches),
             settled={g.name: (*results.submissions[g.name].doubts, *g.choices) for g in grades if not g.reason},
+            corrections=list_corrections(out, submissions, results.roster, matches, pieces, results.kept_grades),
+            changed_sources=results.changed_sources,
         )
         if question := question_about_list(results.roster, out, results.grading):
             agenda = replace(agenda, questions=[f"no submission has a score yet: {question}"], missing=[])
@@ -90,13 +102,9 @@ def return_grades(
         uploads += _write_feedback(out, results)
         uploads[:0] = [_why_deleted(file, results) for file in existing if not file.exists()]
         mark_results_written(out)
-    if len(about_files := _questions_about_files(out, results)) > 1:
-        command = f"accept {shlex.quote(str(out))} --all"
-        uploads.insert(0, f"`{command}` confirms the graded files of all {len(about_files)} submissions in question")
-    if agenda.questions:
-        uploads.insert(0, f"answer {counted(len(agenda.questions), 'question')} above before you upload")
+    uploads[:0] = _before_uploading(out, results, agenda)
     now = read_scores(out, results.roster)
-    changes = [f"  {line}" for line in describe_changes(before, now)]
+    changes = [f"  {line}" for line in describe_changes(before, now, {kept.student for kept in results.kept_grades})]
     if answered:
         students = with_new_scores(before, now)
         grades = [g for g in grades if g.name in answered or any(x.label in students for x in matches.partners(g.name))]
@@ -107,6 +115,20 @@ def return_grades(
     elif answered:
         lines += ["", "no score has changed"]
     return [*lines, "", *uploads]
+
+
+def _before_uploading(out: Path, results: ClassResults, agenda: Agenda) -> Iterator[str]:
+    """Yield the lines that stand before the advice to upload."""
+    folder = shlex.quote(str(out))
+    if agenda.questions:
+        yield f"answer {counted(len(agenda.questions), 'question')} above before you upload"
+    with_rivals = {name for name, s in results.submissions.items() if question_about_left_out(s, folder)}
+    if len(about_files := with_rivals.union(_questions_about_files(out, results))) > 1:
+        yield f"`accept {folder} --all` confirms the graded files of all {len(about_files)} submissions in question"
+    yield from agenda.changed_sources
+    if agenda.corrections:
+        corrections = counted(len(agenda.corrections), "correction")
+        yield f"the scores rest on {corrections}: see index.html, or run `status {folder}`"
 
 
 def _agenda_about(grades: list[Grade], agenda: Agenda, matches: Matches) -> Agenda:
@@ -141,6 +163,11 @@ def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str
         by_hand.append(
             f"{listed(duplicates)} cannot be uploaded, because the same number occurs twice: `remove` the older one"
         )
+    kept = {kept.submission for kept in results.kept_grades}
+    grades = [grade for grade in grades if grade.name not in kept]
+    if results.history:
+        results.history.offer_by_submission(g for g in scores.values() if g.name not in kept)
+        results.history.store(out)
     for platform in PLATFORMS:
         platform_grades = [grade for grade in grades if grade.platform == platform.name]
         file = own_file(out, PLATFORM_CSV[platform])
@@ -178,10 +205,16 @@ def _write_for_class_list(
 ) -> tuple[list[str], list[str]]:
     column, file = ScoreColumn(roster, results.grading.assignment), own_file(out, SCORES)
     cells, by_hand = gradebooks.scores_of_students(roster, column, results.matches, scores)
+    if results.history:
+        cells = results.history.without_hand_grades(cells, column, results.matches, scores)
+        results.history.store(out)  # first, because a grade from an unknown upload would count as entered by hand
     gradebooks.write_scores(file, roster, column, cells)
-    excused = _notes_on_excused(roster, results.excused)
+    without_row = [
+        *_notes_on_kept_grades(out, roster, results.kept_grades),
+        *_notes_on_excused(roster, results.excused),
+    ]
     if not cells:
-        return [f"no student has a score in {file}", *excused], by_hand
+        return [f"no student has a score in {file}", *without_row], by_hand
     what = f"the scores of {counted(len({student.who for student in cells}), 'student')} in {column.title!r}"
     scales = {(g.max_score, g.max_in_class_list) for g in scores.values() if g.max_in_class_list}
     what += "".join(f", scaled from {old:g} to {new:g} points" for old, new in sorted(scales) if old != new)
@@ -198,22 +231,32 @@ def _write_for_class_list(
             what += f" (for another maximum, add {platform.place_of_maximum} to the class list)"
     notes = [
         *_notes_on_replaced_grades(roster, column, cells),
-        *excused,
+        *without_row,
         *_notes_on_skipped_rows(platform, column, cells),
     ]
     return [f"upload {file}: {what}", *notes], by_hand
 
 
 def _notes_on_replaced_grades(roster: Roster, column: ScoreColumn, cells: Mapping[Student, str]) -> list[str]:
-    """List the grades of the class list that the upload changes. The staff may have entered them by hand."""
+    """List the grades of the class list that the upload changes. They come from earlier uploads, or were given up."""
     replaced = [
         f"  {student.label}: {one_line(old)} in the class list, {cell} in the upload"
         for student, cell in cells.items()
-        if (old := column.replaced_grade(student, cell))
+        if (old := column.grade(student)) and not column.has_one_of(student, [float(cell.replace(",", "."))])
     ]
     if not replaced:
         return []
-    return [f"it changes these grades of {roster.file}; to keep one, delete its row from {SCORES}:", *replaced]
+    return [f"the upload changes these grades of {roster.file}; to keep one, `remove` its submission:", *replaced]
+
+
+def _notes_on_kept_grades(out: Path, roster: Roster, kept_grades: Sequence[KeptGrade]) -> list[str]:
+    if not kept_grades:
+        return []
+    lines = [
+        f"  {kept.student}: {one_line(kept.grade)} stays, and the lab's score is {kept.cell}" for kept in kept_grades
+    ]
+    command = f"accept {shlex.quote(str(out))} NAME..."
+    return [f"no row for these grades of {roster.file}, which were entered by hand; `{command}` replaces them:", *lines]
 
 
 def _notes_on_skipped_rows(platform: Platform, column: ScoreColumn, cells: Mapping[Student, str]) -> list[str]:
@@ -278,6 +321,9 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     if unfinished:
         yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"
     yield from _questions_about_withheld_scores(results)
+    folder = shlex.quote(str(out))
+    yield from filter(None, (question_about_left_out(s, folder) for s in results.submissions.values()))
+    yield from (kept.question(folder) for kept in results.kept_grades if kept.is_in_question)
     for name, question in _questions_about_files(out, results).items():
         if not results.grades[name].withheld:
             yield f"{name} keeps the score from an earlier release, but {question}"
@@ -286,7 +332,7 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
         yield f"the files of {listed(names)} are gone, and their scores still count: `remove` any that should not"
     if results.grading.late_penalty:
         submissions = [results.submissions[name] for name, grade in results.grades.items() if not grade.withheld]
-        yield from questions_about_lateness(submissions, results.matches, shlex.quote(str(out)))
+        yield from questions_about_lateness(submissions, results.matches, folder)
     yield from questions_about_groups(results.submissions.values(), results.matches)
 
 

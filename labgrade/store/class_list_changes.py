@@ -13,7 +13,10 @@ from labgrade.submissions.submission import Submission, examine
 
 BACK = "{} counts again: it was removed while it was not handed in, and the class list says that it is now"
 # If a name is read anew
-KEPT = ("late", "known_timing", "is_newer_than_list", "packages", "own_tests", "replaced_by", "has_newer_rival")
+KEPT = (
+    *("late", "known_timing", "is_newer_than_list", "packages", "own_tests"),
+    *("replaced_by", "has_newer_rival", "left_out", "has_ignored_mark"),
+)
 
 
 def is_handed_in_now(s: Submission, roster: Roster | None) -> bool:

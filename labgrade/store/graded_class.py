@@ -111,6 +111,7 @@ def open_class(
         if roster:  # before the submissions, because an older list must not tell the lateness of newer files
             keep_roster(folder.out, roster)
         everybody = folder.renew(submissions, grading, roster)
+        folder.store_sources()
     by_name = {graded.name: graded for graded in sorted(everybody, key=lambda graded: graded.name)}
     return GradedClass(folder.out, grading, tests, by_name, roster, folder.news)
 

@@ -18,16 +18,16 @@ import json
 import os
 import random
 import shutil
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
-from labgrade.base.scratch import replace_file
+from labgrade.base.scratch import replace_file, update_file
 from labgrade.platforms import PLATFORMS
 from labgrade.sandbox.process import SandboxError
 from labgrade.store import old_releases
@@ -36,6 +36,7 @@ from labgrade.store.export_order import ExportOrder
 from labgrade.store.folder_lock import LOCK, holding_lock, mark_results_behind
 from labgrade.store.moved_course import follow_move
 from labgrade.store.outdated_results import changed_own_tests, changed_packages, compare_with_disk, describe_own_tests
+from labgrade.store.sources import Sources
 from labgrade.store.trial_results import Graded
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
@@ -49,7 +50,7 @@ from labrun.catalog import with_parts
 
 ROSTER, GROUPS, MEANINGS = "roster.csv", "groups.csv", "meanings.json"
 SCORES = "scores.csv"
-EXPORTS = "exports.json"
+EXPORTS, SOURCES, UPLOADS = "exports.json", "sources.json", "uploads.json"
 PLATFORM_CSV = {platform: f"{platform.name}.csv" for platform in PLATFORMS}
 FEEDBACK, FEEDBACK_ZIP = "feedback", "feedback.zip"
 RESERVED = (
@@ -59,15 +60,31 @@ RESERVED = (
     "index.html",
     "anonymous",
     LOCK,
-    *(ROSTER, GROUPS, MEANINGS, EXPORTS, SCORES, *PLATFORM_CSV.values(), FEEDBACK, FEEDBACK_ZIP),
+    *(ROSTER, GROUPS, MEANINGS, EXPORTS, SOURCES, UPLOADS, SCORES, *PLATFORM_CSV.values(), FEEDBACK, FEEDBACK_ZIP),
 )
 """The names of files and folders that no submission can have."""
+
+T = TypeVar("T")
 
 
 def own_file(out: Path, name: str) -> Path:
     """The path of one of the grader's files. It yields to a submission that an earlier release has given its name."""
     is_taken = any((out / name / file).exists() for file in ("submission.json", "results.json"))
     return out / (f"labgrade-{name}" if is_taken else name)
+
+
+def read_own_file(out: Path, name: str, cls: type[T]) -> T:
+    """Read a dataclass from one of the grader's files; without the file, return its default. Raises GradingError."""
+    file = own_file(out, name)
+    try:
+        return msgspec.convert(json.loads(file.read_bytes()), cls) if file.exists() else cls()
+    except ValueError:
+        raise GradingError(f"{file} is damaged: give another --out, or restore the file from a backup") from None
+
+
+def write_own_file(out: Path, name: str, value: Any) -> None:
+    """Write a dataclass for `read_own_file`. Raises OSError."""
+    update_file(own_file(out, name), json.dumps(asdict(value)).encode())
 
 
 @contextlib.contextmanager
@@ -130,10 +147,17 @@ def read_grading(out: Path) -> tuple[Grading, dict[str, str]]:
 
 def read_submissions(out: Path) -> dict[str, Submission]:
     """The submissions that have results, by name. One with a damaged description is left out, and so graded again."""
-    submissions = {s.name: s for s in _read_descriptions(out, out.glob("*/submission.json"))}
+    submissions = {}
+    lack_left_out = []
+    for s, keys in _read_descriptions(out, out.glob("*/submission.json")):
+        submissions[s.name] = s
+        if "left_out" not in keys:
+            lack_left_out.append(s.name)
     unseen = [s for s in submissions.values() if s.release and not s.stamp]  # no command of this release has read them
     if unseen:
         submissions |= {s.name: s for s in _with_unstored_facts(out, unseen)}
+    for name in lack_left_out:
+        submissions[name] = old_releases.with_left_out(submissions[name], read_earlier_attempts(out, name))
     return submissions
 
 
@@ -148,15 +172,22 @@ def _with_unstored_facts(out: Path, submissions: Iterable[Submission]) -> Iterat
         yield old_releases.with_replaced_attempts(completed, read_earlier_attempts(out, s.name))
 
 
-def read_earlier_attempts(out: Path, name: str) -> Iterator[Submission]:
-    """The submissions that have been graded under a name before the current one."""
-    return _read_descriptions(out, (out / name).glob("earlier-*/submission.json"))
+def read_earlier_attempts(out: Path, name: str) -> list[Submission]:
+    """The submissions that have been graded under a name before the current one, the oldest first."""
+    return [s for s, _ in _read_descriptions(out, (out / name).glob("earlier-*/submission.json"))]
 
 
-def _read_descriptions(out: Path, files: Iterable[Path]) -> Iterator[Submission]:
-    for file in sorted(files):
+def _read_descriptions(out: Path, files: Iterable[Path]) -> Iterator[tuple[Submission, Container[str]]]:
+    """Yield each submission with the keys that its file has."""
+    for file in sorted(files, key=_natural_order):
         with contextlib.suppress(msgspec.MsgspecError, TypeError, KeyError, AttributeError, ValueError):
-            yield _from_fields(out, json.loads(file.read_bytes()))
+            fields = json.loads(file.read_bytes())
+            yield _from_fields(out, fields), fields
+
+
+def _natural_order(file: Path) -> tuple[int, Path]:
+    """Sort earlier-10 after earlier-9, and submissions by their names."""
+    return len(file.parent.name) if file.parent.name.startswith("earlier-") else 0, file
 
 
 def _from_fields(out: Path, fields: dict[str, Any]) -> Submission:
@@ -166,6 +197,8 @@ def _from_fields(out: Path, fields: dict[str, Any]) -> Submission:
     moved = Path(os.path.abspath(out / from_out))
     if moved.exists():  # the course's folder may have been moved or copied as a whole
         files = [_moved_along(file, path, moved) for file in files]
+        if left_out := fields.get("left_out"):
+            left_out["path"] = str(_moved_along(Path(left_out["path"]), path, moved))
         path = moved
     return from_fields(path, tuple(files), fields)
 
@@ -198,6 +231,7 @@ class GradesFolder:
         self.out = out
         self.anew = False  # whether `renew` sets aside the results of unchanged submissions, too
         self.news: list[str] = []  # changes that a person should know about
+        self._unstored: dict[str, Submission] = {}
 
     @functools.cached_property
     def submissions(self) -> dict[str, Submission]:
@@ -207,16 +241,26 @@ class GradesFolder:
     @functools.cached_property
     def export_order(self) -> ExportOrder:
         """The order of Gradescope's exports. `store_settings` keeps its changes."""
-        file = own_file(self.out, EXPORTS)
-        try:
-            return msgspec.convert(json.loads(file.read_text()), ExportOrder) if file.exists() else ExportOrder()
-        except ValueError:
-            raise GradingError(f"{file} is damaged: give another --out, or restore the file from a backup") from None
+        return read_own_file(self.out, EXPORTS, ExportOrder)
+
+    @functools.cached_property
+    def sources(self) -> Sources:
+        """The files that commands have named. `store_sources` keeps their changes."""
+        return read_own_file(self.out, SOURCES, Sources)
+
+    def store_sources(self) -> None:
+        """Call this after the contents of the sources are stored. Raises OSError."""
+        if self.sources != Sources():
+            write_own_file(self.out, SOURCES, self.sources)
 
     def store(self, submission: Submission) -> None:
         """Write a submission's description. Raises OSError."""
         store_submission(self.out, submission)
         self.submissions[submission.name] = submission
+
+    def store_later(self, submission: Submission) -> None:
+        """Let `renew` store new facts about a submission whose files cannot be graded again."""
+        self._unstored[submission.name] = submission
 
     def store_settings(self, grading: Grading, tests: Mapping[str, str]) -> None:
         """Begin a grading, or go on with one. Raises GradingError if the folder has the results of another one."""
@@ -228,12 +272,14 @@ class GradesFolder:
         mark_results_behind(self.out)
         replace_file(file, json.dumps(settings, indent=1).encode())
         if self.export_order != ExportOrder():
-            replace_file(own_file(self.out, EXPORTS), json.dumps(asdict(self.export_order)).encode())
+            write_own_file(self.out, EXPORTS, self.export_order)
 
     def renew(self, submissions: Sequence[Submission], grading: Grading, roster: Roster | None) -> list[Graded]:
         """Store some submissions. Return them with their results, followed by the others that count."""
         settings = read_settings(self.out)
         own_tests = describe_own_tests(grading)
+        while self._unstored:
+            self.store(self._unstored.popitem()[1])
         not_graded_now = dict(self.submissions)
         everybody = []
         for s in submissions:

@@ -12,7 +12,7 @@ on. The missing trials run isolated, so they also confirm the others; further on
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -93,6 +93,17 @@ def with_replaced_attempts(s: Submission, earlier_attempts: Iterable[Submission]
     replaced = [attempt for attempt in earlier_attempts if _was_replaced_by_staff(attempt, s)]
     upload = s.upload or max((old.upload for old in replaced), default=0)
     return s.deciding(replaced_upload=upload, overruled=tuple(old.content for old in replaced))
+
+
+def with_left_out(s: Submission, earlier_attempts: Sequence[Submission]) -> Submission:
+    """Add the upload in whose place a chosen or repaired file counts. Before release 1.6, only the attempts tell it."""
+    replaced = [old for old in earlier_attempts if old.content in s.decisions.overruled and not old.has_same_files(s)]
+    if uploads := [old for old in replaced if not old.has_substitute]:
+        return replace(s, left_out=uploads[-1].as_left_out("choice"))
+    versions = [old for old in earlier_attempts if s.number and old.number == s.number]
+    if versions and not versions[0].has_same_files(s) and versions[0].release == s.release:
+        return replace(s, left_out=versions[0].as_left_out("repair"))
+    return s
 
 
 def with_first_judges(s: Submission, folder: Path, pieces_by_test: Mapping[str, Iterable[Piece]]) -> Submission:

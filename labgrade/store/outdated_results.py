@@ -25,7 +25,8 @@ DOCUMENTS = (".md", ".rst", ".html", ".pdf", ".png", ".jpg", ".svg")  # among th
 def compare_with_disk(s: Submission, read: NameReader) -> tuple[Submission, str]:
     """Return a stored submission, and what has changed in its files: "" if nothing has, or if they are gone.
 
-    The files are unpacked only if their stamp has changed. If they are the same, the result has the new stamp.
+    The files are unpacked only if their stamp has changed. If they are the same, the result has the new stamp. Files
+    that the grader has left out change nothing, even if they have overwritten the graded ones.
     """
     if read.was_misread(s):
         return s, "the class list has changed the reading of its file names"
@@ -35,6 +36,9 @@ def compare_with_disk(s: Submission, read: NameReader) -> tuple[Submission, str]
     if s.release and (s.reason or s.undecided):  # it has no score, and `grade` applies today's rules to it
         return s, ""
     now = with_old_choice(examine(s.name, files, s.decisions, s.piece), s)
+    if s.left_out and s.left_out.content == now.content != s.content and not s.is_from_staff:
+        is_new = s.left_out.why == "repair"  # a download has overwritten it
+        return replace(s, left_out=replace(s.left_out, path=str(s.path), why="question")) if is_new else s, ""
     if now.export_name.late != s.export_name.late or not now.has_same_solution(s):
         return s, CHANGED
     if s.release:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import math
 import re
+from collections.abc import Iterable
 
 from labgrade.base.errors import GradingError
 from labgrade.students.roster import Roster
@@ -13,7 +15,7 @@ from labgrade.students.student import Student
 
 
 class ScoreColumn:
-    """The column that is called `assignment`, or that --column names, or else the only one for scores, or a new one.
+    """The column that --column names, or that is called `assignment`, or else the only one for scores, or a new one.
 
     Raises GradingError if the scores could belong into several columns, or a platform's list has no column for them.
     """
@@ -27,13 +29,30 @@ class ScoreColumn:
     def is_excused(self, student: Student) -> bool:
         return self._roster.cell(student.row, self.index).upper() in ("EX", "EXCUSED", "N/A")
 
-    def replaced_grade(self, student: Student, cell: str) -> str:
-        """The grade in the class list that an upload of `cell` would change; "" if there is none."""
-        old = self._roster.cell(student.row, self.index)
-        with contextlib.suppress(ValueError):
-            if float(self._without_thousands(old).replace(",", ".")) == float(cell.replace(",", ".")):
-                return ""
-        return old if old.strip("-") else ""
+    def grade(self, student: Student) -> str:
+        """The grade that the class list has for a student; "" if it has none."""
+        cell = self._roster.cell(student.row, self.index)
+        return cell if cell.strip("-") else ""
+
+    def grades(self) -> dict[Student, str]:
+        """The grades of the students who have one."""
+        return {student: grade for student in self._roster.students if (grade := self.grade(student))}
+
+    def has_one_of(self, student: Student, points: Iterable[float]) -> bool:
+        """Whether a student's grade is one of these numbers, as far as the class list shows their decimals."""
+        try:
+            grade = float(self._without_thousands(self.grade(student)).replace(",", "."))
+        except ValueError:  # a letter, for example
+            return False
+        return any(abs(grade - number) <= self._rounding for number in points)
+
+    @functools.cached_property
+    def _rounding(self) -> float:
+        """The most by which a listed grade may differ from the uploaded one. Moodle rounds as the course has set."""
+        if not self._roster.platform.rounds_grades:
+            return 0.0
+        decimals = max((len("".join(re.split("[.,]", grade)[1:])) for grade in self.grades().values()), default=0)
+        return 0.501 * 0.1**decimals
 
     def is_locked(self, student: Student) -> bool:
         """Whether the platform's import will skip the student's score."""
@@ -88,10 +107,10 @@ def scaled(points: float, max_score: float, maximum: float) -> float:
 
 def _find_column(roster: Roster, assignment: str) -> int:
     titles = roster.titles
-    if assignment and assignment in titles:
+    explained = [c for c, title in enumerate(titles) if roster.meanings.columns.get(title_key(title)) == "grade"]
+    if assignment and assignment in titles and (not explained or titles.index(assignment) in explained):
         return titles.index(assignment)
     columns, choices = roster.platform.score_columns(roster, assignment)
-    explained = [c for c, title in enumerate(titles) if roster.meanings.columns.get(title_key(title)) == "grade"]
     columns = explained or columns
     if len(columns) > 1 or (not columns and roster.platform.needs_score_column(roster)):
         names = ", ".join(repr(titles[c]) for c in choices or range(len(titles)))

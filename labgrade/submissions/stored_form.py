@@ -14,7 +14,7 @@ from labgrade.platforms.common import Platform
 from labgrade.platforms.gradescope import Receipt
 from labgrade.submissions.decisions import Decisions
 from labgrade.submissions.find_solution import Work
-from labgrade.submissions.submission import DEFAULT_PIECE, Submission, Timing
+from labgrade.submissions.submission import DEFAULT_PIECE, LeftOut, Submission, Timing
 from labrun.catalog.own import own_piece
 
 DECISIONS = [field.name for field in dataclasses.fields(Decisions) if field.name != "late"]
@@ -42,6 +42,8 @@ def from_fields(path: Path, files: tuple[Path, ...], fields: dict[str, Any]) -> 
     facts["has_punctual_solution"] = facts.pop(PUNCTUAL, False)
     facts["receipt"] = msgspec.convert(facts.get("receipt"), Receipt | None)
     facts["known_timing"] = msgspec.convert(facts.get("known_timing"), Timing | None)
+    facts["left_out"] = msgspec.convert(facts.get("left_out"), LeftOut | None)
+    facts.pop("may_be_edited", None)  # a guess of release 1.5
     if "own_piece" in facts:
         facts["piece"] = dataclasses.replace(
             own_piece(*facts.pop("own_piece")), skeleton_code=facts.pop("skeleton_code", "")

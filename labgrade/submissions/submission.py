@@ -31,7 +31,7 @@ from labgrade.submissions.export_names import (
     readings,
     result_names,
 )
-from labgrade.submissions.file_stamps import have_original_times, stamp_of
+from labgrade.submissions.file_stamps import stamp_of
 from labgrade.submissions.find_solution import Work, describe_choice, find_work
 from labgrade.submissions.installed_packages import foreign_imports, packages_for
 from labgrade.submissions.last_attempt import Attempt, last_attempt, newest_upload, split_downloads
@@ -57,6 +57,17 @@ class Timing:
 
 
 @dataclass(frozen=True, slots=True)
+class LeftOut:
+    """Files of a student that the grader has seen, and in whose place other files count."""
+
+    path: str  # of the newest one
+    content: str  # as in Submission
+    why: Literal["repair", "choice", "question"]  # the graded files were edited, or chosen, or the grader asks
+    is_original: bool = True  # false if nothing tells whether these files or the graded ones are the student's upload
+    time: str = ""  # of their attempt, as in Timing
+
+
+@dataclass(frozen=True, slots=True)
 class Submission:
     """A submission, as it was handed in."""
 
@@ -79,7 +90,6 @@ class Submission:
     only_file: str = ""  # a digest of the copy's only file, whatever its name and folder; "" if there are several
     content: str = ""  # `only_file`, or else `digest`; of today's copy, even if an earlier release's copy is graded
     stamp: str = ""  # of its files on the disk (labgrade.submissions.file_stamps); earlier releases stored none
-    may_be_edited: bool = False  # whether a file lacked the time from a download's zip when it was first graded
     imports: tuple[str, ...] = ()  # the modules that it needs from installed packages
     packages: tuple[str, ...] | None = None  # installed ones that it imports; None if an earlier release examined it
     skipped: tuple[str, ...] = ()  # files that the copy lacks, or that could not be unpacked
@@ -102,6 +112,8 @@ class Submission:
     known_timing: Timing | None = None  # of these files, whatever later class lists say about later attempts
     is_newer_than_list: bool = False  # whether it came after the class list, which tells who was late
     has_newer_rival: bool = False  # whether another solution has come into its folder after the graded one
+    left_out: LeftOut | None = None  # usually the student's upload, after a correction (labgrade.store.resubmissions)
+    has_ignored_mark: bool = False  # whether a further download has marked the same upload as LATE
     replaced_by: str = ""  # a submission of the same student or team that was there when this one's file was gone
     decisions: Decisions = field(default_factory=Decisions)
 
@@ -136,6 +148,11 @@ class Submission:
         return max(self.export_name.upload, self.decisions.replaced_upload) if self.platform.numbers_uploads else 0
 
     @property
+    def number(self) -> object:
+        """The platform's number for these files. It is false for Moodle, and for files that people have named."""
+        return self.receipt.number if self.receipt else self.export_name.upload
+
+    @property
     def late_mark(self) -> tuple[int, bool]:
         """Canvas's number for the graded attempt, and whether it says LATE. A corrected file's name may not tell."""
         name, kept = self.export_name, self.decisions.late_mark
@@ -165,6 +182,11 @@ class Submission:
 
     def outlines_of(self, pieces: Iterable[Piece]) -> list[str]:
         return [*self.outlines, *(outline for work in self.work_on(pieces).values() for outline in work.outlines)]
+
+    def as_left_out(self, why: Literal["repair", "choice", "question"], *, is_original: bool = True) -> LeftOut:
+        """Describe these files for the submission that counts in their place."""
+        time = self.known_timing.time if self.known_timing else ""
+        return LeftOut(str(self.path), self.content, why, is_original, time)
 
     def read_name(self, text: str) -> ExportName:
         """Read a file's name as that of this student's export, or else as a plain name."""
@@ -250,7 +272,6 @@ def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions, piec
     """Copy the files of a submission. Return it with the facts found in the copy, or with a `reason`."""
     s = replace(unexamined(name, files), decisions=decisions, piece=piece)
     s = replace(s, stamp=stamp_of(s.paths))  # before the files are read, in case they change meanwhile
-    s = replace(s, may_be_edited=not have_original_times(s.paths))
     with scratch_folder() as scratch:
         copy = Copy(scratch, piece)
         try:

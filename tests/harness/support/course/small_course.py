@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 import csv
+import glob
+import html
 import json
 import os
+import re
+import shlex
 import zipfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +33,7 @@ class SmallCourse:
         monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A"})
         monkeypatch.chdir(folder)
         self._capsys = capsys
+        self.transcript: list[str] = []
         self.write("policy.toml", POLICY)
 
     def write(self, file: str, text: str, hours_ago: int = 0) -> None:
@@ -46,17 +52,34 @@ class SmallCourse:
         self._capsys.readouterr()
         returned = main(arguments)
         printed = "".join(self._capsys.readouterr())
+        self.transcript.append(f"$ {shlex.join(arguments)}\n{printed}")
         assert returned == status, printed
         return printed
 
     def grade(self, *options: str, files: str = "in/*") -> str:
-        paths = sorted(map(str, Path().glob(files)))
+        paths = sorted(str(path) for pattern in files.split() for path in Path().glob(pattern))
         return self.run("grade", *paths, "--out", "out", "--policy", "policy.toml", *options)
 
     def upload(self, file: str = "scores.csv", key: int = 0, score: int = -1) -> dict[str, str]:
         """The scores in a file to upload, by the cell in the column `key`."""
         _, *rows = csv.reader(Path("out", file).read_text().splitlines())
         return {row[key]: row[score] for row in rows if "Points Possible" not in row[0]}
+
+    def follow(self, command: str) -> str:
+        """Run a command that the grader has printed, as a shell would."""
+        words = shlex.split(command)
+        return self.run(*(path for word in words for path in (sorted(glob.glob(word)) if "*" in word else [word])))
+
+    def corrections(self) -> list[tuple[str, ...]]:
+        """The rows of the class page's table of corrections."""
+        table = Path("out/index.html").read_text().partition('<table id="corrections">')[2].partition("</table>")[0]
+        cells = [html.unescape(re.sub("<.*?>", "", cell)) for cell in re.findall("<td.*?>(.*?)</td>", table)]
+        return list(zip(cells[::3], cells[1::3], cells[2::3], strict=True))
+
+    def undo(self, student: str) -> str:
+        """Undo the only correction of a student."""
+        (command,) = [undo for name, _, undo in self.corrections() if name == student]
+        return self.follow(command)
 
     def grades(self) -> dict[str, Any]:
         return {g["name"]: g for g in json.loads(Path("out/grades.json").read_text())["submissions"]}
@@ -70,5 +93,9 @@ class SmallCourse:
 
 
 @pytest.fixture
-def course(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> SmallCourse:
-    return SmallCourse(tmp_path, monkeypatch, capsys)
+def course(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> Iterator[SmallCourse]:
+    made = SmallCourse(tmp_path, monkeypatch, capsys)
+    yield made
+    print(*made.transcript, sep="\n")  # pytest shows it if the test has failed

@@ -49,21 +49,30 @@ def test_column_chooses_among_several_assignments(canvas):
     assert canvas.upload() == {"Bos, Ada": "10"}
 
 
-@pytest.mark.parametrize(("grade", "is_listed"), [("7.25", True), ("0", True), ("10.00", False), ("-", False)])
-def test_advice_to_upload_lists_each_grade_that_would_change(canvas, grade, is_listed):
-    canvas.write("class.csv", GRADEBOOK.replace("abos,A,", f"abos,A,{grade}"))
-    line = f"Bos, Ada: {grade} in the class list, 10 in the upload"
-    assert (line in canvas.grade("--roster=class.csv")) == is_listed
+def test_column_option_overrides_the_policys_assignment(canvas):
+    canvas.write("policy.toml", Path("policy.toml").read_text() + 'assignment = "Quiz (48)"\n')
+    canvas.write("class.csv", GRADEBOOK.replace("(47)", "(47),Quiz (48)").replace(",10", ",10,50"))
+    canvas.grade("--roster=class.csv", "--column=Raft (47)=Score")
+    assert canvas.upload() == {"Bos, Ada": "10"}
 
 
-def test_download_that_overwrites_a_repair_causes_a_question(canvas):
+@pytest.mark.parametrize("file", [UPLOAD, "in/Ada Bos_11_assignsubmission_file/raft.py", "in/lab-abos/raft.py"])
+@pytest.mark.parametrize("has_old_times", [True, False])
+def test_earlier_version_at_the_same_path_causes_a_question(course, file, has_old_times):
+    """A download may have overwritten a repair, or the student may have gone back, as with `git revert`."""
+    course.write("class.csv", GRADEBOOK)
     for text in (FAILS, PASSES, FAILS):
-        canvas.write(UPLOAD, text)
-        printed = canvas.grade("--roster=class.csv")
-    assert "If that undid a repair" in printed
-    assert canvas.upload() == {}
-    canvas.run("regrade", "out", "abos")
-    assert canvas.upload() == {"Bos, Ada": "0"}
+        course.write(file, text)
+        if not has_old_times:
+            Path(file).touch()
+        printed = course.grade("--roster=class.csv")
+    assert "is an earlier version again" in printed
+    assert course.upload() == {"Bos, Ada": "10"}
+    course.run("accept", "out", "abos")
+    assert "questions" not in course.grade()
+    assert course.upload() == {"Bos, Ada": "10"}
+    course.undo("Bos, Ada")
+    assert (course.upload(), course.corrections()) == ({"Bos, Ada": "0"}, [])
 
 
 def test_replaced_upload_in_the_same_folder_gives_no_points_unasked(canvas):
@@ -114,28 +123,81 @@ def test_warning_of_the_labs_test_is_shown_and_costs_nothing(canvas):
     assert canvas.upload() == {"Bos, Ada": "10"}
 
 
-def test_repair_before_the_first_grading_lasts(canvas):
-    Path(UPLOAD).write_text(PASSES)
+@pytest.mark.parametrize("is_first_repaired", [True, False])
+def test_two_versions_of_one_upload_cause_a_question(canvas, is_first_repaired):
+    first, second = (PASSES, FAILS) if is_first_repaired else (FAILS, PASSES)
+    canvas.write(UPLOAD, first)
     canvas.grade("--roster=class.csv")
-    canvas.write(UPLOAD.replace("in/", "second/"), FAILS)
-    assert "looks like a repair" in canvas.grade(files="second/*")
+    canvas.write(other := UPLOAD.replace("in/", "second/"), second)
+    assert "One of them may be a repair" in canvas.grade(files="second/*")
+    assert canvas.upload() == {"Bos, Ada": "10" if is_first_repaired else "0"}
+    canvas.run(*(["accept", "out", "--all"] if is_first_repaired else ["regrade", "out", "abos", f"--file={other}"]))
+    assert "questions" not in canvas.grade(files="second/*")
+    assert canvas.upload() == {"Bos, Ada": "10"}
+    assert len(canvas.corrections()) == 1
+
+
+@pytest.mark.parametrize("download", ["", "in/*"])
+@pytest.mark.parametrize("is_graded", [True, False])
+def test_loose_file_counts_in_place_of_the_upload_until_a_new_one_comes(canvas, download, is_graded):
+    Path(UPLOAD).unlink()
+    canvas.write(late := UPLOAD.replace("_11", "_LATE_11"), FAILS)
+    if is_graded or not download:
+        canvas.grade("--roster=class.csv")
+    canvas.write("mail/abos.py", PASSES)
+    for _ in range(2):
+        printed = canvas.grade("--roster=class.csv", files=f"{download} mail/*")
+        assert "questions" not in printed
+        assert canvas.upload() == {"Bos, Ada": "5"}
+    assert canvas.corrections() == [
+        ("Bos, Ada", f"by the staff's choice, mail/abos.py, not {late}", f"regrade out bosada_11 --file {late}")
+    ]
+    canvas.grade()
+    assert canvas.upload() == {"Bos, Ada": "5"}
+    canvas.write("second/bosada_LATE_11_6001_raft-1.py", f"{FAILS}# new")
+    assert "other files have replaced it for bosada_11: mail/abos.py" in canvas.grade(files="second/* mail/*")
+    assert (canvas.upload(), canvas.corrections()) == ({"Bos, Ada": "0"}, [])
+
+
+def test_two_loose_files_for_one_upload_are_refused(canvas):
+    canvas.grade("--roster=class.csv")
+    canvas.write("abos.py", FAILS)
+    canvas.write("Ada Bos.py", f"{FAILS}# again")
+    assert "name only one" in canvas.run("grade", "abos.py", "Ada Bos.py", "--out=out", status=2)
+
+
+@pytest.mark.parametrize(
+    ("decision", "counts"),
+    [
+        (["return", "out", "--late=abos"], "late, by the staff's decision"),
+        (["remove", "out", "abos"], f"{UPLOAD} is removed"),
+        (["regrade", "out", "abos", "--file=sent.py"], f"by the staff's choice, sent.py, not {UPLOAD}"),
+    ],
+)
+def test_table_has_each_decision_with_the_command_that_undoes_it(canvas, decision, counts):
+    canvas.write("in/studenttest_99_5002_raft.py", FAILS)
+    canvas.write("sent.py", FAILS)
+    canvas.grade("--roster=class.csv")
+    assert canvas.corrections() == []
+    assert "the scores rest on 1 correction" in canvas.run(*decision)
+    ((student, text, undo),) = canvas.corrections()
+    assert (student, text) == ("Bos, Ada", counts)
+    assert f"  {student}: {text}\n      {undo}\n" in canvas.run("status", "out")
+    canvas.undo(student)
     assert canvas.upload() == {"Bos, Ada": "10"}
 
 
-def test_repair_in_a_second_download_counts(canvas):
-    for folder, text in (("in", FAILS), ("second", PASSES)):
-        canvas.write(file := UPLOAD.replace("in/", f"{folder}/"), "")
-        Path(file).write_text(text)
-        canvas.grade("--roster=class.csv", files=file)
-    assert canvas.upload() == {"Bos, Ada": "10"}
-
-
-def test_repair_on_moodle_is_not_overwritten_unasked(course):
-    file = "in/Ada Bos_11_assignsubmission_file/raft.py"
-    course.write("class.csv", "Name,Due,Submitted\nAda Bos,2026-12-20,2026-12-19\n")
-    course.write(file, FAILS)
-    course.grade("--roster=class.csv")
-    Path(file).write_text(PASSES)
-    course.grade()
-    course.write(file, FAILS)
-    assert "If that undid a repair" in course.grade()
+def test_table_has_assignments_and_choices_among_files(canvas):
+    canvas.write("class.csv", f'{GRADEBOOK}"Chen, Wei",12,wchen,A,\n')
+    canvas.write("in/unknown/raft.py", FAILS)
+    canvas.write("in/unknown/final.py", PASSES)
+    canvas.grade("--roster=class.csv")
+    canvas.run("assign", "out", "unknown", "wchen")
+    canvas.run("accept", "out", "unknown")
+    assert [row[1:] for row in canvas.corrections()] == [
+        (
+            "by the staff's choice, raft.py is graded as the Raft; left out: final.py",
+            "regrade out unknown --file final.py",
+        ),
+        ("in/unknown, which the staff has assigned to wchen", "assign out unknown STUDENT"),
+    ]

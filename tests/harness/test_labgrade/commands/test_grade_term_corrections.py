@@ -1,11 +1,16 @@
 """A generated term of ordinary downloads and corrections: after each command, every student has the true score.
 
-Unlike in test_grade_term.py, no command fails and no layout is unclear, so the grader may withhold nothing.
+Unlike in test_grade_term.py, no command fails and no layout is unclear, so the grader may withhold nothing. It may ask
+only about the few students who give it a reason, and the staff answers with the printed commands.
+
+For a longer search, set TERMS to the number of terms on each platform.
 """
 
 import itertools
 import os
 import random
+import re
+import shlex
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta, timezone
 from pathlib import Path
@@ -18,9 +23,11 @@ from support.course.small_course import course as course
 from support.course.term_model import ALL_POINTS, TESTS, raft
 
 STUDENTS = {"abos": "Ada Bos", "abos2": "Al Bosman", "cfox": "Cy Fox", "droe": "Dan Roe"}  # by login
+LOGINS = {name: login for login, name in STUDENTS.items()}
 ZONE = timezone(timedelta(hours=-5))
 DUE = datetime(2020, 12, 20, 0, 30, tzinfo=ZONE)  # 12:30 AM
 EXTENSION = DUE + timedelta(days=9, hours=12)
+MIXED = 0.5  # if only some downloads lose their times, a new file may look older than the graded one
 SPELLINGS = [
     "%Y-%m-%d %H:%M %z",
     "%Y-%m-%dT%H:%M:%S%z",
@@ -36,10 +43,17 @@ class Attempt:
     time: datetime
     points: int
     students: frozenset[str]
+    comment: str  # makes its file unique, unless the student has gone back to an earlier version
+
+    @property
+    def text(self):
+        return raft(self.points, self.comment)
 
 
 class Term:
     """The platform, and the attempts that should count. A subclass writes the downloads and the class list."""
+
+    has_uploads = True
 
     def __init__(self, course, rng):
         self.course = course
@@ -53,37 +67,82 @@ class Term:
         self.history = []  # the same for all downloads, also for overwritten ones
         self.latest = ""
         self.corrections = {}  # by the number of an active attempt: the attempt that counts in its place
+        self.may_cause_questions = set()  # students with a repair or a return to an earlier version
+        self.lost_times = rng.choice([0, 0, MIXED, 1])  # the share of downloads that are copied without their times
+        self.penalty = self.penalty_in_file = 0.5
+        self.gradebook = {}  # the grades on the platform, by student
+        self.hand_grades = {}  # for each student who has one: the lab's score when it was entered
+        self.mails = []  # loose files that stay on the command line
+        self.printed = ""  # by the last command
 
     def run(self):
+        self.write_policy()
         for student in list(STUDENTS)[1:]:
             self.hand_in(student)
-        self.download()
-        staff = [self.grade_old_download, self.grade_sent_file, self.choose_earlier_attempt, self.repair]
+        self.download("--policy=policy.toml")
+        staff = [self.grade_old_download, self.grade_sent_file, self.grade_loose_file, self.choose_earlier_attempt]
+        staff += [self.repair, self.undo, self.edit_policy, self.enter_grade, self.give_up_grade]
         for _ in range(4):
-            self.rng.choice(staff)()
-            self.check()
+            for action in self.rng.sample(staff, 2):
+                action()
+                self.check()
+            self.gradebook |= {LOGINS[name]: score for name, score in self.course.upload().items()}
             for student in self.rng.sample(list(STUDENTS), self.rng.randint(1, 2)):
                 self.rng.choice(self.actions())(student)
             self.download()
             self.check()
 
+    def counting(self, student):
+        return self.corrections.get(self.active[student].number, self.active[student])
+
+    def score(self, student, attempt=None):
+        attempt = attempt or self.counting(student)
+        return attempt.points * (1 - self.penalty * self.is_late(attempt.time, self.active[student].students))
+
     def check(self):
-        expected = {}
-        for student, active in self.active.items():
-            attempt = self.corrections.get(active.number, active)
-            expected[STUDENTS[student]] = attempt.points / (2 if self.is_late(attempt.time, active.students) else 1)
+        self.answer_questions()
+        expected = {
+            STUDENTS[student]: self.score(student) for student in self.active if student not in self.hand_grades
+        }
         assert {name: float(score) for name, score in self.course.upload().items()} == expected
+        assert ("policy.toml has changed" in self.printed) == (self.penalty != self.penalty_in_file)
+        explained = "\n".join(student for student, _, _ in self.course.corrections())
+        for student, active in self.active.items():
+            if student in self.hand_grades or (self.has_uploads and self.score(student) != self.score(student, active)):
+                assert STUDENTS[student] in explained
+            has_changed = self.hand_grades.get(student, self.score(student)) != self.score(student)
+            assert (f"{STUDENTS[student]} keeps the grade" in self.printed) == has_changed
+
+    def answer_questions(self):
+        while found := re.search(r"(\S+) keeps its result, .*`(accept .*)`, .*`(regrade .*)`", self.printed):
+            name, accept, regrade = found.groups()
+            student = LOGINS[self.course.grades()[name]["names"].split(", ")[0]]
+            assert self.active[student].students & self.may_cause_questions or self.lost_times == MIXED
+            other = Path(shlex.split(regrade)[-1])
+            text = (other / "raft.py" if other.is_dir() else other).read_text()
+            self.printed = self.course.follow(regrade if text == self.counting(student).text else accept)
 
     # -- the students
 
     def actions(self):
-        return [self.hand_in, self.hand_in, self.extend]
+        return [self.hand_in, self.hand_in, self.extend, self.go_back]
 
-    def hand_in(self, student):
+    def hand_in(self, student, like=None):
         self.now += timedelta(hours=self.rng.randint(1, 5))
         group = self.active[student].students if student in self.active else frozenset([student])
-        self.attempts.append(Attempt(next(self.numbers), self.now, self.rng.randint(0, ALL_POINTS), group))
+        number = next(self.numbers)
+        points, comment = (like.points, like.comment) if like else (self.rng.randint(0, ALL_POINTS), str(number))
+        self.attempts.append(Attempt(number, self.now, points, group, comment))
         self.active |= dict.fromkeys(sorted(group), self.attempts[-1])
+
+    def go_back(self, student):
+        """Hand in an earlier version again. The files of the last download would be nothing new to the grader."""
+        graded = self.downloads[self.latest].get(student)
+        if graded is None or graded.number in self.corrections or self.lost_times == MIXED:
+            return
+        if earlier := [x for x in self.attempts if student in x.students and x.text != graded.text]:
+            self.hand_in(student, like=self.rng.choice(earlier))
+            self.may_cause_questions |= self.active[student].students
 
     def extend(self, student):
         """A student who needed a correction is the likeliest one to get an extension."""
@@ -95,18 +154,28 @@ class Term:
 
     # -- the staff
 
-    def download(self):
+    def command(self, *arguments, status=0):
+        printed = self.course.run(*arguments, status=status)
+        if status == 0:
+            self.printed = printed
+
+    def grade(self, folder, *more):
+        self.command("grade", *sorted(map(str, Path(folder).iterdir())), *more, "--out=out")
+
+    def download(self, *options):
         self.now += timedelta(minutes=10)
         self.latest = self.next_folder()
         self.downloads[self.latest] = dict(self.active)
+        self.keeps_times = self.rng.random() >= self.lost_times
         numbers = {attempt.number for attempt in self.active.values()}
         self.corrections = {number: x for number, x in self.corrections.items() if number in numbers}
         for attempt in self.active.values():
-            self.unpack(self.file_of(attempt), raft(attempt.points, attempt.number), attempt.time)
+            self.unpack(self.file_of(attempt), attempt.text, attempt.time)
         self.write_lists()
-        if "nothing tells" in self.course.grade("--roster=class.csv", files=f"{self.latest}/*"):
-            assert self.active in self.history, "only an export that equals a replaced one may cause a question"
-            self.course.grade("--newest", files=f"{self.latest}/*")
+        self.grade(self.latest, *self.mails, "--roster=class.csv", *options)
+        if "nothing tells" in self.printed:
+            assert self.active in self.history or self.lost_times, "this export is newer than all others"
+            self.grade(self.latest, "--newest")
         self.history.append(dict(self.active))
 
     def next_folder(self):
@@ -114,19 +183,31 @@ class Term:
 
     def unpack(self, name, text, time):
         self.course.write(f"{self.latest}/{name}", text)
-        os.utime(f"{self.latest}/{name}", (time.timestamp(),) * 2)
+        os.utime(f"{self.latest}/{name}", (time.timestamp(),) * 2 if self.keeps_times else None)
 
     def grade_old_download(self):
-        self.course.grade(files=f"{self.rng.choice(list(self.downloads))}/*")
+        self.grade(self.rng.choice(list(self.downloads)))
 
     def grade_sent_file(self):
         student = self.rng.choice(list(STUDENTS))
+        if self.has_uploads:
+            file = self.write_mail(student, "sent.py")
+            self.command("regrade", "out", student, f"--file={file}", status=0 if student in self.active else 2)
+
+    def grade_loose_file(self):
+        student = self.rng.choice(list(self.active))
+        if self.has_uploads:
+            file = self.write_mail(student, f"{student}.py")
+            self.command("grade", file, "--out=out")
+            self.mails += [file] * (self.rng.random() < 0.5)
+
+    def write_mail(self, student, name):
         points = self.rng.randint(0, ALL_POINTS)
-        file = f"mail/{next(self.numbers)}/sent.py"
+        file = f"mail/{next(self.numbers)}/{name}"
         self.course.write(file, raft(points, file))
-        self.course.run("regrade", "out", student, f"--file={file}", status=0 if student in self.active else 2)
         if active := self.active.get(student):
-            self.corrections[active.number] = replace(self.corrections.get(active.number, active), points=points)
+            self.corrections[active.number] = replace(self.counting(student), points=points, comment=file)
+        return file
 
     def choose_earlier_attempt(self):
         for folder, attempts in self.downloads.items():
@@ -134,17 +215,53 @@ class Term:
                 active = self.active[student]
                 if old.number < active.number and old.students == active.students and old.time <= DUE:
                     file = Path(folder, self.file_of(old))
-                    if file.read_text() == raft(old.points, old.number):
-                        self.course.run("regrade", "out", student, f"--file={Path(*file.parts[:2])}")
+                    if file.read_text() == old.text != active.text:
+                        self.command("regrade", "out", student, f"--file={Path(*file.parts[:2])}")
                         self.corrections[active.number] = old
                         return
 
     def repair(self):
         attempt = self.rng.choice(list(self.active.values()))
         if attempt.number not in self.corrections:
-            Path(self.latest, self.file_of(attempt)).write_text(raft(ALL_POINTS, f"repaired {next(self.numbers)}"))
-            self.course.grade(files=f"{self.latest}/*")
-            self.corrections[attempt.number] = replace(attempt, points=ALL_POINTS)
+            repaired = replace(attempt, points=ALL_POINTS, comment=f"repaired {next(self.numbers)}")
+            Path(self.latest, self.file_of(attempt)).write_text(repaired.text)
+            self.grade(self.latest)
+            self.corrections[attempt.number] = repaired
+            self.may_cause_questions |= attempt.students
+
+    def undo(self):
+        for names, _, command in self.course.corrections():
+            number = self.active[LOGINS[names.split(", ")[0]]].number
+            if number in self.corrections and command.startswith("regrade") and not command.endswith("FILE"):
+                self.printed = self.course.follow(command)
+                del self.corrections[number]
+                return
+
+    def write_policy(self):
+        points = ", ".join(f"{test} = {points}" for test, points in TESTS.items())
+        self.course.write("policy.toml", f"{POLICY.replace('0.5', str(self.penalty_in_file))}points = {{{points}}}\n")
+
+    def edit_policy(self):
+        self.penalty_in_file = self.rng.choice([0.25, 0.5, 0.75])
+        self.write_policy()
+        self.command("return", "out")
+        if self.rng.random() < 0.5 and (found := re.search("Apply the change with `(.*)`", self.printed)):
+            self.printed = self.course.follow(found[1])
+            self.penalty = self.penalty_in_file
+
+    def enter_grade(self):
+        student = self.rng.choice(list(self.active))
+        self.gradebook[student] = f"{self.rng.randrange(ALL_POINTS)}.{next(self.numbers)}1"  # no score of the lab
+        self.hand_grades[student] = self.score(student)
+        self.write_list()
+        self.command("return", "out", "--roster=class.csv")
+
+    def give_up_grade(self):
+        if self.hand_grades:
+            self.command("accept", "out", self.hand_grades.popitem()[0])
+
+    def write_lists(self):
+        self.write_list()
 
 
 def user_of(student):
@@ -158,8 +275,8 @@ class Canvas(Term):
         late = "_LATE" if self.is_late(attempt.time, attempt.students) else ""
         return f"{last}{first}{late}_{user_of(student)}_{attempt.number}_raft.py"
 
-    def write_lists(self):
-        rows = [f"{name},{user_of(student)},{student},A," for student, name in STUDENTS.items()]
+    def write_list(self):
+        rows = [f"{name},{user_of(x)},{x},A,{self.gradebook.get(x, '')}" for x, name in STUDENTS.items()]
         head = ["Student,ID,SIS Login ID,Section,Raft (47)", f"Points Possible,,,,{ALL_POINTS}"]
         self.course.write("class.csv", "\n".join([*head, *rows]))
 
@@ -167,13 +284,14 @@ class Canvas(Term):
 class WithDates(Term):
     """The class list has the deadlines, and for Moodle's files also the times of the attempts."""
 
-    def write_lists(self):
+    def write_list(self):
         spelling = self.rng.choice(SPELLINGS)
-        rows = ["Name,ID,Due,Extension,Submitted"]
+        rows = ["Name,ID,Due,Extension,Submitted,Score"]
         for student, name in STUDENTS.items():
             extension = f"{EXTENSION:{spelling}}" if student in self.extended else ""
             time = f"{self.active[student].time.astimezone(UTC):%Y-%m-%d %H:%M UTC}" if student in self.active else ""
-            rows.append(f'{name},{student},"{DUE:{spelling}}","{extension}",{time}')
+            grade = self.gradebook.get(student, "")
+            rows.append(f'{name},{student},"{DUE:{spelling}}","{extension}",{time},{grade}')
         self.course.write("class.csv", "\n".join(rows))
 
 
@@ -181,6 +299,22 @@ class Moodle(WithDates):
     def file_of(self, attempt):
         (student,) = attempt.students
         return f"{STUDENTS[student]}_{user_of(student)}_assignsubmission_file/raft.py"
+
+
+class Classroom(WithDates):
+    """Each download pulls the students' repositories. A repair would be a commit, like the student's own."""
+
+    has_uploads = False
+
+    def file_of(self, attempt):
+        (student,) = attempt.students
+        return f"lab-{student}/raft.py"
+
+    def next_folder(self):
+        return "repositories"
+
+    def repair(self):
+        pass
 
 
 class Gradescope(WithDates):
@@ -217,14 +351,12 @@ class Gradescope(WithDates):
         self.unpack("submission_metadata.yml", "\n".join(lines), self.now)
 
 
-TERMS = int(os.environ.get("TERMS", 25))
+TERMS = int(os.environ.get("TERMS", 12))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(TERMS))
-@pytest.mark.parametrize("platform", [Canvas, Moodle, Gradescope])
+@pytest.mark.parametrize("platform", [Canvas, Moodle, Classroom, Gradescope])
 def test_every_student_has_the_true_score(course, monkeypatch, platform, seed):
     monkeypatch.setattr(batch, "collect", lambda grading: dict.fromkeys(TESTS, "2A"))
-    points = ", ".join(f"{test} = {points}" for test, points in TESTS.items())
-    course.write("policy.toml", f"{POLICY}points = {{{points}}}\n")
     platform(course, random.Random(seed)).run()

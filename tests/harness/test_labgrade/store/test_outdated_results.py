@@ -87,10 +87,12 @@ def test_ignored_late_mark_is_named(course: SmallCourse, is_corrected: bool) -> 
         course.run("regrade", "out", "ada", "--file=mail/sent.py")
     course.write("other/bosada_LATE_12_9001_raft.py", PASSES)
     printed = course.grade(files="other/*")
-    assert "LATE is ignored, because the same upload was graded without it: bosada_12" in printed
+    course.grade(files="other/*")
+    _, counts, undo = course.corrections()[-1]
+    assert counts.startswith("on time, although a download says LATE")
     assert "a later attempt" not in printed
     assert course.upload() == {"Ada Bos": "10"}
-    course.run("return", "out", "--late", "ada")
+    course.follow(undo)
     assert course.upload() == {"Ada Bos": "5"}
 
 
@@ -181,7 +183,7 @@ def test_removed_submission_stays_out(graded: SmallCourse, comes_back_by: str) -
     assert "Ben Eng: 10 before, no score now" in printed
     assert "without a submission" not in printed  # an answer prints only its changes
     assert "1 student without a submission:\n  Ben Eng" in graded.run("return", "out")
-    assert "left out, because of `remove`: ben_eng" in graded.grade()
+    assert "the scores rest on 1 correction" in graded.grade()
     assert (graded.upload(), list(graded.scores())) == ({"Ada Bos": "5"}, ["ada_bos"])
     assert "1 of 1 submissions" in graded.run("status", "out")
     assert "no submission would be left" in graded.run("remove", "out", "ada", status=2)

@@ -150,7 +150,9 @@ def test_older_download_does_not_replace_a_newer_one(course: SmallCourse, old: s
     course.write(f"first/{old}", FAILS, hours_ago=5)
     course.write(f"second/{new}", PASSES)
     course.grade(files="second/*")
-    assert "left out, because a later attempt has been graded" in course.grade(files="first/*")
+    is_numbered = "9001" in old  # the times of Moodle's files prove nothing
+    expected = "left out, because a later attempt has been graded" if is_numbered else "may not be newer"
+    assert expected in course.grade(files="first/*")
     assert list(course.scores().values()) == [10]
     course.run("regrade", "out", "12", "--file", str(next(Path("first").iterdir())))
     course.grade(files="second/*")

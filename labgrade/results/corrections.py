@@ -1,0 +1,111 @@
+"""The table of corrections: all that makes the scores differ from a new grading of the newest download.
+
+The class page and `status` show it, so that a colleague can explain each score, and can undo each correction.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from labgrade.results.file_questions import command_for_left_out, describe_doubt
+from labgrade.results.hand_grades import KeptGrade
+from labgrade.students.matching import Matches, match
+from labgrade.students.roster import Roster
+from labgrade.submissions.decisions import NOBODY
+from labgrade.submissions.submission import Submission
+from labrpc.harness.wording import one_line, shown_path, whole_path
+from labrun.catalog.record import Piece
+
+
+class Correction(NamedTuple):
+    student: str
+    counts: str  # what counts, and in place of what
+    undo: str  # a command of labgrade; the reader replaces its words in capitals
+
+
+Row = tuple[str, str]  # the last two fields of a Correction
+
+
+def list_corrections(
+    out: Path,
+    submissions: Iterable[Submission],
+    roster: Roster | None,
+    matches: Matches,
+    pieces: Sequence[Piece],
+    kept_grades: Iterable[KeptGrade],
+) -> list[Correction]:
+    """Return the corrections in the order of the students. `submissions` include the removed ones."""
+    folder = shlex.quote(shown_path(out))
+    found = [Correction(kept.student, kept.describe(), kept.command(folder)) for kept in kept_grades]
+    for s in submissions:
+        if s.decisions.removed:
+            student = match([s], roster).names(s.name) or s.student or s.name
+            found.append(Correction(student, f"{_path(s.path)} is removed", f"regrade {folder} {s.name}"))
+        elif s.name not in matches.replaced:
+            rows = [*_of_files(s, pieces, folder), *_of_lateness(s, folder), *_of_students(s, folder)]
+            found += [Correction(matches.names(s.name) or s.student or s.name, *row) for row in rows]
+    return sorted(found, key=lambda correction: correction.student.casefold())
+
+
+def _of_files(s: Submission, pieces: Sequence[Piece], out: str) -> Iterator[Row]:
+    any_file = f"regrade {out} {s.name} --file FILE"
+    if s.left_out and not _is_resubmission(s):
+        yield _describe_left_out(s), command_for_left_out(s, out)
+    elif s.decisions.rejected and s.decisions.overruled:
+        yield "the version of the files that the staff has chosen", any_file
+    for piece, work in s.work_on(pieces).items():
+        if s.is_chosen(work) and (choice := describe_doubt(s, piece, work)):
+            others = [shlex.quote(s.renamed.get(name, name)) for name in work.others]
+            undo = f"regrade {out} {s.name} --file {one_line(others[0])}" if len(others) == 1 else any_file
+            yield f"by the staff's choice, {choice}", undo
+    if status := s.decisions.answered_status:
+        yield f"{_path(s.path)}, although its status was {status!r}", f"remove {out} {s.name}"
+
+
+def _is_resubmission(s: Submission) -> bool:
+    """Whether the class list shows that files which have changed in their folder are a new attempt, and no repair."""
+    if not (s.left_out and s.left_out.why == "repair" and s.known_timing) or s.upload or s.receipt:
+        return False
+    return bool(s.left_out.time) and s.known_timing.time not in ("", s.left_out.time)
+
+
+def _describe_left_out(s: Submission) -> str:
+    assert s.left_out
+    graded, other = _path(s.path), _path(Path(s.left_out.path))
+    is_elsewhere = Path(s.left_out.path) not in s.paths
+    if s.left_out.why == "repair":
+        how = "repaired" if s.upload or s.receipt or is_elsewhere else "repaired or overwritten"
+        return f"{graded}, which was {how} after a grading" + (f", not {other}" if is_elsewhere else "")
+    reason = "until a question is answered" if s.left_out.why == "question" else "by the staff's choice"
+    if is_elsewhere:
+        return f"{reason}, {graded}, not {other}"
+    return f"{reason}, an earlier version than {other}"
+
+
+def _of_lateness(s: Submission, out: str) -> Iterator[Row]:
+    undo = f"return {out} {'--on-time' if s.late else '--late'} {s.name}"
+    if s.decisions.late is not None or (s.known_timing and s.known_timing.is_decided):
+        yield f"{'late' if s.late else 'on time'}, by the staff's decision", undo
+    elif s.has_ignored_mark and not s.late:
+        yield "on time, although a download says LATE: the same upload was graded without this mark", undo
+
+
+def _of_students(s: Submission, out: str) -> Iterator[Row]:
+    assign = f"assign {out} {s.name}"
+    if s.decisions.assigned and not (s.is_from_staff and not s.platform):  # `regrade --file` assigns its file, too
+        yield f"{_path(s.path)}, which the staff has assigned to {one_line(s.decisions.assigned)}", f"{assign} STUDENT"
+    for submitter, student in s.decisions.partners:
+        answer = "is left out" if student == NOBODY else f"stands for {one_line(student)}"
+        member = one_line(shlex.quote(submitter))
+        yield f"in {s.name}, the submitter {member} {answer}", f"{assign} STUDENT --for {member}"
+    own_files = {path.name for path in s.paths}
+    for file, sender in s.decisions.senders:
+        if file in own_files:
+            yield f"{one_line(file)}, which the staff has assigned to the user {one_line(sender)}", f"{assign} USER"
+
+
+def _path(path: Path) -> str:
+    return whole_path(shown_path(path))

@@ -1,0 +1,151 @@
+"""Keep the grades that the staff has entered on the platform by hand.
+
+The class list shows the platform's grades, but not who entered them. So the grades folder remembers each score that it
+has offered for upload. Any other grade in the class list is the staff's own, and the upload has no row for its student.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from labgrade.results.changes import WrittenScores
+from labgrade.results.grades import Grade
+from labgrade.store.grades_folder import UPLOADS, own_file, read_own_file, write_own_file
+from labgrade.students.matching import Matches
+from labgrade.students.roster import Roster
+from labgrade.students.score_column import ScoreColumn, scaled
+from labgrade.students.student import Student
+from labrpc.harness.wording import one_line
+
+
+@dataclass(frozen=True)
+class KeptGrade:
+    """A grade that was entered by hand, and that differs from the lab's score."""
+
+    student: str  # the label
+    submission: str
+    grade: str  # as the class list has it
+    cell: str  # the lab's score on the same scale
+    score: float  # in the lab's points
+    is_in_question: bool  # whether the lab's score has changed since the grade was entered
+    is_shared: bool  # whether the submission has other students
+
+    def describe(self) -> str:
+        return f"the grade {one_line(self.grade)} that was entered by hand, not the lab's {self.cell}"
+
+    def command(self, out: str) -> str:
+        """The command that lets the lab's score replace the grade."""
+        return f"accept {out} {shlex.quote(self.student) if self.is_shared else self.submission}"
+
+    def question(self, out: str) -> str:
+        keep = "" if self.is_shared else f"keep it for good with `remove {out} {self.submission}`, "
+        return (
+            f"{self.student} keeps {self.describe()}, but the lab's score has changed since. Replace the grade with "
+            f"`{self.command(out)}`, {keep}or enter another one and pass the new class list to `return`"
+        )
+
+
+@dataclass
+class UploadHistory:
+    """The contents of `uploads.json`.
+
+    Its keys stand for students. Scores are also stored under their submissions, because the class list may come later
+    than the first upload, or identify the students in another way.
+    """
+
+    offered: dict[str, list[float]] = field(default_factory=dict)  # each score that an upload has had
+    last_scores: dict[str, float] = field(default_factory=dict)  # in the lab's points, when no grade was in question
+    replaceable: dict[str, str] = field(default_factory=dict)  # grades that `accept` has given up, while they stand
+    kept: dict[str, KeptGrade] = field(default_factory=dict)  # in the last upload
+
+    @classmethod
+    def read(cls, out: Path) -> UploadHistory:
+        """Raises GradingError."""
+        return read_own_file(out, UPLOADS, cls)
+
+    @classmethod
+    def open(cls, out: Path, before: WrittenScores | None, roster: Roster | None, assignment: str) -> UploadHistory:
+        """Read the history, or begin it. `before` are the scores that the folder had when the command began.
+
+        Earlier releases have not stored what they offered. So in their folders, any grade that the class list has at
+        this moment may come from an upload, and the next upload replaces it as theirs would have.
+        """
+        if own_file(out, UPLOADS).exists():
+            return cls.read(out)
+        history = cls()
+        if before:
+            for name, entry in before.of_submissions.items():
+                history.offer(_key_of_submission(str(name)), float(entry.score), float(entry.score))
+        if before and roster:
+            column = ScoreColumn(roster, assignment)
+            history.replaceable = {_key_of(x): column.grade(x) for x in roster.students if column.grade(x)}
+            for student in roster.students:
+                if (uploaded := (before.of_students or {}).get(student.who)) is not None:
+                    history.offered[_key_of(student)] = [float(uploaded.score.replace(",", "."))]
+        history.store(out)
+        return history
+
+    def store(self, out: Path) -> None:
+        write_own_file(out, UPLOADS, self)
+
+    def offer(self, key: str, points: float, score: float) -> None:
+        """Note that an upload has `points` for a student or a submission, which stand for the lab's `score`."""
+        self.offered[key] = sorted({*self.offered.get(key, ()), points})
+        self.last_scores[key] = score
+
+    def offer_by_submission(self, grades: Iterable[Grade]) -> None:
+        """Note the scores in files that have no row for each student, such as `canvas.csv`."""
+        for g in grades:
+            self.offer(_key_of_submission(g.name), scaled(g.score, g.max_score, g.max_in_class_list), g.score)
+
+    def without_hand_grades(
+        self, cells: Mapping[Student, str], column: ScoreColumn, matches: Matches, grades: Mapping[str, Grade]
+    ) -> dict[Student, str]:
+        """Return the cells to upload, and note them as offered. The other students are in `kept` afterwards."""
+        is_first_upload = not self.last_scores
+        listed = {_key_of(student): grade for student, grade in column.grades().items()}
+        self.replaceable = {key: grade for key, grade in self.replaceable.items() if listed.get(key) == grade}
+        kept_before, self.kept = self.kept, {}
+        uploaded = {}
+        offers = []
+        for student, cell in cells.items():
+            key, name = _key_of(student), matches.submissions[student.who][0]
+            keys = key, _key_of_submission(name)
+            points, score = float(cell.replace(",", ".")), grades[name].score
+            known = [points, *(offered for key in keys for offered in self.offered.get(key, ()))]
+            if key not in listed or key in self.replaceable or column.has_one_of(student, known):
+                uploaded[student] = cell
+                offers += [(key, points, score) for key in keys]
+                continue
+            old = kept_before.get(key)
+            is_answered = old and old.is_in_question and old.score == score and old.grade != listed[key]
+            if is_first_upload or is_answered:
+                self.last_scores[key] = score
+            last_score = self.last_scores.get(key, self.last_scores.get(keys[1]))
+            if last_score is not None:
+                self.last_scores[key] = last_score  # a partner's upload changes the submission's entry
+            is_shared = len(matches.students[name]) > 1
+            self.kept[key] = KeptGrade(student.label, name, listed[key], cell, score, last_score != score, is_shared)
+        for offer in offers:
+            self.offer(*offer)
+        return uploaded
+
+    def give_up(self, submission: str, students: Collection[Student]) -> list[KeptGrade]:
+        """Let the lab's score replace the kept grades of a submission, or only those of some of its students."""
+        own = {key: kept for key, kept in self.kept.items() if kept.submission == submission}
+        named = {key: own[key] for key in map(_key_of, students) if key in own}
+        given_up = named if students else own
+        self.replaceable |= {key: kept.grade for key, kept in given_up.items()}
+        return list(given_up.values())
+
+
+def _key_of(student: Student) -> str:
+    """A student's name may change during a term."""
+    return f"student {' '.join([*student.ids, student.email]).strip() or student.name}"
+
+
+def _key_of_submission(name: str) -> str:
+    return f"submission {name}"
