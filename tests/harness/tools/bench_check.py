@@ -1,4 +1,6 @@
-"""Count the mistakes that one default `pytest --check` lists: `cd tests/harness; python -m tools.bench_check`.
+"""Count the mistakes that one default `pytest --check` lists.
+
+    python -m tests.harness.tools.bench_check
 
 Each of ten Rafts, in four styles, gets three to five of support.rare_mistakes. An entry of the list stands for the first
 mistake whose sign it has and that no earlier entry stands for. Any other entry is a repetition or an effect.
@@ -48,7 +50,7 @@ def check(python: str, source: str, seed: int) -> str:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("rafts", type=int, nargs="*", default=range(RAFTS), help="their numbers (0 to 9)")
     parser.add_argument("--python", default=sys.executable, help="of an environment with another version of the lab")
     parser.add_argument("--seed", type=int, default=1)

@@ -1,4 +1,6 @@
-"""Grade on a cluster while its processes are killed: `python tests/harness/tools/bench_cluster.py [SUBMISSIONS]`.
+"""Grade on a cluster while its processes are killed.
+
+    python -m tests.harness.tools.bench_cluster [SUBMISSIONS]
 
 The cluster consists of a Dask scheduler and its workers, which are processes of this machine.
 
@@ -12,6 +14,7 @@ The submissions are the shipped Raft and broken ones from the gallery, each with
 
 from __future__ import annotations
 
+import argparse
 import os
 import signal
 import subprocess
@@ -164,5 +167,11 @@ def bench(submissions: int) -> None:
                 ended(grade(some, folder / f"out{workers}", *HOW, "--cluster", str(machines.file)))
 
 
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("submissions", nargs="?", type=int, default=200, metavar="SUBMISSIONS", help="default: 200")
+    bench(parser.parse_args().submissions)
+
+
 if __name__ == "__main__":
-    bench(int(sys.argv[1]) if len(sys.argv) > 1 else 200)
+    main()

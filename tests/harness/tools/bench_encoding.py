@@ -1,7 +1,13 @@
-"""Measure labgob beside msgspec alone, which has none of labgob's checks. `bench_suite.py --tables` prints this, too."""
+"""Measure labgob beside msgspec alone, which has none of labgob's checks.
+
+    python -m tests.harness.tools.bench_encoding
+
+`bench_suite --tables` prints this table, too.
+"""
 
 from __future__ import annotations
 
+import argparse
 import functools
 import itertools
 import random
@@ -78,5 +84,10 @@ def print_table() -> None:
         print(f"| {kind} | {length:,} | {' | '.join(cells)} |", flush=True)
 
 
-if __name__ == "__main__":
+def main() -> None:
+    argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter).parse_args()
     print_table()
+
+
+if __name__ == "__main__":
+    main()

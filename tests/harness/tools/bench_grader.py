@@ -1,4 +1,6 @@
-"""Measure the grader without the trials: `python tests/harness/tools/bench_grader.py`.
+"""Measure the grader without the trials.
+
+    python -m tests.harness.tools.bench_grader
 
 It grades 100, 1,000 and 2,000 submissions of 317 lines (a whole Raft), and 1,000 of 151 lines (a Raft for part 2A), with
 5 trials of each test of 2A; and 100 submissions with 50 trials.
@@ -11,6 +13,7 @@ The time to parse one submission is printed for comparison with other machines.
 
 from __future__ import annotations
 
+import argparse
 import ast
 import functools
 import os
@@ -99,11 +102,20 @@ def grade(submissions: int, trials: int, file: Path = WHOLE) -> None:
         )
 
 
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("submissions", nargs="?", type=int, help="grade only one class, of this size")
+    parser.add_argument("trials", nargs="?", type=int, default=5, help="of each test in that class (default: 5)")
+    parser.add_argument("file", nargs="?", type=Path, default=WHOLE, help="its Raft (default: a whole Raft)")
+    options = parser.parse_args()
+    if options.submissions is not None:
+        grade(options.submissions, options.trials, options.file)
+        return
+    for arguments in ((100, 5), (1000, 5), (2000, 5), (1000, 5, SMALL), (100, 50)):
+        command = [sys.executable, "-m", __spec__.name, *map(str, arguments)]
+        done = subprocess.run(command, capture_output=True, text=True, check=True)
+        print(done.stderr.strip().splitlines()[-1], flush=True)
+
+
 if __name__ == "__main__":
-    if len(sys.argv) > 1:
-        grade(int(sys.argv[1]), int(sys.argv[2]), *map(Path, sys.argv[3:]))
-    else:
-        for what in ((100, 5), (1000, 5), (2000, 5), (1000, 5, SMALL), (100, 50)):
-            command = [sys.executable, __file__, *map(str, what)]
-            done = subprocess.run(command, capture_output=True, text=True, check=True)
-            print(done.stderr.strip().splitlines()[-1], flush=True)
+    main()

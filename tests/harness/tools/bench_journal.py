@@ -1,4 +1,6 @@
-"""Measure the cost of the journal: `python tests/harness/tools/bench_journal.py [PAIRS]`.
+"""Measure the cost of the journal.
+
+    python -m tests.harness.tools.bench_journal [PAIRS]
 
 It runs part 2A on real threads, by turns without a journal and with one, and prints the medians of the processor time;
 then the same for a single Call. A suite takes 15 s.
@@ -6,25 +8,22 @@ then the same for a single Call. A suite takes 15 s.
 
 from __future__ import annotations
 
+import argparse
 import gc
 import importlib.util
 import random
 import statistics
-import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
-from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-REPOSITORY = Path(__file__).parents[3]
-sys.path.insert(0, str(REPOSITORY))
-
-from labrpc import MakeNetwork, MakeServer, MakeService  # noqa: E402
-from labwatch import RING, Journal  # noqa: E402
-from raft.config import Trial  # noqa: E402
-from raft.raft import Make  # noqa: E402
+from labrpc import MakeNetwork, MakeServer, MakeService
+from labrun import HOME
+from labwatch import RING, Journal
+from raft.config import Trial
+from raft.raft import Make
 
 TESTS = ("TestInitialElection2A", "TestReElection2A", "TestManyElections2A")
 CALLS = 3000
@@ -81,8 +80,10 @@ def compare(what: str, unit: str, measure: Callable[..., float], tests: ModuleTy
 
 
 def main() -> None:
-    pairs = int(sys.argv[1]) if len(sys.argv) > 1 else 5
-    spec = importlib.util.spec_from_file_location("test_2a", REPOSITORY / "tests/test_2a.py")
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("pairs", nargs="?", type=int, default=5, metavar="PAIRS", help="of suites (default: 5)")
+    pairs = parser.parse_args().pairs
+    spec = importlib.util.spec_from_file_location("test_2a", HOME / "tests/test_2a.py")
     assert spec is not None
     assert spec.loader is not None
     tests = importlib.util.module_from_spec(spec)

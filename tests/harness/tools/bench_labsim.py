@@ -1,10 +1,13 @@
-"""Measure the costs of labsim and print them: `python tests/harness/tools/bench_labsim.py`.
+"""Measure the costs of labsim and print them.
+
+    python -m tests.harness.tools.bench_labsim
 
 Each figure is processor time, the median of several rounds. Run the benchmark on an otherwise idle machine.
 """
 
 from __future__ import annotations
 
+import argparse
 import gc
 import statistics
 import tempfile
@@ -107,6 +110,7 @@ def measure(folder: Path, use: Callable[[World, ModuleType], object]) -> tuple[f
 
 
 def main() -> None:
+    argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter).parse_args()
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         (folder / "program.py").write_text(textwrap.dedent(PROGRAM))

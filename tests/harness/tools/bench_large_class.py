@@ -1,4 +1,6 @@
-"""Measure the grader's commands in a large class: `python tests/harness/tools/bench_large_class.py`.
+"""Measure the grader's commands in a large class.
+
+    python -m tests.harness.tools.bench_large_class
 
 The class comes from Moodle, with its worksheet. Each student has a whole Raft of their own; some have zipped it, some
 are late, and some fail a test. The trials are faked without processes, so the figures are the grader's own work. Each
@@ -151,7 +153,7 @@ def compare(folder: Path, size: int, pythons: Sequence[str]) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("sizes", nargs="*", type=int, default=[200, 2000], metavar="STUDENTS")
     parser.add_argument("--beside", action="append", type=os.path.abspath, default=[], metavar="PYTHON")
     options = parser.parse_args()

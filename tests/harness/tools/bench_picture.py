@@ -1,4 +1,6 @@
-"""Measure the picture of a trial in Chromium: `cd tests/harness; python -m tools.bench_picture`.
+"""Measure the picture of a trial in Chromium.
+
+    python -m tests.harness.tools.bench_picture
 
 | what it prints | goal |
 | --- | --- |
@@ -11,12 +13,13 @@
 
 from __future__ import annotations
 
+import argparse
 import statistics
 import tempfile
 import time
 from pathlib import Path
 
-from conftest import REPOSITORY
+from labrun import HOME
 from labwatch.picture import page, write
 from support.browser import MISSING, Browser, Page, found
 from support.observed_trial import observe_trial
@@ -63,10 +66,11 @@ def panning(browser: Browser, shown: Page, name: str) -> None:
 
 
 def main() -> None:
+    argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter).parse_args()
     if found() is None:
         raise SystemExit(MISSING)
     with tempfile.TemporaryDirectory() as folder, Browser.start() as browser:
-        w = observe_trial(REPOSITORY / "raft/raft.py", "TestManyElections2A", 2)
+        w = observe_trial(HOME / "raft/raft.py", "TestManyElections2A", 2)
         small, large = Path(folder, "small.html"), Path(folder, "large.html")
         lines = many_messages(10_000)
         begun = time.process_time()

@@ -1,4 +1,6 @@
-"""Measure the lab on real threads and print the results: `python tests/harness/tools/bench_real.py`.
+"""Measure the lab on real threads and print the results.
+
+    python -m tests.harness.tools.bench_real
 
 **A Call** has to wake another thread, and to be woken by it. So its real time is printed as a ratio to the time of such a
 handoff without a Call. The two are measured in turns: first with both threads on one core, then with one core for each,
@@ -11,6 +13,7 @@ one and back, and ends.
 
 from __future__ import annotations
 
+import argparse
 import os
 import random
 import statistics
@@ -135,6 +138,7 @@ def threads_alone() -> float:
 
 
 def main() -> None:
+    argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter).parse_args()
     cores = os.sched_getaffinity(0)
     for where, there in (("on one core", min(cores)), ("between two cores", max(cores))):
         call, handoff = calls_and_handoffs(min(cores), there)

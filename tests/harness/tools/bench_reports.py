@@ -1,4 +1,6 @@
-"""Count how often the last screen leads to a random change: `cd tests/harness; python -m tools.bench_reports FOLDER`.
+"""Count how often the last screen leads to a random change.
+
+    python -m tests.harness.tools.bench_reports FOLDER
 
 The first run draws changes of single statements (mutation/changes.py) until enough of them fail one of the quicker
 tests of their lab, and keeps each failure in FOLDER. Later runs repeat these failures, also with another version.

@@ -1,4 +1,6 @@
-"""Measure which stalls a correct Raft tolerates: `python tests/harness/tools/bench_stalls.py 0.7 3 -m 2B --trials 8 -n 12`.
+"""Measure which stalls a correct Raft tolerates.
+
+    python -m tests.harness.tools.bench_stalls 0.7 3 -m 2B --trials 8 -n 12
 
 It stops a run of pytest again and again, and counts the failures that the lab has excused, and those that it has not.
 """
@@ -35,7 +37,9 @@ def run_with_stalls(stall: float, gap: float, options: list[str]) -> list[Record
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False
+    )
     parser.add_argument("stall", type=float, help="its seconds")
     parser.add_argument("gap", type=float, help="the mean seconds between two stalls")
     own, for_pytest = parser.parse_known_args()

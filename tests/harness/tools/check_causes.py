@@ -1,4 +1,6 @@
-"""Count how many failures get a correct diagnosis: `cd tests/harness; python -m tools.check_causes [PATH ...]`.
+"""Count how many failures get a correct diagnosis.
+
+    python -m tests.harness.tools.check_causes [PATH ...]
 
 Each PATH is a Raft, a service, or a folder of them; without any, the gallery (the folders `broken*/`),
 `student_mistakes/` and the correct solutions (`styles/`, `right/`, `service_styles/`) are run, in virtual time. The
@@ -57,7 +59,7 @@ def _tests(raft: Raft, whole_parts: bool) -> Sequence[str]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").partition(":")[0])
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument(
         "paths", nargs="*", type=Path, default=[SOLUTIONS / folder for folder in FOLDERS], metavar="PATH"
     )

@@ -1,6 +1,6 @@
 """Compare how often `--sim` and `--sim --isolate` fail each broken solution of the gallery, in the test that catches it.
 
-    python tests/harness/tools/compare_modes.py [--real N] [NAME ...]
+    python -m tests.harness.tools.compare_modes [--real N] [NAME ...]
 
 Each solution gets 10 trials in both modes, and up to 80 while the rates differ. With `--real`, solutions whose rates
 still differ also run on real threads, which show the mode that is wrong. Exits with 1 if any rates differ.

@@ -1,4 +1,6 @@
-"""Look for false alarms in dense scenarios and stalls: `cd tests/harness; python -m tools.dense_scenarios`.
+"""Look for false alarms in dense scenarios and stalls.
+
+    python -m tests.harness.tools.dense_scenarios
 
 Without a solution, it runs the generated correct Rafts. Exits with 1 after a failure or a warning.
 """
@@ -40,7 +42,7 @@ def try_seed(options: argparse.Namespace, seed: int) -> list[str]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("part", nargs="?", help="default: one of lab 2, by the seed")
     parser.add_argument("solution", nargs="?", type=Path, help="the value of the part's option, such as --raft")
     parser.add_argument("--first", type=int, default=1, metavar="SEED", help="default: 1")

@@ -1,5 +1,7 @@
 """Generate docs/options.md from the options of the pytest plugin and the parser of labgrade.
 
+    python -m tests.harness.tools.options_page
+
 argparse's own formatting depends on the terminal and on the version of Python, so this module reads the parsers' actions.
 """
 
@@ -86,5 +88,10 @@ def _format_table(title: str, rows: Iterable[tuple[str, str]]) -> str:
     return "\n".join(f"| {name} | {meaning} |" for name, meaning in [(title, "meaning"), ("---", "---"), *rows])
 
 
-if __name__ == "__main__":
+def main() -> None:
+    argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter).parse_args()
     (DOCS / "options.md").write_text(render(), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()

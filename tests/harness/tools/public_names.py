@@ -14,6 +14,7 @@ has only the members that this project defines. So a list is the same on all ver
 
 from __future__ import annotations
 
+import argparse
 import ast
 import contextlib
 import functools
@@ -237,5 +238,11 @@ def accepts_all_calls(new: Signature, old: Signature) -> bool:
     return True
 
 
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("commit", metavar="COMMIT", help="the release, as RELEASES names it")
+    write_list(parser.parse_args().commit)
+
+
 if __name__ == "__main__":
-    write_list(sys.argv[1])
+    main()

@@ -1,4 +1,6 @@
-"""Rewrite the stored last screens: `cd tests/harness; python -m tools.screens [FILE ...]`.
+"""Rewrite the stored last screens.
+
+    python -m tests.harness.tools.screens [FILE ...]
 
 Read the result with `git diff`. To add a failure, write its file in screens/ without a screen (screens/__init__.py).
 """
@@ -23,7 +25,7 @@ def rewrite(file: Path) -> str:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("files", nargs="*", type=Path, default=sorted(STORED.glob("*.txt")), metavar="FILE")
     with multiprocessing.Pool() as pool:
         for line in filter(None, pool.imap(rewrite, parser.parse_args().files)):

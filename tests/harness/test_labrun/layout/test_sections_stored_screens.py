@@ -14,4 +14,6 @@ FILES = {file.stem: file for file in sorted(STORED.glob("*.txt"))}
 def test_last_screen_is_the_stored_one(name):
     stored = Failure.read(FILES[name])
     assert stored.screen
-    assert stored.run().screen == stored.screen, "if the change is intended, run `python -m tools.screens`"
+    assert stored.run().screen == stored.screen, (
+        "if the change is intended, run `python -m tests.harness.tools.screens`"
+    )

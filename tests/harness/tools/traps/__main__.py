@@ -1,4 +1,6 @@
-"""See whether the lab finds each planted trap: `cd tests/harness; python -m tools.traps [PART or NAME ...]`.
+"""See whether the lab finds each planted trap.
+
+    python -m tests.harness.tools.traps [PART or NAME ...]
 
 Each design of a mistake runs only the test or fixed scenario that should find it. Exits with 1 after a miss.
 """
@@ -40,7 +42,7 @@ def measure(case: tuple[str, str], seeds: range, among: str | None = None) -> tu
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("selected", nargs="*", metavar="PART or NAME")
     parser.add_argument("--seed", type=int, default=1, help="the first one (default: 1)")
     parser.add_argument("--seeds", type=int, default=3, help="how many (default: 3)")

@@ -1,4 +1,4 @@
-"""Two trials for bench_suite.py, which differ only in the length of the log. They know how the plain Raft saves it."""
+"""Two trials for the benchmark, which differ only in the length of the log. They know how the plain Raft saves it."""
 
 import io
 from dataclasses import dataclass

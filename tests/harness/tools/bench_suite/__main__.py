@@ -1,8 +1,8 @@
 """Measure the lab in virtual time. Run it on an otherwise idle machine.
 
-    python tests/harness/tools/bench_suite.py                   # this checkout, with the reference Raft
-    python tests/harness/tools/bench_suite.py --beside FOLDER   # compare it with another checkout
-    python tests/harness/tools/bench_suite.py --tables          # tables for the parts and for long logs
+    python -m tests.harness.tools.bench_suite                   # this checkout, with the reference Raft
+    python -m tests.harness.tools.bench_suite --beside FOLDER   # compare it with another checkout
+    python -m tests.harness.tools.bench_suite --tables          # tables for the parts and for long logs
 
 All figures are processor time, medians over several seeds. With a second checkout, the two take turns with each seed, so
 that other work on the machine affects both alike. The last column is the median of the ratios.
@@ -27,9 +27,11 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-HOME = Path(__file__).parents[3]
-TOOLS = Path(__file__).parent
-PLAIN = TOOLS.parent / "staff/solutions/plain/unchanged.py"
+from labrun import HOME
+from support.paths import SOLUTIONS
+
+PLAIN = SOLUTIONS / "plain/unchanged.py"
+LONG_LOG_TRIALS = Path(__file__).with_name("long_log_trials.py")
 
 MODES: dict[str, dict[str, bool]] = {"--sim": {}, "--race": {"race": True}, "--sim --isolate": {"isolate": True}}
 TABLE_ROWS = {"--sim": "2A 2B 2C 2D 3A 3B", "--race": "2A 2B", "--sim --isolate": "2A 2B"}
@@ -184,10 +186,10 @@ def print_tables(seeds: int) -> None:
             of_plain = "" if part in SNAPSHOT_PARTS else median_cell(plain.part(part, **MODES[mode]), seeds)
             print(f"| {part} | `{mode}` | {of_reference} | {of_plain} |", flush=True)
     print(flush=True)
-    subprocess.run([sys.executable, TOOLS / "bench_encoding.py"], check=True)
+    subprocess.run([sys.executable, "-m", "tests.harness.tools.bench_encoding"], cwd=HOME, check=True)
     print("\n| entries | one trial |\n| --- | --- |")
     for entries, test in (("2,000", "TestUsualLog2C"), ("20,000", "TestLongLog2C")):
-        print(f"| {entries} | {median_cell(plain.test(TOOLS / 'long_log_trials.py', test), seeds)} |", flush=True)
+        print(f"| {entries} | {median_cell(plain.test(LONG_LOG_TRIALS, test), seeds)} |", flush=True)
 
 
 def main() -> None:
