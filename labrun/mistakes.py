@@ -28,7 +28,7 @@ class Occurrence:
     record: Record
     symptom: str = ""  # only of a failure: the broken rule, or else the message without its values
     stands_alone: bool = False  # whether it is no effect of a different finding
-    listed_rules: tuple[str, ...] = ()  # that --check has listed already, and that its trial has broken, too
+    reported_rules: tuple[str, ...] = ()  # further rules that its trial broke, which --check had reported already
 
     @property
     def level(self) -> Level:
@@ -93,7 +93,7 @@ def _rank(occurrence: Occurrence) -> tuple[bool, ...]:
     return (
         occurrence.level == "warning",
         not occurrence.finding.code,
-        bool(occurrence.listed_rules),
+        bool(occurrence.reported_rules),
         not occurrence.stands_alone,
         only_refers,
     )

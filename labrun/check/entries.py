@@ -27,7 +27,7 @@ class Entry(Occurrence):
     @property
     def key(self) -> tuple[object, ...]:
         where = self.part, self.check, self.record.test
-        return *where, self.level, self.finding.key, self.symptom, self.stands_alone, bool(self.listed_rules)
+        return *where, self.level, self.finding.key, self.symptom, self.stands_alone, bool(self.reported_rules)
 
     @property
     def place(self) -> str:
@@ -43,7 +43,7 @@ class Entry(Occurrence):
         """
         if self.level == "wrong step":
             return not self.finding.place and other.level == "failure" and other.part == self.part
-        if self.level == "warning" or self.stands_alone or other.symptom not in self.listed_rules:
+        if self.level == "warning" or self.stands_alone or other.symptom not in self.reported_rules:
             return False
         diagnoses = [finding.kind for finding in self.record.found_by("diagnosis")]
         return self.record.cause in ("lab", "paper") or other.finding.kind in diagnoses
@@ -63,7 +63,7 @@ def group_entries(entries: Iterable[Entry]) -> list[list[Entry]]:
 
 def entries_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Entry]:
     record = outcome.record
-    entry = partial(Entry, part=part.name, check=check.name, listed_rules=outcome.listed_rules)
+    entry = partial(Entry, part=part.name, check=check.name, reported_rules=outcome.reported_rules)
     steps = record.found_by("inspection")
     for step in steps:
         yield entry(step, about_finding(record, step))

@@ -37,7 +37,8 @@ class Job:
     is_first_hunt: bool = False  # it ends before `seconds` when it has tried each situation
     recorded: Mapping[str, Answer] = field(default_factory=dict)  # the symptoms that need no recording
     settings: tuple[str, ...] = ()  # as in KnownFailure
-    listed_rules: frozenset[str] = frozenset()  # that end no trial
+    # --check has reported these already. A trial continues past them, to find other mistakes.
+    reported_rules: frozenset[str] = frozenset()
 
     @property
     def is_real(self) -> bool:
@@ -103,7 +104,7 @@ class RunningJob:
             settings=[*project, *job.settings],
             hunts_one_round=job.is_first_hunt,
             recorded=dict(job.recorded),
-            listed_rules=job.listed_rules,
+            reported_rules=job.reported_rules,
             scenarios=job.scenarios,
             fixed=job.fixed,
         ).write(self._folder)

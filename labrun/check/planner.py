@@ -247,7 +247,8 @@ class Planner:
             )
         tried = [t for t in self._possible(part, check) if self.results.trials(check, t) and t not in part.scenarios]
         failures = [finding.record for finding in self.results.entries_in(part) if finding.level == "failure"]
-        failed = {record.test for record in failures if record.cause != "paper"}  # a listed rule hides nothing
+        # A test that has only broken a rule stays useful, because its next trials continue past that rule.
+        failed = {record.test for record in failures if record.cause != "paper"}
         tried = [test for test in tried if test not in failed]
         costs = {test: cost for test in tried if (cost := self.cost(part, check, test)) <= time_left}
         running = self._running()

@@ -90,9 +90,9 @@ class Results:
     def count(self, part: Part, check: Check, outcome: Outcome) -> None:
         """Count a trial or a whole hunt. The verdict replaces an earlier pass with the same seed."""
         record, tally = outcome.record, self.tally(check)
-        if record.passed and outcome.listed_rules:
+        if record.passed and outcome.reported_rules:
             record = record.changed(outcome="failed", cause="paper")
-        record = record.changed(broken_rules=(*record.broken_rules, *outcome.listed_rules))
+        record = record.changed(broken_rules=(*record.broken_rules, *outcome.reported_rules))
         if record.cause != "load" and tally.count(record.test, [record.trial]).passed:
             del tally.verdicts[record.test][record.trial]
         if tally.add(record, part.extended_rules, part.newest_rules) and record.cause != "load":
@@ -169,7 +169,7 @@ class Results:
         entries.sort(key=rank)
         return entries[:1] if self.is_unwritten(part) else entries
 
-    def listed_rules(self, part: Part) -> frozenset[str]:
+    def reported_rules(self, part: Part) -> frozenset[str]:
         """Return the rules for which a part has a failure."""
         rules: set[str] = set()
         for entry in self.entries_in(part):

@@ -75,7 +75,7 @@ class Settings:
     inspect: bool = False  # repeat each trial with a recording, and run the lab's inspections
     is_graded: bool = False  # whether --extended-rules is given, as it is for every policy
     of_pytest: tuple[str, ...] = ()  # see pytest_settings.given_settings
-    listed_rules: frozenset[str] = frozenset()  # in a job of --check: the rules that its list has already
+    reported_rules: frozenset[str] = frozenset()  # in a job of --check: the rules that it has reported already
 
     def for_trial(self, trial: TrialId) -> Settings:
         return replace(self, seeds=self.seeds.for_trial(trial)) if self.seeds.failed else self

@@ -49,7 +49,7 @@ class Target:
     race_share: float | None = None  # None without the race detector
     extended_rules: ExtendedRules = "all"
     is_graded: bool = False  # a policy's hunt keeps its scenarios in later releases, and so its points
-    listed_rules: set[str] = field(default_factory=set, compare=False)  # see RuleCheck; --check adds more meanwhile
+    reported_rules: set[str] = field(default_factory=set, compare=False)  # see RuleCheck; --check adds more meanwhile
 
     @property
     def test(self) -> str:
@@ -92,7 +92,7 @@ class Target:
             out=lambda line: None,
             paper=True,
             extended_rules=self.extended_rules,
-            listed_rules=frozenset(self.listed_rules),
+            reported_rules=frozenset(self.reported_rules),
             schedule=self.schedule,
             race_share=self.race_share,
             keep_journal=keep_journal,
@@ -138,7 +138,7 @@ def execute(
             outcome.warnings = {
                 kind: text for kind, text in outcome.warnings.items() if kind not in trial.rules.unscored
             }
-        outcome.listed_rules = trial.rules.broken_listed
+        outcome.reported_rules = trial.rules.broken_reported
     if depth != "verdict":
         outcome.symptoms = _symptoms(trial, outcome, error)
     return outcome

@@ -16,7 +16,7 @@ def to_saved(outcome: Outcome, hunt_seed: int, number: int) -> SavedScenario:
         scenario.checks_duties,
         hunt_seed,
         number,
-        listed_rules=outcome.listed_rules,
+        listed_rules=outcome.reported_rules,
     )
 
 

@@ -81,7 +81,7 @@ class UserHunt(HuntRunner):
             self.hunt.try_fixed(() if self.target.is_graded else self.target.plan.fixed)
             self.hunt.run()
         found, warned = self.hunt.found, self.hunt.warned
-        if found and not found.outcome.listed_rules:
+        if found and not found.outcome.reported_rules:
             self._remember(replace(self.save(found.outcome, found.number), is_shrunk=True))
         elif warned and warned.number:
             self._remember(to_saved(warned.outcome, self.hunt.seed, 0))
@@ -129,14 +129,16 @@ class UserHunt(HuntRunner):
     def _try_listed(self, saved: SavedScenario) -> bool:
         """Run a scenario as --check did. If it shows anything, shrink it and return True."""
         hunt = self.hunt
-        self.target.listed_rules.update(saved.listed_rules)
+        self.target.reported_rules.update(saved.listed_rules)
         outcome = self.try_saved(saved)
         if not (hunt.found or hunt.warned or self.explained.findings):
-            self.target.listed_rules.clear()
+            self.target.reported_rules.clear()
             return False
         self.print_line("  only the scenario that --check has listed runs; for a search, remove --seed")
-        if outcome.listed_rules:
-            self.print_line(f"  as in the check, it goes on past these broken rules: {', '.join(outcome.listed_rules)}")
+        if outcome.reported_rules:
+            self.print_line(
+                f"  as in the check, it goes on past these broken rules: {', '.join(outcome.reported_rules)}"
+            )
         hunt.amount = Amount(scenarios=0)
         hunt.run()
         return True
@@ -176,18 +178,18 @@ class CheckHunt(HuntRunner):
         super().__init__(item)
         self._worker = item.config.stash[WORKER]
         self._has_kept_failure = True  # it keeps each failure that it inspects
-        self._listed = set(self.settings.listed_rules)
-        self._broken_listed: set[str] = set()
+        self._reported = set(self.settings.reported_rules)
+        self._broken_reported: set[str] = set()
         self._graded_failure: Found | None = None  # the first one
-        self.target.listed_rules.update(self._listed)
+        self.target.reported_rules.update(self._reported)
 
     def search(self) -> Found | None:
         for saved in self._worker.scenarios:
             self.origin = saved
-            self.target.listed_rules.update(saved.listed_rules)
+            self.target.reported_rules.update(saved.listed_rules)
             outcome = self.try_saved(saved)
-            self.target.listed_rules.intersection_update(self._listed)
-            if not self._listed.issuperset(outcome.listed_rules):  # only an earlier check has listed the rule
+            self.target.reported_rules.intersection_update(self._reported)
+            if not self._reported.issuperset(outcome.reported_rules):  # only an earlier check has reported the rule
                 self.try_saved(saved)
         if fixed := [function for function in self.target.plan.fixed if situation_of(function) in self._worker.fixed]:
             self.hunt.try_fixed(fixed, stops_at_failure=False)
@@ -199,19 +201,19 @@ class CheckHunt(HuntRunner):
     def inspect_scenario(self, outcome: Outcome, number: int) -> None:
         super().inspect_scenario(outcome, number)
         if outcome.is_graded:
-            self._broken_listed.update(outcome.listed_rules)
+            self._broken_reported.update(outcome.reported_rules)
             if outcome.kind and not self._graded_failure:
                 self._graded_failure = Found(outcome, number, outcome, self.hunt.cpu)
         if outcome.kind is None:
-            self.hunt.failures += bool(outcome.listed_rules)
+            self.hunt.failures += bool(outcome.reported_rules)
             return
         cause, rule = outcome.kind
         if cause == "paper":
-            self._listed.add(rule)
-            self.target.listed_rules.add(rule)
+            self._reported.add(rule)
+            self.target.reported_rules.add(rule)
 
-    def broken_listed_rules(self) -> tuple[str, ...]:
-        return tuple(sorted(self._broken_listed))
+    def broken_reported_rules(self) -> tuple[str, ...]:
+        return tuple(sorted(self._broken_reported))
 
     def save(self, outcome: Outcome, number: int) -> SavedScenario:
         """A fixed scenario gets a command that no other entry has, and so does a repeated one that has changed."""

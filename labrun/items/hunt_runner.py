@@ -145,7 +145,7 @@ class HuntRunner(ItemRunner):
             keep_journal=True,
         )
         self.execution.window = window
-        self.execution.listed_rules = frozenset(outcome.listed_rules)
+        self.execution.reported_rules = frozenset(outcome.reported_rules)
         self.error = None
         try:
             with no_output():

@@ -87,7 +87,7 @@ class TrialRun(ABC):
     paper: bool = False  # whether to check the paper's rules during the trial
     paper_only_warns: bool = False  # with `paper`: a broken rule does not fail the trial
     extended_rules: ExtendedRules = "all"
-    listed_rules: frozenset[str] = frozenset()  # see RuleCheck
+    reported_rules: frozenset[str] = frozenset()  # see RuleCheck
     rules_first: bool = False  # report a broken rule instead of the test's failure, which follows from it
     part: str = ""  # by default the part with which the test's name ends
 
@@ -177,7 +177,7 @@ class TrialRun(ABC):
             durable=self.is_durable,
             virtual=self.virtual,
             extended_rules=self.extended_rules,
-            listed=self.listed_rules,
+            reported=self.reported_rules,
         )
 
     def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:

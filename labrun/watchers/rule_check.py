@@ -48,7 +48,7 @@ class RuleCheck:
     """The rules for one trial of a lab that has some.
 
     `durable` says whether servers must save their state, and `extended_rules` is the value of --extended-rules.
-    The rules that --check has `listed` already neither end the trial nor explain it, so they hide no other mistake.
+    The rules that --check has `reported` already neither end the trial nor explain it, so they hide no other mistake.
     """
 
     def __init__(
@@ -59,14 +59,14 @@ class RuleCheck:
         durable: bool,
         virtual: bool,
         extended_rules: ExtendedRules = "all",
-        listed: frozenset[str] = frozenset(),
+        reported: frozenset[str] = frozenset(),
     ) -> None:
         make = functools.partial(rules.make, durable=durable, virtual=virtual, extended=extended_rules != "off")
         self._journal = journal
         self._rules = RulesOfGroups(journal, make)
         self._forgiven = rules.forgiven(extended_rules)
         self.unscored = {rule for rule, mildest in rules.counts_from.items() if mildest == "never"}
-        self._listed = listed
+        self._reported = reported
         self._is_incomplete = False
 
     def follow(self) -> RuleCheck:
@@ -95,13 +95,13 @@ class RuleCheck:
 
     @property
     def findings(self) -> list[Finding]:
-        return [finding for finding in self.monitor.findings if finding.kind not in self._listed]
+        return [finding for finding in self.monitor.findings if finding.kind not in self._reported]
 
     @property
-    def broken_listed(self) -> tuple[str, ...]:
-        """The listed rules that the trial has broken."""
+    def broken_reported(self) -> tuple[str, ...]:
+        """The rules that the trial has broken, but that --check has reported already."""
         proved = {finding.kind for finding in self.monitor.findings if finding.certainty == "proved"}
-        return tuple(sorted(proved & self._listed))
+        return tuple(sorted(proved & self._reported))
 
     @property
     def broken(self) -> list[Finding]:

@@ -37,7 +37,7 @@ class Task:
     settings: list[str] = field(default_factory=list)  # for repeat commands: the user's options of pytest itself
     hunts_one_round: bool = False  # whether a hunt ends as soon as it has tried each situation
     recorded: dict[str, Answer] | None = None  # only for --check: Claims.answers of earlier jobs
-    listed_rules: frozenset[str] = frozenset()  # only for --check: the rules that its list has already
+    reported_rules: frozenset[str] = frozenset()  # only for --check: the rules that it has reported already
     scenarios: tuple[SavedScenario, ...] = ()  # only for --check: a hunt runs these in place of a search
     fixed: tuple[str, ...] = ()  # the same for fixed scenarios, by their situations
 
@@ -66,7 +66,7 @@ class Outcome(msgspec.Struct, frozen=True, tag=True):
     polling: Polling | None = None  # in an inspected trial
     recorded: dict[str, Answer] = {}  # as in Task
     scenario: SavedScenario | None = None  # if the record describes a single scenario of a hunt that goes on
-    listed_rules: tuple[str, ...] = ()  # those of the Task that were broken, which the record leaves out
+    reported_rules: tuple[str, ...] = ()  # those of the Task that were broken, which the record leaves out
 
     @property
     def key(self) -> Key:

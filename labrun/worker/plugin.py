@@ -90,7 +90,7 @@ class _Worker:
         if s.hunt:
             s.hunt = s.hunt._replace(is_one_round=self._task.hunts_one_round)
         self._recorded = claims_of(config).answers = dict(self._task.recorded or {})
-        s.listed_rules = self._task.listed_rules
+        s.reported_rules = self._task.reported_rules
         self.is_of_check = self._task.recorded is not None
         self.scenarios: Sequence[SavedScenario] = self._task.scenarios
         self.fixed: Sequence[str] = self._task.fixed
@@ -99,8 +99,8 @@ class _Worker:
         s.repeatable = [*solution, *self._task.settings]
 
     def report_scenario(self, record: Record, text: str, scenario: SavedScenario) -> None:
-        listed = scenario.listed_rules
-        self._write(Outcome(record, text, recorded=self._recorded, scenario=scenario, listed_rules=listed))
+        reported = scenario.listed_rules
+        self._write(Outcome(record, text, recorded=self._recorded, scenario=scenario, reported_rules=reported))
         (self._folder / UNEXPLAINED).unlink(missing_ok=True)
 
     def keep_unexplained(self, record: Record, scenario: SavedScenario | None) -> None:
@@ -198,7 +198,7 @@ def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
     runner = item.stash.get(RUNNER, None)
     if runner is None:
         return Outcome(record, text)
-    outcome = Outcome(record, text, polling=runner.explained.polling, listed_rules=runner.broken_listed_rules())
+    outcome = Outcome(record, text, polling=runner.explained.polling, reported_rules=runner.broken_reported_rules())
     if hunt := getattr(runner, "hunt", None):
         return msgspec.structs.replace(
             outcome, scenarios=hunt.scenarios, failures=hunt.failures, coverage=hunt.coverage

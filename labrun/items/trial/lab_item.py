@@ -105,7 +105,7 @@ class LabItem:
             paper=checks_rules,
             paper_only_warns=not settings.paper,
             extended_rules=settings.extended_rules,
-            listed_rules=settings.listed_rules,
+            reported_rules=settings.reported_rules,
             rules_first=self.node.is_scenario,
         )
         if isinstance(trial, WorldTrial):

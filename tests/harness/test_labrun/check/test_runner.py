@@ -506,12 +506,12 @@ def test_failed_hunt_is_listed_even_if_it_has_reported_no_scenario() -> None:
 def test_listed_rule_hides_no_other_mistake_and_still_costs_points() -> None:
     class BreaksRule(Machine):
         def fields_of(self, job: Job, key: Key) -> dict[str, Any]:
-            if "two votes" not in job.listed_rules:
+            if "two votes" not in job.reported_rules:
                 return TWO_VOTES
             return {"cause": "lab", "message": "a rare one"} if key == ("TestY2A", 3) else {}
 
     machine = BreaksRule(parts=PARTS[:1], policy=replace(POLICY, paper="fail", scoring=Scoring(20, rule="share")))
-    machine.details = lambda job: {"listed_rules": tuple(job.listed_rules)}
+    machine.details = lambda job: {"reported_rules": tuple(job.reported_rules)}
     text = text_of(machine.check())
     assert "also seen: a rare one" in text
     assert "estimate: 0 of 90" in text
@@ -523,7 +523,7 @@ def test_rule_that_is_always_broken_after_a_listed_one_has_an_entry() -> None:
     second = record_of(
         "TestY2A", cause="paper", broken_rules=("older term",), mistake_kind="older term", mistake_place="my.py:9"
     )
-    for outcome in (Outcome(both), Outcome(second, listed_rules=("two votes",))):
+    for outcome in (Outcome(both), Outcome(second, reported_rules=("two votes",))):
         results.add_entries(PARTS[0], TESTS, outcome)
     assert [entry.finding.kind for entry in results.mistakes(PARTS)] == ["two votes", "older term"]
 
@@ -562,7 +562,7 @@ def test_rule_about_several_servers_shares_the_entry_that_has_its_diagnosis() ->
 def test_effect_of_a_listed_rule_joins_its_entry(effect, is_own_entry, also_alone) -> None:
     part, results = replace(PARTS[0], joint_rules=frozenset({"two leaders"})), Results("version", 1)
     record = record_of("TestY2A", message="an effect", **effect)
-    outcomes = [Outcome(record_of("TestY2A", **TWO_VOTES)), Outcome(record, listed_rules=("two votes",))]
+    outcomes = [Outcome(record_of("TestY2A", **TWO_VOTES)), Outcome(record, reported_rules=("two votes",))]
     for outcome in outcomes + [Outcome(record)] * also_alone:
         results.add_entries(part, TESTS, outcome)
     screen = Machine(results=results, parts=[part]).check(10)
@@ -575,7 +575,7 @@ def test_report_names_each_line_of_its_effects() -> None:
     results.add_entries(PARTS[0], TESTS, Outcome(record_of("TestY2A", **TWO_VOTES)))
     for place in ("my.py:100", "my.py:200"):
         record = record_of("TestZ2A", cause="lab", mistake_kind="stuck", mistake_place=place, code=f"{place} | wait()")
-        results.add_entries(PARTS[0], TESTS, Outcome(record, listed_rules=("two votes",)))
+        results.add_entries(PARTS[0], TESTS, Outcome(record, reported_rules=("two votes",)))
     text = text_of(Machine(results=results, parts=PARTS[:1]).check(10))
     assert {"also seen at my.py:100: it broke", "also seen at my.py:200: it broke"} <= set(text.splitlines())
 

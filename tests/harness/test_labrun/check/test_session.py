@@ -216,7 +216,7 @@ def test_listed_rule_ends_no_further_scenario(lab: Lab, workers: Workers) -> Non
     with closing(ended(job, workers, "--raft=my.py")) as running:
         *scenarios, hunt = running.new_outcomes()
     later = next(outcome for outcome in scenarios if "a later mistake" in outcome.record.message)
-    assert scenarios[0].record.broken_rules[0] in later.listed_rules
+    assert scenarios[0].record.broken_rules[0] in later.reported_rules
     assert hunt.failures == hunt.scenarios
 
 
