@@ -12,7 +12,6 @@ that fails is shrunk as long as it still fails in the same way. If none fails, t
     rounds        the order of the patterns, and which of them have reached their situations
     shrink        smaller variants of a scenario
     search        the hunt: generate scenarios until one fails, then shrink it
-    saved         the form in which a scenario is stored as a known failure
 
 `labrun.items.hunt_items` runs the hunt as a test of pytest, and reports it.
 

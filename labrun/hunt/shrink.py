@@ -10,10 +10,37 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labrun.hunt.plan import Plan
+from labrun.hunt.plan import Outcome, Plan
 from labrun.hunt.steps import WAIT, Scenario, Step
 
 LONG_PAUSE = Step("wait", timeouts=1.25)  # replaces several pauses
+
+
+def candidates_for(outcome: Outcome, plan: Plan, seeds: int, start: int) -> Iterator[tuple[int, Scenario, int]]:
+    """Yield smaller scenarios, each with its place in their order and with a seed.
+
+    The scenario without waits comes first. The others begin at `start`, because the earlier ones have just failed to
+    shrink a similar scenario.
+    """
+    if any(step.awaits_a_state for step in outcome.scenario.steps):
+        yield start, replace(outcome.scenario, steps=outcome.timed_steps), outcome.seed
+    scenarios = list(enumerate(smaller(outcome.scenario, plan)))
+    for place, scenario in scenarios[start:] + scenarios[:start]:
+        for seed in range(outcome.seed, outcome.seed + seeds):
+            yield place, scenario, seed
+
+
+def size_of(outcome: Outcome) -> tuple[int, ...]:
+    """Return a sort key for outcomes: first the lines to read and the servers, then steps and the numbers in them."""
+    scenario = outcome.scenario
+    return (
+        outcome.steps + (scenario.servers - 3) // 2,
+        sum(line.count("\n") + 1 for line in outcome.lines),
+        len(scenario.steps),
+        sum(step.kind != "wait" for step in scenario.steps),
+        sum(step.pause for step in outcome.timed_steps),
+        sum(step.target + step.commands for step in scenario.steps),
+    )
 
 
 def smaller(scenario: Scenario, plan: Plan) -> Iterator[Scenario]:

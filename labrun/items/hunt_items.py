@@ -19,10 +19,9 @@ from labrun.command_line.collection import wanted_labs
 from labrun.command_line.options import Amount
 from labrun.command_line.seeds import MAX_SEED, known_failures
 from labrun.hunt.plan import Outcome, situation_of
-from labrun.hunt.saved import to_saved
 from labrun.hunt.search import Found
 from labrun.items import RUNNER, WORKER
-from labrun.items.hunt_runner import HuntFailure, HuntRunner
+from labrun.items.hunt_runner import HuntFailure, HuntRunner, to_saved
 from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
 from labrun.items.trial.explaining import diagnose

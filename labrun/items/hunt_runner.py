@@ -27,9 +27,8 @@ from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Target
 from labrun.hunt.plan import Outcome, ScenarioTrial, situation_of
-from labrun.hunt.saved import from_saved, to_saved
 from labrun.hunt.search import Found, Hunt
-from labrun.hunt.steps import Scenario
+from labrun.hunt.steps import Scenario, Step
 from labrun.items.identities import TRIAL
 from labrun.items.item_runner import ItemRunner
 from labrun.items.trial.claims import Answer, claims_of
@@ -280,3 +279,21 @@ class HuntRunner(ItemRunner):
                 unchecked=(*map(shown, self.target.habits.unchecked), *self.explained.uninspected),
             )
         return record
+
+
+def to_saved(outcome: Outcome, hunt_seed: int, number: int) -> SavedScenario:
+    """Return the scenario of an outcome in the form that the store of known failures keeps."""
+    scenario = outcome.scenario
+    return SavedScenario(
+        scenario.servers,
+        scenario.steps,
+        outcome.seed,
+        scenario.checks_duties,
+        hunt_seed,
+        number,
+        listed_rules=outcome.reported_rules,
+    )
+
+
+def from_saved(saved: SavedScenario, part: str) -> Scenario:
+    return Scenario(part, saved.servers, tuple(Step(*step) for step in saved.steps), saved.checks_duties)
