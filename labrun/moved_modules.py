@@ -120,7 +120,7 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labrun.isolated.local_classes": "labrun.isolated.server.local_classes",
     "labrun.isolated.message_schema": "labrun.isolated.protocol.message_schema",
     "labrun.isolated.processor": "labrun.isolated.protocol.processor",
-    "labrun.isolated.quota": "labrun.isolated.judge.quota",
+    "labrun.isolated.quota": "labrun.isolated.judge.server_proxy",
     "labrun.isolated.real_clock": "labrun.isolated.judge.real_clock",
     "labrun.isolated.reports": "labrun.isolated.judge.reports",
     "labrun.isolated.run": "labrun.isolated.judge.trial",

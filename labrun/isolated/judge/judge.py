@@ -13,7 +13,7 @@ The world's clock is either virtual (labrun.isolated.judge.shared_clock) or foll
 - A process that ends by itself, or sends anything but valid messages, fails the test (Died).
 
 The judge trusts no server process. It validates and shortens each message, and limits the data that it keeps for a
-process (labrun.isolated.judge.quota).
+process (`server_proxy.Quota`).
 
 Differences from servers in one process: a message class that a function defines anew in each call must not depend on
 the function's variables. A test passes plain values and client ends, and gets copies of results and attributes

@@ -18,7 +18,6 @@ from labrpc.harness.failures import LabFailure
 from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.isolated.judge.clock import Clock
-from labrun.isolated.judge.quota import Quota
 from labrun.isolated.judge.reports import Died, RemoteTraceback, Reports
 from labrun.isolated.judge.workers import Workers
 from labrun.isolated.protocol import frames as wire
@@ -35,6 +34,8 @@ PATIENCE = 10  # s on the world's clock for an answer to the harness
 MAX_REPORTS = 100  # exceptions, warnings and leaks of a server that are shown
 MAX_LINES = 10_000  # that a server may print
 MAX_CLASSES = 100  # message classes of a server whose fields the judge keeps
+MAX_CALLS = 10_000  # Calls and messages of all servers that are under way at once,
+MAX_BYTES = 256 << 20  # and the size of their requests and replies
 
 UNDECLARED = stand_in(wire.Declare(("", "a class that was not declared"), []))
 
@@ -46,6 +47,32 @@ class _Transit:
     caller: int
     call: wire.Carry
     size: int  # bytes of its request, and later also of its reply
+
+
+class Quota:
+    """Counts the data of one trial. The methods that add data raise FrameError if there is too much."""
+
+    def __init__(self) -> None:
+        self._calls = 0
+        self._bytes = 0
+
+    def enter(self, size: int) -> None:
+        """A Call or a request of the lab begins."""
+        self._calls += 1
+        self.grow(size)
+        if self._calls > MAX_CALLS:
+            raise FrameError(f"too much at once: {MAX_CALLS} Calls and messages are under way")
+
+    def grow(self, size: int) -> None:
+        """A Call has got its reply, which the network may hold back."""
+        self._bytes += size
+        if self._bytes > MAX_BYTES:
+            raise FrameError(f"too much at once: {self._bytes} bytes are under way")
+
+    def leave(self, size: int) -> None:
+        """A Call or a request of the lab has ended."""
+        self._calls -= 1
+        self._bytes -= size
 
 
 @dataclass

@@ -23,7 +23,7 @@ import pytest
 import labgob
 from conftest import REPOSITORY, Lab, needs_fork
 from labrun import library_folders
-from labrun.isolated.judge import quota, real_clock, server_proxy
+from labrun.isolated.judge import real_clock, server_proxy
 from labrun.isolated.judge import trial as run
 from labrun.isolated.judge.launcher import Launcher
 from labrun.isolated.judge.reports import Died, RemoteTraceback
@@ -806,7 +806,7 @@ def test_invalid_frame_ends_its_server_with_a_reason(servers: Servers, statement
 def test_too_many_messages_end_the_server(
     servers: Servers, monkeypatch: pytest.MonkeyPatch, limit: str, statement: str, message: str
 ) -> None:
-    monkeypatch.setattr(raft_judge if limit == "MAX_APPLIED" else quota, limit, 50)
+    monkeypatch.setattr(raft_judge if limit == "MAX_APPLIED" else server_proxy, limit, 50)
 
     def flood(cfg: Any) -> None:
         cfg.disconnect(1)  # so that a Call takes some time
@@ -817,7 +817,7 @@ def test_too_many_messages_end_the_server(
 
 
 def test_replies_count_towards_the_bytes_under_way(servers: Servers, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(quota, "MAX_BYTES", 1000)
+    monkeypatch.setattr(server_proxy, "MAX_BYTES", 1000)
     body = EXECUTES + "\ndef Long(self, args, reply): reply.Text = 'x' * int(args.Text)"
 
     def call(cfg: Any) -> None:

@@ -19,7 +19,7 @@ import pytest
 from conftest import REPOSITORY, Lab, needs_fork
 from labrun import HOME
 from labrun.catalog import lab_of_part
-from labrun.isolated.judge import quota, shared_clock
+from labrun.isolated.judge import server_proxy, shared_clock
 from labrun.isolated.judge import trial as isolated_run
 from labrun.isolated.judge.judge import Judge
 from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
@@ -302,7 +302,7 @@ def garbage(data):
 @pytest.mark.parametrize("what", FAILURES)
 def test_misbehaving_server_fails_its_trial_and_is_named(run: Run, what: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shared_clock, "MAX_SILENCE", 1)
-    monkeypatch.setattr(quota, "MAX_CALLS", 100)
+    monkeypatch.setattr(server_proxy, "MAX_CALLS", 100)
     statement, message, cause = FAILURES[what]
     with pytest.raises(LabFailure) as failure:
         run(f"cfg.rafts[1].Start({GARBAGE + statement!r})\ncfg.sleep(1)")
