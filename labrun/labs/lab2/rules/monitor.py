@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from labrun.labs.lab2.model.message_fields import Vocabulary
-from labrun.labs.lab2.model.message_fields.names import meaning_of
-from labrun.labs.lab2.model.message_fields.released import released_meaning_of
+from labrun.labs.lab2.model.message_fields.names import meaning_of, released_meaning_of
 from labrun.labs.lab2.model.recognition import recognise
 from labrun.labs.lab2.rules.dispatcher import Dispatcher
 from labwatch import journal as j
