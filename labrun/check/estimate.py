@@ -36,7 +36,7 @@ class Estimate:
     """The points for some graded tests."""
 
     points: float
-    most: float
+    max_points: float
     not_run: tuple[str, ...]  # tests without a trial, which count as 0
     has_lost: bool  # whether the trials so far have cost points
     lacks_hunt: bool  # whether a hunt that can cost points has not run

@@ -29,13 +29,13 @@ from labrun.trial_id import Key, hunt_of
 MAX_TRIALS = 500  # in a job
 MIN_JOB, MAX_JOB = 1.5, 10.0  # s. Short jobs waste time on collecting tests, and long ones keep other checks waiting
 JOB_SHARE = 0.1  # of the time that all trials have used so far: the length of a job between these limits
-FIRST_HUNTS = 0.3  # of the remaining time of all cores: the limit for the first hunts of all parts together
-PATIENCE = 45.0  # s of trials without a new mistake, for each unit of a part's weight
-REAL_PER_CORE = 2  # jobs on real threads
+FIRST_HUNTS_SHARE = 0.3  # of the remaining time of all cores: the limit for the first hunts of all parts together
+MAX_QUIET_TIME = 45.0  # s of trials without a new mistake, for each unit of a part's weight
+MAX_REAL_PER_CORE = 2  # jobs on real threads
 MIN_HUNT = 0.5  # s
 REAL_SECONDS = 5.0  # a guess at a trial on real threads, before the test has run in virtual time
 SCENARIO_SECONDS = 0.3  # a guess, before a hunt has ended
-MIN_TELLING = 1.0  # s of a plain trial, from which on its test shows how much slower the other checks are
+MIN_TIME_FOR_SLOWDOWN = 1.0  # s of a plain trial, from which on its test shows how much slower the other checks are
 MARGIN = 1.5  # by this factor, trials may take longer than their estimates
 
 
@@ -151,7 +151,7 @@ class Planner:
         real = [self.cost(part, self._real, test) for part in self.parts for test in self._due(part, self._real)]
         if not with_real:
             real = []
-        return MARGIN * max(sum(costs) / self.cores, sum(real) / (REAL_PER_CORE * self.cores), *costs, *real)
+        return MARGIN * max(sum(costs) / self.cores, sum(real) / (MAX_REAL_PER_CORE * self.cores), *costs, *real)
 
     def has_begun_first_round(self, *, is_real: bool) -> bool:
         """Whether all its trials in virtual time have begun, and with `is_real` also those on real threads."""
@@ -198,7 +198,9 @@ class Planner:
         """Make a job of the first trial, and of as many further ones of its part as fit."""
         part, check, first = trials[0]
         if check == HUNT:
-            limit = FIRST_HUNTS * time_left * self.cores / sum(bool(self._due(other, HUNT)) for other in self.parts)
+            limit = (
+                FIRST_HUNTS_SHARE * time_left * self.cores / sum(bool(self._due(other, HUNT)) for other in self.parts)
+            )
             return self._job(part, HUNT, [first], min(max(limit, MIN_JOB), time_left), is_first_hunt=True)
         tests, total = [first], self.cost(part, check, first)
         for test in (test for other, _, test in trials[1:] if other == part):
@@ -233,7 +235,9 @@ class Planner:
             return []
         if self.uses_all_time and not self.results.has_failed(*self.parts):
             return list(self.parts)
-        return [part for part in self.parts if self._time_of(part) < self._last_news[part] + PATIENCE * part.weight]
+        return [
+            part for part in self.parts if self._time_of(part) < self._last_news[part] + MAX_QUIET_TIME * part.weight
+        ]
 
     def _more_trials(self, part: Part, check: Check, time_left: float) -> Job | None:
         """Give all tests the same time, so a short test gets many trials before a long one gets its second."""
@@ -359,7 +363,7 @@ class Planner:
         tried = [(part, test) for part in self.parts for test in part.tests if self.results.trials(check, test)]
         pairs = [(self.cost(p, TESTS, t), self.cost(p, check, t)) for p, t in tried if self.results.trials(TESTS, t)]
         plain, slowed = max(pairs, default=(0.0, 0.0))
-        return slowed / plain if plain >= MIN_TELLING else check.slowdown
+        return slowed / plain if plain >= MIN_TIME_FOR_SLOWDOWN else check.slowdown
 
     def _busy_with_trials(self) -> list[tuple[Job, list[Key]]]:
         """Return the running jobs, without those for fixed scenarios, which are no search."""

@@ -9,7 +9,7 @@ from random import Random
 from labrun.hunt.plan import Outcome, Pattern, Plan
 from labrun.hunt.steps import Scenario
 
-FIRST_TRIES = 3  # a pattern that misses its situation is repeated at once, until it has had so many tries
+MAX_FIRST_TRIES = 3  # a pattern that misses its situation is repeated at once, until it has had so many tries
 
 
 @dataclass
@@ -44,7 +44,7 @@ class Rounds:
     @property
     def is_first_round_over(self) -> bool:
         """Whether each pattern has reached its situation, or has had its first tries."""
-        return all(tries.is_reached or tries.count >= FIRST_TRIES for tries in self.tries.values())
+        return all(tries.is_reached or tries.count >= MAX_FIRST_TRIES for tries in self.tries.values())
 
     def draw(self) -> Scenario:
         """Return the next scenario."""
@@ -65,5 +65,5 @@ class Rounds:
             tries = self.tries[pattern.situation]
             tries.count += 1
             tries.is_reached |= pattern.has_reached(outcome)
-            if not tries.is_reached and tries.count < FIRST_TRIES:
+            if not tries.is_reached and tries.count < MAX_FIRST_TRIES:
                 self._due.append(pattern)

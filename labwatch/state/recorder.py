@@ -33,7 +33,7 @@ from labwatch.state.values import Value
 __tracebackhide__ = True
 
 MAX_STACK = 6  # lines of an Origin
-VARIABLE_DEPTH = 3  # of the copies of local variables
+MAX_VARIABLE_DEPTH = 3  # of the copies of local variables
 
 _HOOKS = ("wrote", "changed", "called", "built", "read", "decided", "looped", "waited", "raised")
 _REPORTED = (0, 0, 0, 0), None  # ends the operands of a loop whose beginning has been recorded
@@ -340,7 +340,7 @@ class Recorder:
     def _copy_variable(self, value: object) -> Value:
         node = self._nodes.get(id(value))
         is_server = node is not None and node.owner is not None
-        return self._inspector.leaf(value) if is_server else self._inspector.copy(value, VARIABLE_DEPTH)
+        return self._inspector.leaf(value) if is_server else self._inspector.copy(value, MAX_VARIABLE_DEPTH)
 
     # --- making the entries of the recording ---
 

@@ -27,8 +27,8 @@ from labrun.isolated.protocol.fork_commands import ANSWER, COMMAND, END, LOAD, P
 from labrun.isolated.protocol.turns import Begin
 from labrun.library_folders import library_folders
 
-PATIENCE = 60.0  # s for an answer of the fork server, which may have to start on a busy machine
-END_PATIENCE = 10.0  # s for its end
+MAX_ANSWER_TIME = 60.0  # s for an answer of the fork server, which may have to start on a busy machine
+MAX_END_TIME = 10.0  # s for its end
 MAX_ERRORS = 65_536  # bytes that are read at once
 
 # -I and -S: no environment variable, user's folder, .pth file or current folder decides what is imported.
@@ -61,7 +61,7 @@ def start_unconfined(module: str, stdin: int) -> Started:
 
     def end() -> None:
         try:
-            process.wait(END_PATIENCE)  # it ends because its connection has been closed
+            process.wait(MAX_END_TIME)  # it ends because its connection has been closed
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()
@@ -140,7 +140,7 @@ class _ForkServer:
         self._their_errors.setblocking(False)
         self._socket, theirs = socket.socketpair()
         with theirs:
-            self._socket.settimeout(PATIENCE)
+            self._socket.settimeout(MAX_ANSWER_TIME)
             self._end, self.copies = start(module, theirs.fileno())
 
     def start(self, begin: bytes, connection: int, core: int) -> Process:

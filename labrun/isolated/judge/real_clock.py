@@ -21,8 +21,8 @@ from labrun.isolated.protocol.frames import FrameError
 from labrun.watchers.standstills import MIN_STANDSTILL
 from labsim.scheduler.core import SECOND, Scheduler
 
-TICK = 0.05  # s that the clock waits at most, so that it notices when the machine does not keep up
-LOOK = 1.0  # s between two checks of all processes
+MAX_SLEEP = 0.05  # s that the clock waits at most, so that it notices when the machine does not keep up
+CHECK_INTERVAL = 1.0  # s between two checks of all processes
 MAX_READS = 64  # from one process in a row, before the others
 MAX_UNSENT = 64 << 20  # bytes that may wait for a process to read them
 MAX_WAIT = 10.0  # s that a process may read nothing while bytes wait for it
@@ -54,7 +54,7 @@ class RealClock(Clock):
         while not scheduler.ready and (deadline is None or self.now() < deadline):
             if deadline is None and not self.connections:
                 return  # a deadlock
-            pause = TICK if deadline is None else min(TICK, (deadline - self.now()) / SECOND)
+            pause = MAX_SLEEP if deadline is None else min(MAX_SLEEP, (deadline - self.now()) / SECOND)
             self._hear(max(0.0, pause))
         self.until = self.now()
 
@@ -77,7 +77,7 @@ class RealClock(Clock):
         for connection in readable:
             connection.read()
         if time.monotonic() >= self._next_look:
-            self._next_look = time.monotonic() + LOOK
+            self._next_look = time.monotonic() + CHECK_INTERVAL
             for connection in self.connections[:]:
                 connection.look()
 

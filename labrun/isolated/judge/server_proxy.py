@@ -30,7 +30,7 @@ from labsim.scheduler.simulated_thread import SimThread
 
 __tracebackhide__ = True
 
-PATIENCE = 10  # s on the world's clock for an answer to the harness
+MAX_ANSWER_TIME = 10  # s on the world's clock for an answer to the harness
 MAX_REPORTS = 100  # exceptions, warnings and leaks of a server that are shown
 MAX_LINES = 10_000  # that a server may print
 MAX_CLASSES = 100  # message classes of a server whose fields the judge keeps
@@ -106,10 +106,10 @@ class _Answer:
             scheduler.wake(self._thread, False)
 
     def wait(self, scheduler: Scheduler, *, patient: bool = False) -> None:
-        """Wait for the answer: at most PATIENCE s, unless `patient`."""
+        """Wait for the answer: at most MAX_ANSWER_TIME s, unless `patient`."""
         if not self.arrived:
             self._thread = scheduler.current
-            scheduler.block(None, None if patient else PATIENCE * SECOND)
+            scheduler.block(None, None if patient else MAX_ANSWER_TIME * SECOND)
             self._thread = None
 
 
@@ -263,7 +263,7 @@ class Server:
         return answer
 
     def _wait(self, what: str, answer: _Answer) -> Any:
-        """The answer; None if the server has crashed. Raises LabFailure if there is none within PATIENCE."""
+        """The answer; None if the server has crashed. Raises LabFailure if there is none within MAX_ANSWER_TIME."""
         answer.wait(self._scheduler)
         if not answer.arrived:
             self._silent = True
@@ -273,7 +273,9 @@ class Server:
             about = threads.text if threads else ""
             if not about.startswith(self.name):
                 about = f"{self.name}: {about}".removesuffix(": ")
-            raise LabFailure(f"{what} has not returned for {PATIENCE} s", about, cause="deadlock", kind="no return")
+            raise LabFailure(
+                f"{what} has not returned for {MAX_ANSWER_TIME} s", about, cause="deadlock", kind="no return"
+            )
         if answer.frame is None and self.failure is not None:
             raise self.failure
         return answer.frame
@@ -294,7 +296,7 @@ class Server:
     # --- what a lab's subclass may change ---
 
     def _may_block(self, method: str) -> bool:
-        """Whether the current thread's call may take longer than PATIENCE, as labrpc.harness.group allows."""
+        """Whether the current thread's call may take longer than MAX_ANSWER_TIME, as labrpc.harness.group allows."""
         return method != "Kill" and self._scheduler.current is not self._scheduler.main
 
     def _answer_of_crashed(self, method: str) -> Any:

@@ -27,8 +27,8 @@ from labsim.scheduler.core import Scheduler
 
 MAX_SILENCE = 20  # s of real time in a turn without computing
 MAX_COMPUTING = 10  # s of processor time in a turn. An honest process reports after 3 s that a thread only computes
-STEP = 4_000  # ns that a turn takes at least, as an event in labsim does
-LOOKAHEAD = 20_000_000  # ns of a turn at most. Longer turns would tell a process when the others have timers
+MIN_TURN = 4_000  # ns that a turn takes at least, as an event in labsim does
+MAX_TURN = 20_000_000  # ns of a turn at most. Longer turns would tell a process when the others have timers
 
 
 class Participant(Connection):
@@ -100,7 +100,7 @@ class SharedClock(Clock):
                 self.until = min(earliest, message)
                 return
             else:
-                self._run(first, min(timer, message, second, earliest + LOOKAHEAD) + MAX_AHEAD)
+                self._run(first, min(timer, message, second, earliest + MAX_TURN) + MAX_AHEAD)
 
     def _take(self) -> None:
         _, _, participant, message = heappop(self._sent)
@@ -130,7 +130,7 @@ class SharedClock(Clock):
             participant.exited()
             return
         participant.time = max(begins, idle.clock)
-        participant.next_event = max(begins + STEP, idle.next)
+        participant.next_event = max(begins + MIN_TURN, idle.next)
         if participant.arriving:
             participant.next_event = min(participant.next_event, max(participant.time, participant.arriving[0][0]))
         time_of_message = begins

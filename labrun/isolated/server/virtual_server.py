@@ -70,7 +70,7 @@ MODULES = (
 MAX_COMPILING, MAX_FILE = 2.0, 1_000_000
 
 # ns for which threads compute on after `until`, before the process asks the judge whether a message has arrived.
-BUSY = 200_000
+MAX_BUSY_TIME = 200_000
 
 MAX_LAST_MESSAGES = 1000  # that wait for the end of the process after Kill. Later lines of its output are left out
 
@@ -169,7 +169,7 @@ class Turns:
 
     def pass_by(self) -> None:
         now = self._scheduler.now()
-        if now > self._busy_since + BUSY:
+        if now > self._busy_since + MAX_BUSY_TIME:
             if now > self._granted:
                 self._hand_over(now)
             while self._arriving and self._arriving[0][0] <= now:

@@ -663,7 +663,7 @@ def test_last_line_before_failed_import_is_shown(servers: Servers, capsys: pytes
 
 
 def test_hanging_getstate_is_reported_with_server_and_line(servers: Servers, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server_proxy, "PATIENCE", 3)
+    monkeypatch.setattr(server_proxy, "MAX_ANSWER_TIME", 3)
     with (
         pytest.raises(LabFailure, match=r"(?s)GetState has not returned for 3 s: .* in Raft.GetState, .*raft.py:\d+"),
         servers.cluster(2, "def GetState(self): time.sleep(100 * self.me); return 0, False") as cfg,
@@ -673,7 +673,7 @@ def test_hanging_getstate_is_reported_with_server_and_line(servers: Servers, mon
 
 
 def test_hanging_kill_fails(servers: Servers, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server_proxy, "PATIENCE", 3)
+    monkeypatch.setattr(server_proxy, "MAX_ANSWER_TIME", 3)
     with (
         pytest.raises(LabFailure, match=r"(?s)Kill has not returned for 3 s: .* in Raft.Kill, "),
         servers.cluster(1, "def Kill(self): time.sleep(100)"),
@@ -891,7 +891,7 @@ def test_server_process_that_ignores_signals_is_killed(servers: Servers, tmp_pat
 def test_killed_or_stopped_fork_server_is_replaced(
     servers: Servers, monkeypatch: pytest.MonkeyPatch, blow: str
 ) -> None:
-    monkeypatch.setattr("labrun.isolated.judge.launcher.END_PATIENCE", 0.5)
+    monkeypatch.setattr("labrun.isolated.judge.launcher.MAX_END_TIME", 0.5)
     own = Launcher(virtual=False)
     with servers.cluster(1, EXECUTES, launcher=own) as cfg:
         assert own._server is not None

@@ -20,7 +20,7 @@ from random import Random
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import HOME
 from labrun.hunt.execute import Target, execute
-from labrun.hunt.rounds import FIRST_TRIES
+from labrun.hunt.rounds import MAX_FIRST_TRIES
 from labrun.trials.world_trial import no_output
 
 from .arguments import regex
@@ -50,7 +50,7 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     add("--raft", nargs="+", metavar="FILE", help="measure these Rafts, and not the project's")
     add("--only", type=regex, default="", metavar="REGEX", help="only the Rafts with such a name")
     add("--situations", type=regex, default="", metavar="REGEX", help="only the situations with such a text")
-    add("--tries", type=int, default=FIRST_TRIES, help=f"of each pattern, at most (default: {FIRST_TRIES})")
+    add("--tries", type=int, default=MAX_FIRST_TRIES, help=f"of each pattern, at most (default: {MAX_FIRST_TRIES})")
     add("--seed", type=int, default=1, help="of the scenarios (default: 1)")
     return parser.parse_args(argv)
 

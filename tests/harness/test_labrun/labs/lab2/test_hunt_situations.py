@@ -15,7 +15,7 @@ from labrun.command_line.options import Amount
 from labrun.hunt import search
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.plan import Outcome, Pattern
-from labrun.hunt.rounds import FIRST_TRIES, Rounds, Tries
+from labrun.hunt.rounds import MAX_FIRST_TRIES, Rounds, Tries
 from labrun.hunt.search import Hunt
 from labrun.hunt.steps import FOLLOWER, LEADER, Scenario, Step
 from labrun.labs.lab2.hunt.boundaries import pattern_for
@@ -119,11 +119,11 @@ def test_each_pattern_reaches_its_situation_without_an_alarm(tmp_path: Path, cha
 def test_pattern_that_misses_its_situation_is_repeated_at_once() -> None:
     patterns = [Pattern(lambda rng, ms=ms: [Step("wait", pause=ms)], (3,), text=str(ms)) for ms in (1, 2)]
     rounds = Rounds(Random(1), PLANS["2A"], patterns, plain_rounds=1)
-    for _ in range(1 + FIRST_TRIES):
+    for _ in range(1 + MAX_FIRST_TRIES):
         scenario = rounds.draw()
         is_missed = scenario.steps[-1].pause == 2
         rounds.note(Outcome(scenario, 0, False, situations=[Boundary("applier", 0)], has_missed_a_state=is_missed))
-    assert rounds.tries == {"1": Tries(1, is_reached=True), "2": Tries(FIRST_TRIES, is_reached=False)}
+    assert rounds.tries == {"1": Tries(1, is_reached=True), "2": Tries(MAX_FIRST_TRIES, is_reached=False)}
 
 
 def test_first_round_begins_with_the_patterns_that_are_new_in_its_part() -> None:
