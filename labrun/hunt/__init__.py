@@ -2,7 +2,8 @@
 
 A scenario is a number of servers and a list of calls of the harness (`disconnect`, `crash1`, ...) with pauses.
 Each runs in its own simulated world, and is checked against the lab's checks and rules. The first scenario
-that fails is shrunk as long as it still fails in the same way. If none fails, the first one with a warning is shrunk.
+that fails is shrunk for as long as it keeps its failure. If none fails, the first one with a warning is shrunk.
+`search` and `shrink` explain the design, the invariants and the limits.
 
     steps         scenarios and their steps, as data
     plan          what a lab provides for the hunt of one part (`HuntTools.hunts`)
@@ -10,7 +11,7 @@ that fails is shrunk as long as it still fails in the same way. If none fails, t
     activity      the solution's lines and kinds of messages, at which stalls and dense faults aim
     execute       run one scenario in one simulated world
     rounds        the order of the patterns, and which of them have reached their situations
-    shrink        smaller variants of a scenario
+    shrink        the smaller variants of a failing scenario, and their order
     search        the hunt: generate scenarios until one fails, then shrink it
 
 `labrun.items.hunt_items` runs the hunt as a test of pytest, and reports it.

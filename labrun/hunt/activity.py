@@ -1,7 +1,7 @@
 """The lines and the kinds of messages that a hunt has seen in a solution, and at which it aims its next faults.
 
-The hunt knows no names for this. A kind of message is a method, and perhaps whether its request carries a load, as in
-"AppendEntries without Entries".
+Both come from watching the solution run, so they work for any protocol and any names. A kind of message is a method,
+and perhaps whether a field of its request is empty, as in "AppendEntries without Entries".
 """
 
 from __future__ import annotations
@@ -17,9 +17,10 @@ from labrun.hunt.steps import Step
 from labrun.trials.stalls import StallLine
 from labwatch import journal as j
 
-STALLED_SHARES = (0.15, 0.3, 0.6)  # of the lines, at the same time
-STALL_LENGTHS = (0.1, 0.5, 1.5, 1.5)  # election timeouts. A stall takes a random part of its length
-RARITY = 0.25  # a line that runs 16 times as often is chosen half as often
+# These three values are guesses. A scenario draws one share, and each of its stalls draws one length.
+STALLED_SHARES = (0.15, 0.3, 0.6)  # the share of the known lines at which threads stall
+STALL_LENGTHS = (0.1, 0.5, 1.5, 1.5)  # the longest stall at a line, in election timeouts; 1.5 is drawn twice as often
+RARITY = 0.25  # an exponent: a line that runs 16 times as often is chosen half as often
 
 
 @dataclass
@@ -27,12 +28,12 @@ class Activity:
     """The activity of a solution in one or more scenarios."""
 
     lines: Counter[StallLine] = field(default_factory=Counter)  # how often a thread could have stalled at each
-    # By method, and by whether it went to another group: the sets of fields that carried a load in its requests.
+    # By method, and by whether the request went to another group: each result of `_loaded_fields` so far.
     _loads: dict[tuple[str, bool], set[frozenset[str]]] = field(default_factory=lambda: defaultdict(set))
-    _sizes: set[tuple[str, int]] = field(default_factory=set)  # of the decoded requests, with their methods
+    _sizes: set[tuple[str, int]] = field(default_factory=set)  # the method and the size of each decoded request
 
     def see(self, journal: j.Journal, events: Iterable[j.Event]) -> None:
-        """Note the requests among a journal's events. Decoding takes time, so one request stands for its size."""
+        """Note the requests among some events. Decoding is slow, so decode only one for each method and size."""
         for e in events:
             if type(e) is j.Sent and (key := (e.request.method, len(e.request.args))) not in self._sizes:
                 self._sizes.add(key)

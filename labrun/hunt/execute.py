@@ -48,8 +48,9 @@ class Target:
     schedule: Schedule = "random"
     race_share: float | None = None  # None without the race detector
     extended_rules: ExtendedRules = "all"
-    is_graded: bool = False  # a policy's hunt keeps its scenarios in later releases, and so its points
-    reported_rules: set[str] = field(default_factory=set, compare=False)  # see RuleCheck; --check adds more meanwhile
+    is_graded: bool = False  # whether this is a policy's hunt, which has only the graded scenarios
+    # --check has reported these already, and adds more during the hunt. A scenario continues past them.
+    reported_rules: set[str] = field(default_factory=set, compare=False)
 
     @property
     def test(self) -> str:
@@ -61,7 +62,7 @@ class Target:
 
     @functools.cached_property
     def habits(self) -> Habits:
-        """The solutions' habits. The first access runs the probe."""
+        """The solutions' timers and other measured properties. The first access runs the probe."""
         return self.plan.probe(self.solutions)
 
     @functools.cached_property
@@ -145,7 +146,10 @@ def execute(
 
 
 def _symptoms(trial: ScenarioTrial, outcome: Outcome, error: Exception | None) -> list[str]:
-    """A warning is another symptom after a harmful step than without one, because it may be an effect."""
+    """Return a text for each wrong step of a run, and for its failure or its warnings. Equal texts are one symptom.
+
+    A warning's text names the first wrong step that had an effect, because the warning may follow from it.
+    """
     from labrun.trials.inspection import inspect_trial  # not above: other hunts do without the detectors
 
     steps, unchecked = inspect_trial(trial, LabTest(), error) if trial.recording else ((), ())

@@ -1,4 +1,7 @@
-"""Go through patterns in rounds, and note which of their situations the scenarios have reached."""
+"""Go through patterns in rounds, and note which of their situations the scenarios have reached.
+
+Drawing each pattern at random would leave some of them out for hundreds of scenarios.
+"""
 
 from __future__ import annotations
 
@@ -9,16 +12,17 @@ from random import Random
 from labrun.hunt.plan import Outcome, Pattern, Plan
 from labrun.hunt.steps import Scenario
 
-MAX_FIRST_TRIES = 3  # a pattern that misses its situation is repeated at once, until it has had so many tries
+# A pattern that misses its situation runs again at once, until it has had this many tries. The value is a guess.
+MAX_FIRST_TRIES = 3
 
 
 @dataclass
 class Tries:
-    """The scenarios that have followed all steps of a pattern, perhaps with longer or further faults."""
+    """How often a pattern or a fixed scenario has run. Varied scenarios do not count, but extended ones do."""
 
     count: int = 0
     is_reached: bool = False  # whether one of them has reached the pattern's situation
-    has_failed: bool = False  # only for a fixed scenario
+    has_failed: bool = False  # whether one of them has failed; only fixed scenarios set this
 
 
 class Rounds:

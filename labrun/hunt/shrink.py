@@ -1,8 +1,31 @@
-"""Smaller variants of a scenario that fails.
+"""The smaller variants of a failing scenario, and the order in which a hunt tries them.
 
-`smaller` yields the greatest reductions first: fewer servers, then half of the steps, a quarter, and so on down to
-single steps, and at last simpler single steps. The caller continues with the first variant that still fails, until none
-does. This needs a fifth of the runs of Hypothesis, which does not know steps.
+A scenario that has just failed has many steps that do not matter, and the student must read them all. Shrinking is a
+greedy search for a shorter one. `Hunt._shrink` runs the candidates from `candidates_for`, keeps the first one that has
+the same failure and a smaller `size_of`, and continues from there until no candidate succeeds.
+
+The first candidate replaces each wait for a state by a pause of the length that it had, which is shorter to read. Then
+`smaller` yields the greatest reductions first: no check of duties, fewer servers, the removal of all steps, of half of
+them, of a quarter and so on, and at last simpler single steps. It works on steps, and not on the random choices that
+generated them, because that needs fewer runs.
+
+Removing a step also changes the schedule of everything after it, so a candidate may pass by luck. Hence there are two
+passes. The first tries each candidate with the current seed. The second tries further seeds, when few candidates are
+left.
+
+Invariants:
+
+- Only a run decides. The reported scenario has failed with the reported seed, so a reduction need not preserve the
+  failure. A useless reduction only costs runs.
+- Each reduction must give a scenario that the lab can run. A step chooses its servers when it runs (labrun.hunt.steps),
+  so it survives the removal of other steps and of servers.
+- Each accepted candidate is strictly smaller by `size_of`, so shrinking cannot go in a circle. A new reduction has no
+  effect unless it lowers that measure.
+
+Limits: the result is a local minimum at best, because each candidate has a single reduction, and the runs and the time
+are limited. "The same failure" means the same cause, and the same rule or the same message apart from its numbers
+(`Outcome.is_like`). So shrinking can slip from one mistake to another with the same message. Fixed scenarios are
+functions, and are not shrunk.
 """
 
 from __future__ import annotations
@@ -13,14 +36,16 @@ from dataclasses import replace
 from labrun.hunt.plan import Outcome, Plan
 from labrun.hunt.steps import WAIT, Scenario, Step
 
-LONG_PAUSE = Step("wait", timeouts=1.25)  # replaces several pauses
+# One pause that stands in for the pauses of removed steps. It outlasts the solution's longest election timeout; the
+# margin is a guess.
+LONG_PAUSE = Step("wait", timeouts=1.25)
 
 
 def candidates_for(outcome: Outcome, plan: Plan, seeds: int, start: int) -> Iterator[tuple[int, Scenario, int]]:
-    """Yield smaller scenarios, each with its place in their order and with a seed.
+    """Yield (position, scenario, seed) for each smaller scenario, with `seeds` seeds from the outcome's own upwards.
 
-    The scenario without waits comes first. The others begin at `start`, because the earlier ones have just failed to
-    shrink a similar scenario.
+    The scenario without waits comes first, with only its own seed. The others begin at position `start` and wrap
+    around, because the earlier reductions have just failed on a similar scenario.
     """
     if any(step.awaits_a_state for step in outcome.scenario.steps):
         yield start, replace(outcome.scenario, steps=outcome.timed_steps), outcome.seed
@@ -31,7 +56,11 @@ def candidates_for(outcome: Outcome, plan: Plan, seeds: int, start: int) -> Iter
 
 
 def size_of(outcome: Outcome) -> tuple[int, ...]:
-    """Return a sort key for outcomes: first the lines to read and the servers, then steps and the numbers in them."""
+    """Return the sort key by which shrinking compares runs.
+
+    The lines to read count most, and two further servers count as one line. The number of steps, the pauses and the
+    numbers in the steps break ties.
+    """
     scenario = outcome.scenario
     return (
         outcome.steps + (scenario.servers - 3) // 2,
@@ -59,6 +88,7 @@ def smaller(scenario: Scenario, plan: Plan) -> Iterator[Scenario]:
 
 
 def _fewer(steps: tuple[Step, ...]) -> Iterator[tuple[Step, ...]]:
+    """Yield the steps without one block, for ever smaller blocks. If the block had a pause, also try LONG_PAUSE."""
     size = len(steps)
     while size:
         for start in range(len(steps) - size, -1, -size):  # later steps are needed less often

@@ -16,8 +16,8 @@ import functools
 from dataclasses import dataclass
 from typing import NamedTuple
 
-LEADER, FOLLOWER, OTHER, FIFTH = 1, 2, 4, 16  # roles
-EVERY_ROLE = 127
+LEADER, FOLLOWER, OTHER, FIFTH = 1, 2, 4, 16  # the bits of the roles 0, 1, 2 and 4
+EVERY_ROLE = 127  # the bits of seven roles
 
 
 class Step(NamedTuple):
