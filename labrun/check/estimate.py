@@ -62,8 +62,8 @@ def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) 
 def _share(policy: Policy, results: Results, test: str) -> float | None:
     """Return the share of its points that a test earns, or None if it has no trial.
 
-    All ways to run a test usually agree, so all trials count. But a failure that needs the grader's way would be rare
-    among them, so the grader's way also counts alone.
+    The checks usually agree, so the trials of all of them count together. But a failure that occurs only in the
+    grader's mode would be rare among so many trials. So that mode's trials also count alone, and the lowest share wins.
     """
     scoring = replace(policy.scoring, not_run="leave out")
     as_graded = [ISOLATED, REAL] if policy.mode == "real" else [ISOLATED]

@@ -18,8 +18,10 @@ from labrun.record import from_line
 from labrun.trial_id import Key
 from labrun.worker.exchange import CURRENT, OUTCOMES, UNEXPLAINED, Outcome, Skip, Task, decode_line, worker_arguments
 
-UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")  # they would replace what the user's last run has saved
-KILLING_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP")  # a crash, such as a segmentation fault, has other ones
+# In a worker, these plugins would overwrite the data that the user's last run has saved in pytest's cache.
+UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")
+# These signals come from outside, so the running trial is not blamed. A crash has other signals, such as SIGSEGV.
+KILLING_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP")
 
 
 @dataclass(frozen=True, eq=False)
@@ -29,14 +31,15 @@ class Job:
     part: Part
     check: Check
     trials: tuple[Key, ...]
-    seconds: float  # that it should take
-    repeats: KnownFailure | None = None
-    scenarios: tuple[SavedScenario, ...] = ()  # that a hunt repeats
-    fixed: tuple[str, ...] = ()  # the situations of the fixed scenarios that a hunt runs in place of a search
-    is_retry: bool = False  # of trials whose process has ended too early
-    is_first_hunt: bool = False  # it ends before `seconds` when it has tried each situation
-    recorded: Mapping[str, Answer] = field(default_factory=dict)  # the symptoms that need no recording
-    settings: tuple[str, ...] = ()  # as in KnownFailure
+    seconds: float  # the estimated duration; for a hunt's search, the time limit
+    repeats: KnownFailure | None = None  # the earlier failure that this job runs again
+    scenarios: tuple[SavedScenario, ...] = ()  # a hunt runs these stored scenarios in place of a search
+    fixed: tuple[str, ...] = ()  # a hunt runs the fixed scenarios with these situations in place of a search
+    is_retry: bool = False  # whether these trials run again, because their first process ended too early
+    is_first_hunt: bool = False  # whether the hunt ends before `seconds` once it has tried each situation
+    # Earlier jobs have recorded these symptoms already, so this job need not record them again.
+    recorded: Mapping[str, Answer] = field(default_factory=dict)
+    settings: tuple[str, ...] = ()  # the options of pytest and of the project, such as ("-W", "error")
     # --check has reported these already. A trial continues past them, to find other mistakes.
     reported_rules: frozenset[str] = frozenset()
 
@@ -46,6 +49,7 @@ class Job:
 
     @property
     def way(self) -> tuple[str, ...]:
+        """The options that choose the kind of run, such as ("--race",)."""
         return self.repeats.way if self.repeats else self.check.options
 
     @property
@@ -69,7 +73,7 @@ class Job:
 
 
 class EarlyEnd(NamedTuple):
-    """How a job has ended that had trials left."""
+    """The reason why a job has ended before all of its trials had an outcome."""
 
     description: str
     crash: Outcome | None  # the failure of the running trial, unless there was none or the process was killed
@@ -92,7 +96,7 @@ class RunningJob:
         project: Sequence[str] = (),
     ) -> None:
         self.job = job
-        self.waiting = list(job.trials)  # those without an outcome
+        self.waiting = list(job.trials)  # the trials that have no outcome yet
         addresses = {} if job.check == HUNT else addresses
         self._trials = {Key(addresses.get(k.test, k.test), job.number_of(k)): k for k in job.trials}
         self._workers = workers

@@ -1,15 +1,41 @@
-"""Choose the next job from the results so far. The planner has no clock and starts no process.
+"""Choose the next job of --check from the results so far.
 
-The first round has three stages, so that a short check or a busy machine still reaches the most telling trials:
+--check has a few cores, a time limit, and far more trials than fit. A *check* is one kind of run, such as the plain
+tests, a hunt or the race detector (labrun.check.checks). A *job* is a batch of trials of one check in one part of the
+lab. The cost of a trial depends on the solution, and each failure changes which trials are still useful. So there is no
+plan in advance: whenever a core is free, the runner asks for one job. It asks labrun.check.repetitions first, for
+failures of earlier runs, and then the planner.
+
+The *first round* has the trials that the verdict "Done" needs. It has three stages, so that a short check or a busy
+machine still reaches the most telling trials:
 
 1. Each part's first test, and then the fixed scenarios that no earlier part of this check has.
 2. Each check once on each test. The job goes to the check that has had the least of its share of the time.
 3. The fixed scenarios that a part repeats from earlier ones.
 
-Only a core for which the first round has no job repeats trials, again by the checks' shares.
+A core for which the first round has no job runs *further trials* with new seeds. The weights of the checks and of the
+parts divide that time, and the tests of a part get equal time. A part gets further trials for as long as it shows new
+mistakes. If the user has given a time and nothing has failed, it gets them until that time is over.
 
-A part gets further trials for as long as it shows new mistakes. If the user has given a time and nothing has failed, it
-gets them until that time is over.
+Trials on real threads mostly wait, so they run beside the others, and `real_job` plans them separately.
+
+The planner skips trials that would only show a known failure again. A test that has failed in a plain trial gets no
+trial with the race detector, isolated servers or real threads. A part whose first test keeps failing counts as
+*unwritten*. Its other tests run only for the estimate of points, the later parts do not run, and no part gets further
+trials.
+
+Invariants:
+
+- The planner reads no clock and starts no process. It sees only `results`, `busy` and the time that the caller passes,
+  so tests can run a whole check on a fake machine.
+- The caller must start each job that it gets, and enter it in `busy`. Planning a job uses up its seeds, and `busy`
+  keeps the planner from choosing the same first trial twice.
+- `seconds_needed` is 0 only if no trial of the first round is missing. The runner uses it to prolong a check, so a
+  new kind of required trial must count there, too.
+
+Limits: costs are estimates from earlier trials, so a job can overrun, and the runner then stops it. The estimates
+depend on the machine and its load, so two checks with the same seed may run different trials. The weights are fixed:
+the planner does not learn which check finds most in this solution.
 """
 
 from __future__ import annotations
@@ -26,17 +52,26 @@ from labrun.check.jobs import Job
 from labrun.check.results import Results
 from labrun.trial_id import Key, hunt_of
 
-MAX_TRIALS = 500  # in a job
-MIN_JOB, MAX_JOB = 1.5, 10.0  # s. Short jobs waste time on collecting tests, and long ones keep other checks waiting
-JOB_SHARE = 0.1  # of the time that all trials have used so far: the length of a job between these limits
-FIRST_HUNTS_SHARE = 0.3  # of the remaining time of all cores: the limit for the first hunts of all parts together
-MAX_QUIET_TIME = 45.0  # s of trials without a new mistake, for each unit of a part's weight
-MAX_REAL_PER_CORE = 2  # jobs on real threads
-MIN_HUNT = 0.5  # s
-REAL_SECONDS = 5.0  # a guess at a trial on real threads, before the test has run in virtual time
-SCENARIO_SECONDS = 0.3  # a guess, before a hunt has ended
-MIN_TIME_FOR_SLOWDOWN = 1.0  # s of a plain trial, from which on its test shows how much slower the other checks are
-MARGIN = 1.5  # by this factor, trials may take longer than their estimates
+# The comments give the purpose of each constant. All values are guesses.
+
+# The length of a job. Short jobs waste time on collecting tests, and long ones keep other checks waiting. So jobs begin
+# short, and grow with the time that all trials have used so far.
+MIN_JOB, MAX_JOB = 1.5, 10.0  # s
+JOB_SHARE = 0.1  # of the time used so far
+MAX_TRIALS = 500  # in one job of further trials
+
+# The first hunts of all parts together get at most this share of the remaining time of all cores.
+FIRST_HUNTS_SHARE = 0.3
+MIN_HUNT = 0.5  # s; with less time left, no hunt begins
+# A part gets no further trials after so many seconds of trials without a new mistake, times the part's weight.
+MAX_QUIET_TIME = 45.0
+MAX_REAL_PER_CORE = 2  # jobs on real threads, which mostly wait, in addition to the core's job in virtual time
+
+REAL_SECONDS = 5.0  # the assumed cost of a trial on real threads, until the test has run in virtual time
+SCENARIO_SECONDS = 0.3  # the assumed cost of a scenario, until a hunt of the part has ended
+# A shorter plain trial mostly measures the cost of starting, and so does not show how much slower another check is.
+MIN_TIME_FOR_SLOWDOWN = 1.0  # s
+MARGIN = 1.5  # the factor by which trials may take longer than their estimates
 
 
 class Trial(NamedTuple):
@@ -56,7 +91,8 @@ class Planner:
     graded: Collection[str]
     uses_all_time: bool
     busy: dict[Job, list[Key]] = field(default_factory=dict)
-    impossible: set[tuple[str, str]] = field(default_factory=set)  # checks with tests that were skipped or cannot run
+    # The name of a check and a test, for each test that was skipped in that check or cannot run there.
+    impossible: set[tuple[str, str]] = field(default_factory=set)
 
     def __post_init__(self) -> None:
         self._real = next(check for check in self.checks if check.is_real)
@@ -76,7 +112,7 @@ class Planner:
         )
 
     def is_needed(self, job: Job) -> bool:
-        """Whether a running job still matters."""
+        """Return whether a running job still matters. The runner stops the others."""
         if any(test in self._due(job.part, job.check) for test, _ in self.busy[job]):
             return True
         if job.repeats or job.fixed:
@@ -167,7 +203,11 @@ class Planner:
         return [Trial(part, check, test) for part in self.parts for check in virtual for test in self._due(part, check)]
 
     def _first_job(self, checks: Sequence[Check], time_left: float) -> Job | None:
-        """Plan a job of the first round. Long trials come last, because short ones find more in a second."""
+        """Plan a job of the first round's second stage. The first of `checks` is the furthest behind its share.
+
+        Long trials come last, because short ones find more in a second. The exception is a long trial that fits into
+        the time only if it begins now.
+        """
         running = self._running()
         costs = {trial: self.cost(*trial) for trial in self._due_trials() if not running[trial.check, trial.test]}
         ready = [trial for trial in costs if self._can_begin(*trial, time_left)]
@@ -185,6 +225,7 @@ class Planner:
         return self._job_from(long[:1], time_left) if long else None
 
     def _can_begin(self, part: Part, check: Check, test: str, time_left: float) -> bool:
+        """Return whether a trial may begin. A slow check waits for the test's plain trial, which shows the cost."""
         if not check.waits_for_tests:
             waits_for_fixed = self.missing_own_fixed(part) and not self._is_running_fixed(part)
             return check != HUNT or (time_left >= MIN_HUNT and not waits_for_fixed)
@@ -211,7 +252,7 @@ class Planner:
         return self._job(part, check, tests, total)
 
     def _due(self, part: Part, check: Check) -> list[str]:
-        """Return the untried tests that the check waits for. An unwritten part needs only a trial for its points."""
+        """Return the tests for which the first round still needs a trial. An unwritten part needs only graded ones."""
         if part not in self.results.reached(self.parts):
             return []
         untried = self.untried(part, check)
@@ -231,6 +272,7 @@ class Planner:
         return None
 
     def _worth_more_time(self) -> list[Part]:
+        """Return the parts that get further trials."""
         if any(map(self.results.is_unwritten, self.parts)):
             return []
         if self.uses_all_time and not self.results.has_failed(*self.parts):
@@ -379,7 +421,10 @@ class Planner:
         return used + sum(min(job.seconds, limit) * len(trials) / len(job.trials) for job, trials in busy)
 
     def _time_of(self, part: Part) -> float:
-        """A first hunt usually ends long before its limit."""
+        """Return the seconds that all checks in virtual time have used for a part.
+
+        A running job counts with at most MAX_JOB, because a first hunt usually ends long before its limit.
+        """
         return sum(self._time_used(part, check, MAX_JOB) for check in self.checks if check.weight)
 
     def _share_used(self, check: Check) -> float:
