@@ -2,6 +2,10 @@
 
     vocabulary = vocabulary_of(journal.events)
 
+This is the last of the three stages that `recognition` describes. A correct Raft may count its indices from 0, or add
+fields to its replies. `Fields.decode` applies the learned `Conventions` to each message, so that all other code sees
+the indices of Start and needs no special cases.
+
 **Indices.** The first message with a field shows its value for an empty log. If that is not 0, the field either has a
 constant offset, or a special value for "no entry". The entries that Start has made decide between the two.
 
@@ -9,7 +13,12 @@ constant offset, or a special value for "no entry". The entries that Start has m
 index", fits all successes. Any other number may say how much is saved. The applied entries show how it counts, because
 a leader commits no more than a reply has said. A reply to a heartbeat may leave such fields empty.
 
-The learner reads only values as they were sent, so its result does not depend on the conventions of its vocabulary.
+Invariant: the learner reads values only as they were sent (`Fields.as_sent`), so its result does not depend on the
+conventions of its vocabulary. The monitor of the rules relies on this: whenever the result changes, it reads all events
+again with the new conventions, and must then get the same result.
+
+Limits: a numbering is a constant offset and a value for "no entry". It cannot describe indices that count from the end
+of a snapshot; `Fields.offset` only notices those.
 """
 
 from __future__ import annotations
@@ -23,7 +32,8 @@ from labrun.labs.lab2.model.message_fields import AS_IN_THE_PAPER, Conventions, 
 from labrun.labs.lab2.model.recognition import is_command, recognise
 from labwatch import journal as j
 
-MAX_SAMPLES = 8  # different values of a field that decide how it counts
+# The first requests with so many different values of a field decide how it counts. The number is a guess.
+MAX_SAMPLES = 8
 
 
 class _Indices:
@@ -64,7 +74,7 @@ class _Indices:
         if not any(self.empty.values()):
             return {}
         found = {"lastlogindex": self._best("lastlogindex", self._proposals("lastlogindex"), self._is_last_entry)}
-        shift = 0  # of PrevLogIndex, once it has named an entry
+        shift = 0  # the offset of PrevLogIndex, once that field has named an entry
         if samples := self._samples["prevlogindex"]:
             found["prevlogindex"] = self._best("prevlogindex", self._proposals("prevlogindex"), self._is_previous)
             if samples.keys() != {self.empty["prevlogindex"]}:
@@ -124,11 +134,12 @@ class _ReplyField:
     """The evidence for the meaning of a further field in successful replies to AppendEntries."""
 
     def __init__(self) -> None:
-        self.explanations: set[str] | None = None  # that have fitted all values
+        self.explanations: set[str] | None = None  # those that fit all values so far; None before the first value
         self.may_be_index = True
-        self.shift: int | None = None  # the least one with which the values cover all applied entries
+        self.shift: int | None = None  # the least offset with which the values cover all applied entries
         self._highest: int | None = None
-        self._latest: dict[tuple[int, int, int], tuple[int, int, int]] = {}  # by instance and term: event, last, value
+        # By server, incarnation and term: the event of the latest reply, its request's last index, and its value.
+        self._latest: dict[tuple[int, int, int], tuple[int, int, int]] = {}
 
     def see(self, value: Any, call: RaftCall, began: j.Began, ended: j.Ended) -> None:
         last = call.method.args.as_sent(call.args, "prevlogindex") + len(call.entries)
@@ -184,7 +195,10 @@ class _Successes:
         return frozenset(call.method.reply.set_in(call.reply.own))
 
     def limits(self, max_shift: int) -> dict[str, Numbering]:
-        """A field that needs more than `max_shift` is no index, or the leader has committed more than it says."""
+        """Return the numbering of each field that may say how much the follower has saved.
+
+        A field whose offset exceeds `max_shift` is left out: it is no index, or the leader commits too much.
+        """
         return {
             name: Numbering(field.shift)
             for name, field in self.fields.items()

@@ -2,12 +2,41 @@
 
     vocabulary = Vocabulary(recognise(journal.events))
 
+The rules speak of Term, PrevLogIndex and VoteGranted, but each student designs the classes of the messages. So the lab
+must find out which field is which. It does so in three stages, and a `Vocabulary` holds the result:
+
+1. Names (`message_fields.names`). Most fields have the paper's name, or a similar one.
+2. Values (this module), for the methods and fields that are still unknown.
+3. Conventions (`learning`), such as indices that count from 0.
+
+The fields of the server itself are a separate problem, which labrun.labs.lab2.variables solves.
+
 The harness knows some facts without reading a message: who sends it, which terms a server says that it leads, at which
 index Start has put a command, and which entries a server has applied. Each field of the paper agrees with these facts
-in its own way. A field of the solution is taken for it only if it agrees in every message of the trial, and if no field
-with other values does. Among fields with equal values the choice cannot matter, so their order in the class decides.
+in a manner of its own. For example, CandidateId always equals the sender, and LastLogIndex and LastLogTerm together
+name an entry that Start has made. `_Table` arranges the messages of a class with one column for each field, and
+`_Table.find` tries the unknown columns against such a test. Later tests use earlier results, so RequestVote comes
+before the other methods, and a request's term before the fields of its reply.
 
-A mistake in the solution can make a field disagree. Then the field stays unknown, and the rules say so.
+A method with an unknown name first gets a guessed kind: the first method that a trial calls asks for votes, one that
+sends bytes installs a snapshot, and any other appends entries. The guesses stand only if the terms in the requests
+confirm all of them.
+
+Invariants:
+
+- When in doubt, a field stays unknown. An unknown field only switches off some rules, and the report says so. A wrong
+  field could make a rule accuse a correct solution.
+- A field is accepted only if it passes its test on all messages of the trial, and no field with other values does. A
+  field that is always zero or empty yields to one that is set. Among fields with equal values the choice cannot
+  matter, so their order in the class decides.
+- Values never overrule a name that stage 1 has recognised.
+- The result depends only on the given events. More events may change it, so the monitor of the rules keeps the events,
+  and checks them again with the new result.
+
+Limits: a mistake in the solution can make a field fail its test, and so hide from the rule that would report it. A
+short trial may not tell two fields apart. The search does not look inside nested objects, except log entries, and skips
+a method that is called with several classes. It compares indices with those of Start before stage 3 has run, so an
+index that counts differently usually needs a known name.
 """
 
 from __future__ import annotations
@@ -25,8 +54,11 @@ from labrun.labs.lab2.model.message_fields.fields import Key, parts_of_entry
 from labwatch import journal as j
 from labwatch.trial_model import Call, PlainModel
 
-MAX_CANDIDATES = 12  # unknown fields in a class. The search takes quadratic time
-MAX_SEND_TIME = 0.05  # s from the beginning of a term to its first RequestVote
+# With more unknown fields of one type, `_Table.find` gives up, because it tries all pairs. The value is a guess.
+MAX_CANDIDATES = 12
+# The seconds that a candidate may need from starting a term to sending its first RequestVote. Messages do not show the
+# start, so the tests allow for this delay. The value is a guess.
+MAX_SEND_TIME = 0.05
 
 Column = list[Any]  # the values of one field in all messages of a table
 
@@ -40,7 +72,7 @@ class _Facts:
     led: dict[tuple[int, int], int] = field(default_factory=dict)  # by server and term: the first event that says so
     started: dict[tuple[int, int], Any] = field(default_factory=dict)  # commands, by index and term
     applied: list[j.Applied] = field(default_factory=list)
-    snapshots: set[int] = field(default_factory=set)  # their last indices
+    snapshots: set[int] = field(default_factory=set)  # the last index of each snapshot
 
     @classmethod
     def of(cls, events: Sequence[j.Event]) -> _Facts:
@@ -71,8 +103,8 @@ class _Table:
 
     def __init__(self, rows: Sequence[dict[Any, Any]], defaults: dict[Key, Any], named: dict[str, Key]) -> None:
         self.columns = {key: [row.get(key, default) for row in rows] for key, default in defaults.items()}
-        self.keys = dict(named)  # by name in FIGURE
-        self.found: dict[str, Key] = {}  # those of them that `find` has added
+        self.keys = dict(named)  # the known fields, by their names in FIGURE
+        self.found: dict[str, Key] = {}  # the part of `keys` that `find` has added
 
     @classmethod
     def of(cls, fields: Fields, messages: Iterable[bytes]) -> _Table:
@@ -163,9 +195,10 @@ class _Method(ABC):
         return ((self.calls[i], terms[i], value) for i, value in zip(self.answered, column, strict=True))
 
     def is_reply_term(self, column: Column, elections: dict[int, float]) -> bool:
-        """A server answers with terms that exist, and never decrease. `elections` has the time when each term began.
+        """Return whether a column of the replies can be their term. `elections` has the time when each term began.
 
-        It may adopt a term only after its reply, and may leave the field empty.
+        A server answers only with terms that have begun, and its term never decreases. But it may adopt a request's
+        term only after its reply, and may leave the field empty.
         """
         steps = []  # for the beginning and the end of each handler
         for call, term, value in self.exchanges(column):
@@ -194,7 +227,10 @@ class _Votes(_Method):
             self.replies.find("votegranted", self._is_vote, bool)
 
     def result(self) -> Recognised:
-        """A field that is the same in all requests, or names their receiver, cannot mark some of them as PreVotes."""
+        """Return the found fields, and whether all requests are real votes although they have unknown fields.
+
+        An unknown field could mark some requests as PreVotes, unless it is constant or always names the receiver.
+        """
         result, unknown = super().result(), self.args.unknown().values()
         receivers = [call.sent.to for call in self.calls]
         if unknown and self.is_confirmed():
@@ -202,7 +238,7 @@ class _Votes(_Method):
         return result
 
     def is_term(self, terms: Column) -> bool:
-        """Each leader has asked for votes in its term."""
+        """Return whether these can be the terms of the requests: each leader must have asked for votes in its term."""
         return (
             bool(self.facts.led)
             and min(terms) > 0
@@ -210,9 +246,11 @@ class _Votes(_Method):
         )
 
     def _is_vote(self, column: Column) -> bool:
-        """The only boolean field is the answer if a server's first answer is True. Otherwise the elections must tell.
+        """Return whether a boolean column of the replies is VoteGranted.
 
-        If another unknown field names the candidate, True may mean "has voted", and that field for whom.
+        A voter must grant the first request that it ever gets. So the column fits if it is True in that reply, and no
+        other unknown field is a boolean or names the candidate: True could then mean "has voted". Failing that, the
+        other unknown fields must be constant, and the column must explain an election.
         """
         others, terms = [other for other in self.replies.unknown().values() if other is not column], self.args["term"]
         for n, i in enumerate(self.answered):
@@ -230,7 +268,7 @@ class _Votes(_Method):
         return not any(time <= ended for time in itertools.chain(own, rivals))
 
     def _has_elected(self, column: Column) -> bool:
-        """A server has become leader with True from a majority, and False from too few to be the votes."""
+        """Return whether some leader got True from a majority, and False from too few servers for False to mean yes."""
         answers: dict[tuple[int, int, bool], set[int]] = defaultdict(set)
         for call, term, value in self.exchanges(column):
             if call.sent.to != call.sent.server:
@@ -269,7 +307,11 @@ class _OfLeaders(_Method):
                 self.replies.find("success", self._is_success, bool)
 
     def is_term(self, terms: Column) -> bool:
-        """Each sender has had replies to its RequestVote of that term, and some have already said that they lead it."""
+        """Return whether these can be the terms of the requests.
+
+        No request may precede the first reply to its sender's RequestVote of that term. At least one sender must have
+        said earlier that it leads that term.
+        """
         sent = [((call.sent.server, term), call.sent.number) for call, term in zip(self.calls, terms, strict=True)]
         follows_election = all(self._first_replies.get(leader, number) < number for leader, number in sent)
         return follows_election and any(self.facts.led.get(leader, number) < number for leader, number in sent)
@@ -278,7 +320,10 @@ class _OfLeaders(_Method):
         return set(indices) <= self.facts.snapshots and self.facts.are_entries(indices, terms)
 
     def _is_success(self, column: Column) -> bool:
-        """The first request finds an empty log, so it succeeds unless its term is old. A newer term is a refusal."""
+        """Return whether a boolean column of the replies is Success.
+
+        A reply with a newer term is a refusal. The first other reply succeeds, because the log is still empty.
+        """
         if not column or not self.replies.has("term"):
             return False
         replies = zip(self.exchanges(column), self.replies["term"], strict=True)

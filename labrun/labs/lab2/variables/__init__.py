@@ -1,7 +1,24 @@
-"""Find the fields that hold the paper's variables: by what a Raft does with them (`behaviour`), else by their names.
+"""Guess which fields of a Raft hold the paper's variables, such as currentTerm, votedFor and the log.
 
-Facts, diagnoses and the picture use this result; the picture also needs the parts of the log (`log_layout`).
-A wrong result only leads to less helpful explanations. No finding of --inspect rests on it.
+An explanation of a failure shows the lines that changed the term or the log, whatever the student has called them. The
+guess has three sources of evidence:
+
+- Behaviour (`behaviour`). Each recorded change counts for or against a variable. For example, a field that takes the
+  candidate's number when a vote is granted behaves like votedFor. `log_layout` finds the log by what Start adds to it.
+- Names (`names`): each variable has a pattern of usual names.
+- The source: GetState returns the term and the role, and commitIndex is assigned from LeaderCommit.
+
+`find_variables` prefers a field that behaves like the variable. Among several, it prefers one with a usual name, then
+one to which the source points, and only then the highest score, because a mistake can make a field behave like another
+variable. If no field behaves like the variable, or there is no recording, names and the source decide alone. No field
+stands for two variables; the order of USUAL_NAMES decides which variable chooses first.
+
+Invariant: the result of `find_variables` only explains a failure, and never causes one. A wrong guess makes facts,
+diagnoses and the picture less helpful. The invariants of --inspect choose their fields by stricter means
+(labrun.labs.lab2.steps.confirmation). They do share `names` and `log_layout`, so a change there can change a finding.
+
+Limits: a variable whose field has an unusual name stays unknown unless the source or a recorded change shows it. The
+candidate's votes are known only by their name.
 """
 
 from __future__ import annotations
@@ -23,7 +40,7 @@ Variables = dict[Name, Variable]
 class Behaviour(NamedTuple):
     """The evidence in a recording."""
 
-    fields: Sequence[Variable]  # all that a Raft had
+    fields: Sequence[Variable]  # all recorded fields of the Rafts
     scores: Mapping[Name, Counter[Variable]]  # how much more often a field behaved like a variable than it did not
 
 

@@ -32,6 +32,8 @@ def find_log(changes: Sequence[Change], accepted: Sequence[j.Took], first_event:
                 if is_single and is_traceable and (change.owner.server, number) in starts:
                     added[path, step][change.owner.server, number].append(change)
 
+    # A candidate is a container, and the part of its items that may be the term. The best one has gained the most items
+    # that match a call of Start. Ties go to a list, then to a part whose name contains "term", then to the busiest one.
     def evidence(candidate: tuple[Path, str | Key]) -> tuple[int, bool, bool, int]:
         matches = sum(min(len(found), len(starts[key])) for key, found in added[candidate].items())
         return matches, matches > 0 and candidate[0] in lists, "term" in str(candidate[1]).lower(), seen[candidate]
@@ -85,6 +87,7 @@ def _containers_in(path: Path, value: Value) -> Iterator[tuple[Path, Value]]:
 
 def _numbers_in(entry: Value) -> Iterator[tuple[str | Key, int]]:
     """Yield the parts of an object, dict or tuple that could be a term."""
+    # That a tuple has its term among the first four items is a guess.
     parts = parts_of(entry[:4]).items() if isinstance(entry, tuple) else _named_parts(entry)
     return ((step, part) for step, part in parts if type(part) is int)
 

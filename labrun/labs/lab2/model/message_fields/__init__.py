@@ -2,7 +2,7 @@
 
 `names` recognises them by their spelling, and `fields` reads them from encoded messages. A `Vocabulary` has the fields
 of all messages of a trial, including those that `recognition` has identified by their values, and the `conventions`
-that `learning` has found.
+that `learning` has found. The docstring of `recognition` explains how these stages work together.
 """
 
 from labrun.labs.lab2.model.message_fields.conventions import AS_IN_THE_PAPER, Conventions, Numbering

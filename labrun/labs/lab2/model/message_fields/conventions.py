@@ -1,4 +1,4 @@
-"""The ways in which the values in a solution's messages differ from the paper's. `learning` finds them in a trial."""
+"""The differences between the values in a solution's messages and the paper's. `learning` finds them in a trial."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ AS_IN_THE_PAPER = Numbering()
 
 @dataclass(frozen=True)
 class Conventions:
-    """Fields uses these to decode messages, so that all readers of a Message see the paper's meaning."""
+    """A solution's conventions. `Fields.decode` applies them, so that each Message has the paper's meaning."""
 
     numberings: Mapping[str, Numbering] = field(default_factory=dict)  # of the paper's indices, by name in FIGURE
     # These two describe the further fields in a successful reply to AppendEntries, by their names in the class:

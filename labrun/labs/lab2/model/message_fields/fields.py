@@ -18,7 +18,9 @@ from labrun.labs.lab2.model.message_fields.conventions import NO_CONVENTIONS, Co
 from labrun.labs.lab2.model.message_fields.names import FIGURE, UNUSED_FIELDS, meaning_of
 from labwatch.messages import plainly, sent_fields
 
-MAX_CACHED = 200  # decoded messages of a class
+# The number of decoded messages that are cached for each class. Most messages are heartbeats, and equal. This size and
+# the sizes of the other caches in this package are guesses.
+MAX_CACHED = 200
 
 
 class Message(msgspec.Struct, frozen=True, gc=False):
@@ -99,7 +101,7 @@ class Fields:
             if entry := _class_of_entries(cls, entries) or (tuple if of_entries else None):
                 self.entry = Fields(entry, "entry", of_entries, meaning)
             self._keeping_entries = _plain_decoder(entries, tuple(map(str, self.defaults)))
-        self.read = functools.lru_cache(MAX_CACHED)(self.decode)  # most messages are heartbeats, and equal
+        self.read = functools.lru_cache(MAX_CACHED)(self.decode)
 
     def has(self, name: str) -> bool:
         return name in self.keys

@@ -35,8 +35,9 @@ _SEVERAL_WORDS = (
 SPELT = {name.lower(): name for name in _SEVERAL_WORDS.split()}
 """The paper's spelling of fields with several words."""
 
-MAX_NAME = 40  # characters; a longer name has no meaning
-MIN_MISSPELT = 5  # letters of a word in which a wrong, missing or additional letter is taken for a typing error
+# Both values are guesses.
+MAX_NAME = 40  # characters; a longer name is not split into words, and has no meaning
+MIN_MISSPELT = 5  # in a word with at least so many letters, one wrong, missing or added letter is a typing error
 
 _SYNONYMS = (
     "append|candidate cand candidates|command cmd|commit committed|current cur curr|data|done|follower|id|"
