@@ -22,13 +22,14 @@ class CriticalSections:
     def __init__(self, recording: Recording, origin: Callable[[], Origin]) -> None:
         self._recording = recording
         self._origin = origin
-        self._held: dict[int, tuple[int, int, int]] = {}  # by the id of a lock: its holder, the changes and last Sent
-        self._count = 0
-        self._last_sent = 0  # the number of that event
+        # By the id of a lock: its holder, and the number of changes and `_last_sent` when the holder acquired it.
+        self._held: dict[int, tuple[int, int, int]] = {}
+        self._count = 0  # numbers the sections
+        self._last_sent = 0  # the number of the latest Sent event
         self._sent: dict[int, tuple[int, str]] = {}  # by Call: the number of its event, and its method
         self._returned: dict[int, int] = {}  # by thread: the event with which its last finished Call began
         self._handling: dict[int, str] = {}  # by thread: the method whose handler it runs
-        self._needed_by: dict[object, set[str]] = defaultdict(set)  # by lock
+        self._needed_by: dict[object, set[str]] = defaultdict(set)  # by lock: the methods whose handlers have held it
 
     def see(self, event: j.OfCall, number: int, thread: int) -> None:
         """Note an event of a Call, in the thread in which it happens."""

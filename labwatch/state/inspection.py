@@ -13,8 +13,9 @@ from labwatch.state.values import PRESENT, Members, Object, Opaque, Value, value
 Shape = Literal["plain", "list", "dict", "set", "object", "opaque"]
 _Namespace = Mapping[str, Any]  # the `__dict__` of a class
 
-MAX_DEPTH = 6  # of values inside each other
-MAX_KEYS = 1000  # of a dict or set whose contents are recorded: each change compares all of them
+# Values beyond these limits are recorded as Opaque. Both numbers are guesses.
+MAX_DEPTH = 6  # levels of values inside each other
+MAX_KEYS = 1000  # A dict or set needs a limit, because each of its changes compares all of its keys.
 
 PLAIN = (type(None), bool, int, float, str, bytes)
 _CONTAINERS: dict[type, Shape] = {

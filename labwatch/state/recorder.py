@@ -32,8 +32,9 @@ from labwatch.state.values import Value
 
 __tracebackhide__ = True
 
-MAX_STACK = 6  # lines of an Origin
-MAX_VARIABLE_DEPTH = 3  # of the copies of local variables
+# Both values are guesses.
+MAX_STACK = 6  # the number of the solution's innermost frames that an Origin keeps
+MAX_VARIABLE_DEPTH = 3  # the levels to which the local variables are copied when the solution raises an exception
 
 _HOOKS = ("wrote", "changed", "called", "built", "read", "decided", "looped", "waited", "raised")
 _REPORTED = (0, 0, 0, 0), None  # ends the operands of a loop whose beginning has been recorded
@@ -80,10 +81,12 @@ class Recorder:
         self._nodes = self._objects.nodes
         self._starts: dict[int, j.Start] = {}  # by thread: the server that it has started last
         self._new_clients: dict[int, int] = {}  # by thread: the client that has got ends, and has not been made yet
-        self._running: dict[Owner, object] = {}  # the objects of those that have not crashed
+        self._running: dict[Owner, object] = {}  # the object of each owner that has not crashed
         self._is_on = since <= 0
         self._next_switch = since if since > 0 else until or math.inf  # when the recording begins, and then ends
-        self._making: dict[int, list[tuple[Owner, str]]] = {}  # by thread, with `method`; a service makes its server
+        # By thread: the owners whose entry points are running, each with the `method` of `following`. This is a stack,
+        # because a service's entry point calls that of its server.
+        self._making: dict[int, list[tuple[Owner, str]]] = {}
         self._is_copying = False  # whether the changes being reported only give an object's fields as they are
         self._is_refreshing = False  # whether they were made earlier, by an unknown line
         self._aliases: dict[tuple[Place, Place], Alias] = {}
@@ -132,7 +135,10 @@ class Recorder:
         self._new_clients[self._thread()[1]] = client
 
     def _new_owner(self, part: Part) -> Owner | None:
-        """An owner has the number that the harness has just announced, because each group counts `me` from 0."""
+        """Return the owner that an entry point is about to make, or None for a client that the solution makes itself.
+
+        The number comes from the harness's last announcement, and not from `me`, which each group counts from 0.
+        """
         if part in CLIENTS:
             client = self._new_clients.pop(self._thread()[1], None)
             return None if client is None else Owner(part, client, 1)

@@ -19,7 +19,8 @@ from labwatch.state.inspection import MAX_DEPTH, Inspector, Shape
 from labwatch.state.recording import Owner
 from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object, Opaque, Path, Value
 
-MAX_GLANCED = 16  # parts of a container that `glance` looks at
+# `glance` runs at each recorded condition, so it compares at most so many items of a container. The value is a guess.
+MAX_GLANCED = 16
 
 Place = tuple[Owner, Path]
 OnChange = Callable[[Place, Any, Any, int | None, int], None]
@@ -39,7 +40,12 @@ class Node:
 
 
 class TrackedObjects:
-    """`on_alias` is called with the two places of an object that has just got its second one."""
+    """A mirror of the servers' objects, which calls `on_change` for each difference that it finds.
+
+    It calls `on_alias` with both places when a second path begins to lead to a mutable object. The nodes form a graph
+    without cycles: a reference to a server, or to an object that contains the referrer, is stored as Opaque. So a node
+    can be forgotten as soon as its `parents` are empty.
+    """
 
     def __init__(self, inspector: Inspector, on_change: OnChange, on_alias: Callable[[Place, Place], None]) -> None:
         self.nodes: dict[int, Node] = {}  # by the id of the object

@@ -9,7 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
-MAX_WIDTH = 48  # characters of a value as text
+# The characters of a value as text. This width and the smaller ones for keys and parts are guesses.
+MAX_WIDTH = 48
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +41,7 @@ class Key:
 
 Value: TypeAlias = "bool | int | float | str | bytes | Opaque | Object | tuple[Value, ...] | dict[Any, Value] | None"
 Path: TypeAlias = tuple[str | Key, ...]
-"""The way from a server to a value. Strings are attributes: `("log", Key(3), "Term")` is `log[3].Term`."""
+"""The steps from a server to a value. Strings are attributes: `("log", Key(3), "Term")` is `log[3].Term`."""
 
 ABSENT = Opaque("absent")  # the value of an attribute, key or member that does not exist
 PRESENT = Opaque("present")
