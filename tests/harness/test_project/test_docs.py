@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import importlib
 import io
-import os
 import re
 import runpy
 import shlex
-import subprocess
 import sys
 from pathlib import Path
 from typing import Any
@@ -31,11 +29,11 @@ from raft.config import Config as RaftConfig
 from raft.persister import Persister
 from raft.raft import LogEntry
 from shardkv.config import Config as ShardConfig
-from support import browser
 from support.changes import REFERENCE, changed, write_raft, write_service
 from support.course.own_lab_example import write_example
 from support.fork_server import run_module
 from tools import options_page
+from tools.retake_pictures import run_tutorial
 
 PAGES = {
     page.name: page.read_text() for page in (REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").glob("*.md")))
@@ -107,29 +105,12 @@ def assert_output_matches(page: str, output: str, printed: str) -> None:
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the tutorial needs Linux")
 def test_grading_tutorial_prints_the_documented_output(tmp_path: Path) -> None:
-    """The screenshot is written to docs/class-page.png if the environment variable PICTURE is set."""
-    clone = tmp_path / "clone"
-    clone.mkdir()
-    (clone / "tests").symlink_to(REPOSITORY / "tests")
-    script = [f'python() {{ {shlex.quote(sys.executable)} "$@"; }}']
-    outputs = []
-    for language, block in re.findall(r"(?sm)^```(sh|console)\n(.*?)^```", PAGES[TUTORIAL]):
-        if language == "sh":
-            script.append(block)
-        else:
-            command, _, output = block.removeprefix("$ ").partition("\n")
-            script += [f"{command} > ../output{len(outputs)}", f"cp grades/index.html ../index{len(outputs)}.html"]
-            outputs.append(output)
-    subprocess.run(["sh", "-ec", "\n".join(script)], cwd=clone, check=True)
-
-    assert outputs
-    for number, output in enumerate(outputs):
-        assert_output_matches(TUTORIAL, output, (tmp_path / f"output{number}").read_text())
+    commands = run_tutorial(tmp_path)
+    assert commands
+    for command in commands:
+        assert_output_matches(TUTORIAL, command.documented_output, command.output)
     for name in re.findall(r"`(grades/[\w./]+)`", PAGES[TUTORIAL]):
         assert (tmp_path / "sample-course" / name).exists()
-    if os.environ.get("PICTURE"):
-        with browser.Browser.start() as chromium:
-            chromium.open(tmp_path / "index0.html", 1100, 710, says=False).picture(REPOSITORY / "docs/class-page.png")
 
 
 def test_page_of_options_is_up_to_date() -> None:

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import base64
 import json
-import os
 import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY
 from kvraft._harness.history import Operation, describe
 from labwatch.picture import ours, page, write
 from support import browser
@@ -452,26 +450,6 @@ def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
     assert len(shown.requests) == 1
     assert shown.value("document.querySelectorAll('script, img').length") == elements
     assert shown.value("document.getElementById('verdict').textContent") == sent
-
-
-# --- the README's picture ---
-
-
-@pytest.mark.slow
-def test_readme_picture_shows_two_leaders_of_one_term(chromium, tmp_path):
-    """The picture is written to docs/picture.png if the environment variable PICTURE is set."""
-    trials = (observe_trial(BROKEN / "half_the_votes_are_enough.py", "TestReElection2A", seed) for seed in range(1, 40))
-    w = next(w for w in trials if "two leaders" in w.rules)
-    file = tmp_path / "page.html"
-    repeat = {"repeat": "pytest -m 2A -k TestReElection2A --raft myraft.py --sim --seed 1"}
-    write(file, page(w.journal.lines(**header(w, "TestReElection2A") | repeat)))
-    shown = chromium.open(file, 1200, 700)
-    evaluate(shown, "picture.choose({ alarm: 0 })")
-    png = REPOSITORY / "docs/picture.png" if os.environ.get("PICTURE") else tmp_path / "example.png"
-    shown.picture(png)
-    assert png.read_bytes().startswith(b"\x89PNG")
-    leads = evaluate(shown, "trial.stretches.filter((s) => s[3] === 'leader').map((s) => [s[4], s[0]])")
-    assert len({term for term, _ in leads}) < len({tuple(lead) for lead in leads})
 
 
 # --- lab 3 ---
