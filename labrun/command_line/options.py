@@ -154,9 +154,10 @@ OPTIONS: dict[str, dict[str, Any]] = {
     },
     "--extended-rules": {
         "choices": ("off", "list", "count", "all"),
-        "help": "for graders: whether the extended rules count like the paper's other rules ('count'), are only "
-        "listed ('list'), or are not checked ('off'). With 'all', the default, the newest ones count, too, and "
-        "hunts check duties. With any value, a hunt has only the scenarios of a grader's hunt",
+        "help": "for graders: whether the extended rules are not checked ('off'), are only listed ('list'), or count "
+        "like the paper's other rules: most of them ('count'), or all ('all', the default). 'all' also adds longer "
+        "faults and liveness checks to hunts. If you give this option, --hunt leaves out the scenarios that never "
+        "cost points, such as the fixed ones",
     },
     "--inspect": {
         **FLAG,
