@@ -119,7 +119,7 @@ def test_page_of_options_is_up_to_date() -> None:
 
 def test_documented_methods_exist() -> None:
     owners = {"cfg": [RaftConfig, ServiceConfig, ShardConfig], "persister": [Persister], "labgob": [labgob]}
-    for owner, method in re.findall(r"`(cfg|persister|labgob)\.(\w+)\(", PAGES["api.md"]):
+    for owner, method in re.findall(r"`(cfg|persister|labgob)\.(\w+)\(", PAGES["api.md"] + PAGES["hunting.md"]):
         assert any(hasattr(candidate, method) for candidate in owners[owner]), f"{owner}.{method}"
 
 
