@@ -1,7 +1,7 @@
 """Starts the server processes of isolated trials.
 
 A fork server forks them (labrun.isolated.server.fork_server), because a new Python would take ten times as long. All
-trials of a session share it. A Launcher can be told to start the fork server in another way, such as in a sandbox.
+trials of a session share it. A Launcher can take another function to start the fork server, such as in a sandbox.
 
 A server process has the connection to the judge, and no other open file. It leads a session, so that it can be killed
 together with the processes that it has started.
@@ -27,9 +27,10 @@ from labrun.isolated.protocol.fork_commands import ANSWER, COMMAND, END, LOAD, P
 from labrun.isolated.protocol.turns import Begin
 from labrun.library_folders import library_folders
 
-MAX_ANSWER_TIME = 60.0  # s for an answer of the fork server, which may have to start on a busy machine
-MAX_END_TIME = 10.0  # s for its end
-MAX_ERRORS = 65_536  # bytes that are read at once
+# All three values are guesses.
+MAX_ANSWER_TIME = 60.0  # s for an answer of the fork server, which may first have to start on a busy machine
+MAX_END_TIME = 10.0  # s for the fork server to end by itself, before it is killed
+MAX_ERRORS = 65_536  # bytes of error messages that `read_errors` takes at once
 
 # -I and -S: no environment variable, user's folder, .pth file or current folder decides what is imported.
 _PYTHON = [os.path.abspath(sys.executable), "-I", "-S", "-X", "utf8", "-c"]

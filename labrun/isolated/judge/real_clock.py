@@ -21,11 +21,13 @@ from labrun.isolated.protocol.frames import FrameError
 from labrun.watchers.standstills import MIN_STANDSTILL
 from labsim.scheduler.core import SECOND, Scheduler
 
-MAX_SLEEP = 0.05  # s that the clock waits at most, so that it notices when the machine does not keep up
-CHECK_INTERVAL = 1.0  # s between two checks of all processes
-MAX_READS = 64  # from one process in a row, before the others
-MAX_UNSENT = 64 << 20  # bytes that may wait for a process to read them
-MAX_WAIT = 10.0  # s that a process may read nothing while bytes wait for it
+# All of these values are guesses.
+MAX_SLEEP = 0.05  # s. The clock wakes at least this often, so that it notices when the machine does not keep up
+CHECK_INTERVAL = 1.0  # s between two checks for processes that have ended or stopped reading
+MAX_READS = 64  # reads from one process in a row, so that a flood does not keep the others waiting
+# The judge buffers its messages for a process that does not read. Beyond these limits, it ends the process.
+MAX_UNSENT = 64 << 20  # bytes
+MAX_WAIT = 10.0  # s in which the process reads nothing
 
 
 class RealClock(Clock):

@@ -18,7 +18,7 @@ from labrun.watchers.busy_loops import BusyLoop
 from labsim.race.report import Race
 from labwatch.source.lines import CallSite, Line
 
-MAX_RACES = 1000  # of a trial
+MAX_RACES = 1000  # The judge drops a trial's further races, so that they cannot fill its memory. The value is a guess.
 
 
 class Died(LabFailure):
@@ -46,7 +46,7 @@ class Reports:
         self.name_of = name_of
         self.races: list[Race] = []
         self.locked_call: CallSite | None = None  # the first that a server has reported
-        self.busy_loop: BusyLoop | None = None  # in the same way
+        self.busy_loop: BusyLoop | None = None  # the first that a server has reported
         self.self_deadlocks: list[wire.OwnLock] = []
         self._trial = trial
         self._now = now

@@ -30,12 +30,17 @@ from labsim.scheduler.simulated_thread import SimThread
 
 __tracebackhide__ = True
 
-MAX_ANSWER_TIME = 10  # s on the world's clock for an answer to the harness
-MAX_REPORTS = 100  # exceptions, warnings and leaks of a server that are shown
-MAX_LINES = 10_000  # that a server may print
-MAX_CLASSES = 100  # message classes of a server whose fields the judge keeps
-MAX_CALLS = 10_000  # Calls and messages of all servers that are under way at once,
-MAX_BYTES = 256 << 20  # and the size of their requests and replies
+# The harness waits so long for the solution's answer. The judge's world measures this time, so it may be virtual.
+MAX_ANSWER_TIME = 10  # s; a guess
+
+# A process must not fill the judge's memory or output. All of these values are guesses.
+# Beyond the limits for one server, the judge drops the rest:
+MAX_REPORTS = 100  # exceptions, warnings and leaks
+MAX_LINES = 10_000  # printed lines
+MAX_CLASSES = 100  # declared message classes
+# Beyond the limits for all servers together, the trial fails (`Quota`):
+MAX_CALLS = 10_000  # Calls and messages that are under way at once
+MAX_BYTES = 256 << 20  # the size of their requests and replies
 
 UNDECLARED = stand_in(wire.Declare(("", "a class that was not declared"), []))
 
@@ -50,7 +55,7 @@ class _Transit:
 
 
 class Quota:
-    """Counts the data of one trial. The methods that add data raise FrameError if there is too much."""
+    """Counts the data that is under way in one trial. `enter` and `grow` raise FrameError if there is too much."""
 
     def __init__(self) -> None:
         self._calls = 0
@@ -83,7 +88,7 @@ class Shared:
     workers: Workers
     reports: Reports
     labrpc: Any  # the module, as the judge's world has it
-    crashed: type[BaseException]  # labrpc.harness.stacks.leaks.Crashed, in the same way
+    crashed: type[BaseException]  # labrpc.harness.stacks.leaks.Crashed, as the judge's world has it
     quota: Quota = field(default_factory=Quota)
     transits: dict[Any, _Transit] = field(default_factory=dict)  # by labrpc.Request
     closed: bool = False  # whether the trial is over

@@ -25,10 +25,15 @@ from labrun.isolated.protocol.frames import FrameError
 from labrun.isolated.protocol.turns import LATENCY, MAX_AHEAD, NEVER, Begin, Go, Idle
 from labsim.scheduler.core import Scheduler
 
-MAX_SILENCE = 20  # s of real time in a turn without computing
-MAX_COMPUTING = 10  # s of processor time in a turn. An honest process reports after 3 s that a thread only computes
-MIN_TURN = 4_000  # ns that a turn takes at least, as an event in labsim does
-MAX_TURN = 20_000_000  # ns of a turn at most. Longer turns would tell a process when the others have timers
+# A process that does not end its turn fails the trial. The judge measures processor time, so that a busy machine does
+# not count against a process. Only a process that hardly computes at all is limited in real time. Both are guesses.
+MAX_SILENCE = 20  # s of real time
+MAX_COMPUTING = 10  # s of processor time. An honest process reports after 3 s that a thread only computes
+
+# The virtual time of a turn. Each turn advances the clock, at least by the cost of an event in labsim (EVENT_COST_NS).
+MIN_TURN = 4_000  # ns
+# A turn ends at the next event of any other process, so a long one would reveal their timers. The value is a guess.
+MAX_TURN = 20_000_000  # ns
 
 
 class Participant(Connection):

@@ -14,7 +14,7 @@ import labgob
 from labrun.isolated.protocol.frames import look
 
 PLAIN: tuple[Any, ...] = (int, float, str, bytes)  # an instance of a subclass becomes a plain value
-MAX_DEPTH = 4  # of objects in objects whose attributes are copied
+MAX_DEPTH = 4  # the levels of nested objects whose attributes are copied; a guess
 
 
 @dataclasses.dataclass(eq=False, repr=False)

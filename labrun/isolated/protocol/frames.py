@@ -45,18 +45,21 @@ from labrun.solution.locate import Solution
 
 __tracebackhide__ = True
 
-MAX_FRAME = 8 << 20  # bytes; the logs and snapshots of the lab's tests are below 1 MB
-MAX_MESSAGE = 32 << 20  # bytes of a turn; and everything that a server has sent can be sent to another
-MAX_VALUE = 1 << 16  # bytes of a box; decoded, it may take 80 times the room
-MAX_ATTRIBUTE = 1 << 20  # bytes of the box of an attribute that a test reads, such as the log
-MAX_SNAPSHOT = 1 << 20  # bytes; the harness decodes it, too
-MAX_DECODING = 0.05  # s of processor time for a command
-MAX_NAME = 200  # characters
-MAX_FIELDS = 50  # of a message's class
-MAX_REPORT = 100_000  # characters
-MAX_METHODS = 20  # that a harness calls by name
-MAX_RESULTS = 3  # of a method whose results are boxed one by one
-MAX_THREADS = 100  # whose places are reported
+# These limits keep a process from using up the judge's memory or time. Where a comment gives a reason, it gives the
+# order of magnitude; the exact values are guesses.
+MAX_FRAME = 8 << 20  # bytes of one frame. The logs and snapshots of the lab's tests are below 1 MB
+# The bytes of a turn, or of a frame to a server. This exceeds MAX_FRAME, so that the judge can pass on any frame.
+MAX_MESSAGE = 32 << 20
+MAX_VALUE = 1 << 16  # bytes of a box. The judge decodes it, and the result may take 80 times the room
+MAX_ATTRIBUTE = 1 << 20  # bytes of the box of an attribute that a test reads, which may be the whole log
+MAX_SNAPSHOT = 1 << 20  # bytes of a saved snapshot, which the harness decodes
+MAX_DECODING = 0.05  # s of processor time in which the judge must decode a command
+MAX_NAME = 200  # characters of a name
+MAX_FIELDS = 50  # declared fields of a message's class
+MAX_REPORT = 100_000  # the length of a race's report, or of a description of threads
+MAX_METHODS = 20  # methods of an object that a harness calls by name
+MAX_RESULTS = 3  # items of a method's result that may be boxed one by one. Raft's Start returns three
+MAX_THREADS = 100  # threads whose places a process reports
 
 Id = Annotated[int, msgspec.Meta(ge=0)]
 Size = Annotated[int, msgspec.Meta(ge=0, le=MAX_FRAME)]  # bytes

@@ -20,8 +20,8 @@ import msgspec
 from labrun.isolated.protocol import frames as wire
 from labsim.scheduler.core import Schedule
 
-NEVER = 1 << 62  # ns
-LATENCY = 20_000  # ns that a message takes at least from one process to another
+NEVER = 1 << 62  # ns; later than any event, and small enough for a 64-bit integer in a message
+LATENCY = 20_000  # ns that a message takes at least from one process to another; a guess
 
 # ns that the clock of one process may be ahead of the others. This saves a fifth of the turns. A message may therefore
 # arrive at a time that the clock of its receiver has passed. The receiver then takes it at once, up to 0.5 ms late.

@@ -66,13 +66,18 @@ MODULES = (
 )
 """The modules that the server processes of all labs use."""
 
-# Limits for compiling a solution before its servers start, because the judge waits: processor time, s; size of a file
-MAX_COMPILING, MAX_FILE = 2.0, 1_000_000
+# The fork server compiles the solution once for all servers, while the judge waits for its answer with a time limit.
+# Each server process compiles the files that these limits leave out. Both values are guesses.
+MAX_COMPILING = 2.0  # s of processor time
+MAX_FILE = 1_000_000  # bytes
 
-# ns for which threads compute on after `until`, before the process asks the judge whether a message has arrived.
+# Threads that keep computing may overrun `until` by so many ns. Then the process asks the judge whether a message has
+# arrived. The value is a guess.
 MAX_BUSY_TIME = 200_000
 
-MAX_LAST_MESSAGES = 1000  # that wait for the end of the process after Kill. Later lines of its output are left out
+# After Kill, messages wait for the process's last turn, whose size is limited. Beyond this number, the process drops
+# printed lines, so that a correct solution cannot fail by printing. The value is a guess.
+MAX_LAST_MESSAGES = 1000
 
 
 class Turns:
