@@ -97,7 +97,7 @@ def use_fork_servers(start: Callable[[str, int], Callable[[], object]]) -> None:
     started = pkgutil.resolve_name(
         "labrun.isolated.judge.launcher:Started"
     )  # by name, because that module imports this one
-    start_fork_servers_with = pkgutil.resolve_name("labrun.isolated.judge.trial:start_fork_servers_with")
+    start_fork_servers_with = pkgutil.resolve_name("labrun.isolated.judge.run:start_fork_servers_with")
     start_fork_servers_with(
         lambda module, stdin: started(start(module.replace("real_server", "server_process"), stdin))
     )

@@ -1,6 +1,6 @@
 """The calls and the servers of a trial, built from its journal. This model knows no protocol.
 
-    trial = PlainModel(journal.events)
+    trial = CallModel(journal.events)
     trial.calls[7].delivered                  # the event, or None if the Call did not reach this stage
     trial.servers[0].was_connected(1.0, 2.5)
 
@@ -194,7 +194,7 @@ class TrialModel(ABC, Generic[CallType, ServerType]):
         return call
 
 
-class PlainModel(TrialModel[Call, Server]):
+class CallModel(TrialModel[Call, Server]):
     """The model of a finished trial with all its Calls, and without the meaning of any message."""
 
     def __init__(self, events: Iterable[j.Event]) -> None:

@@ -92,7 +92,7 @@ class OpenOperation(Protocol):
 OperationType = TypeVar("OperationType", bound=OpenOperation)
 
 
-class Worker(Protocol):
+class CheckedClient(Protocol):
     """A client, or a part of a test that uses one."""
 
     def check_progress(self) -> None:
@@ -112,7 +112,7 @@ class ClerkConfig(Cluster):
         self._next_burst = 0.0  # s since the test began
         self._main = threading.current_thread()
         self._awaited: set[threading.Thread] = set()  # by calls of `_call_wait_for_client`
-        self._stopping_clients: Sequence[Worker] = ()  # each wait checks their progress, too
+        self._stopping_clients: Sequence[CheckedClient] = ()  # each wait checks their progress, too
         self._clerks: list[Any] = []
         self._clerk_users: list[ClerkUser[Any]] = []
         self._threads_of_clerks: set[threading.Thread] = set()  # those that were started while a clerk was made
@@ -148,7 +148,7 @@ class ClerkConfig(Cluster):
         thread.start()
         return thread
 
-    def wait_for_client(self, thread: threading.Thread, client: Worker) -> None:
+    def wait_for_client(self, thread: threading.Thread, client: CheckedClient) -> None:
         """Wait until a thread that uses the client has ended. Fail the test if an operation of the client hangs."""
         with self._checks.step(f"wait for {thread.name}"):
             while thread.is_alive():
@@ -158,7 +158,7 @@ class ClerkConfig(Cluster):
                 if client not in self._stopping_clients:
                     client.check_progress()
 
-    def _call_wait_for_client(self, thread: threading.Thread, client: Worker) -> None:
+    def _call_wait_for_client(self, thread: threading.Thread, client: CheckedClient) -> None:
         """Call `wait_for_client`, unless a subclass uses this name for a purpose of its own.
 
         Lab 3's Config is older than the name. So a subclass may have other parameters there, or call `join` from there.

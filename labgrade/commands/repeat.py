@@ -15,7 +15,7 @@ from labgrade.store.graded_class import read_for_rerun
 from labgrade.store.grades_folder import disk_errors, read_grading, read_results, read_settings, read_submissions
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import take
-from labgrade.worker.run_folder import Run
+from labgrade.worker.run_folder import RunFolder
 from labrun.trial_id import Key
 
 
@@ -42,6 +42,6 @@ def repeat(out: Path, name: str, test: str, options: Sequence[str]) -> None:
         take(submission, copy)
         sys.stdout.flush()
         terminal = sys.stdout.fileno()
-        with processes.start(block, copy, Run(folder), ["--trials=1", *options], terminal) as process:
+        with processes.start(block, copy, RunFolder(folder), ["--trials=1", *options], terminal) as process:
             while process.wait(1) is None:
                 pass

@@ -15,7 +15,7 @@ from labgrade.store.grades_folder import GradesFolder, read_settings, read_submi
 from labgrade.store.kept_roster import load_roster
 from labgrade.store.trial_results import Graded
 from labgrade.students.matching import match
-from labgrade.worker.run_folder import Run
+from labgrade.worker.run_folder import RunFolder
 from labrpc.harness.wording import counted
 from labrun.catalog.record import Piece
 from labrun.trials_table import table
@@ -71,7 +71,7 @@ def _corrections(out: Path, pieces: Sequence[Piece]) -> list[str]:
 def _current_trial(graded: Graded) -> str:
     """The trial that the latest process has recorded as running, or "" if there is none."""
     last = max(graded.runs.glob("*"), default=None)
-    key = Run(last).current() if last else None
+    key = RunFolder(last).current() if last else None
     return f"{key.test}, trial {key.trial}" if key else ""
 
 

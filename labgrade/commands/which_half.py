@@ -23,7 +23,7 @@ from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
-from labgrade.worker.run_folder import Run
+from labgrade.worker.run_folder import RunFolder
 from labrun.catalog.record import Piece
 from labrun.solution.locate import Solution
 from labrun.trial_id import Key
@@ -76,7 +76,7 @@ def _first_failure_of(
         take(submission, copy)
         others = set(processes.grading.lab_of(first.test, tests[first.test]).pieces) - {half}
         mixed = _replace_others(submission, copy, [solution for solution in solutions if solution.piece in others])
-        run = Run(results / "run")
+        run = RunFolder(results / "run")
         block = Block(Graded(mixed, results), "trials", keys, tests)
         with processes.start(block, copy, run, ["-x"], subprocess.DEVNULL) as p:
             while p.wait(1) is None:

@@ -24,7 +24,7 @@ from labgrade.store.trial_results import Graded
 from labgrade.students.matching import Matches
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
-from labgrade.worker.run_folder import Run, opened
+from labgrade.worker.run_folder import RunFolder, opened
 from labrun import HOME
 from labwatch.picture import MAX_PAGE, ours
 
@@ -96,7 +96,7 @@ def _keep(folder: Path, name: str, title: str = "") -> str:
             data = ours(data.decode(errors="replace"), title).encode()
     except (OSError, ValueError):
         return ""
-    plan = Run(folder / run).plan()
+    plan = RunFolder(folder / run).plan()
     for own in (plan.copy if plan else "", f"{folder}/{run}/box/report", str(HOME)):  # they mean nothing to a student
         data = data.replace(f"{own}/".encode(), b"") if own else data
     (folder / kept).parent.mkdir(exist_ok=True)

@@ -33,7 +33,7 @@ from labgrade.running.launch import Processes
 from labgrade.sandbox.process import MEGABYTE, Process
 from labgrade.store.trial_results import Block, Graded, Unjudged
 from labgrade.submissions.submission import take
-from labgrade.worker.run_folder import Run, Stage
+from labgrade.worker.run_folder import RunFolder, Stage
 from labrpc.harness.wording import shown
 from labrun.record import Cause
 
@@ -116,7 +116,7 @@ class Runner:
             run.add_failures([current], cause, message)
         self._collect(block, run)
 
-    def _watch(self, process: Process, block: Block, run: Run) -> tuple[Cause, str]:
+    def _watch(self, process: Process, block: Block, run: RunFolder) -> tuple[Cause, str]:
         """Wait until a process ends or must be killed. Return why ("not_run" if no trial failed), and how it ended."""
         virtual, limit = self.grading.virtual(block.stage), self.grading.limit_of(block.stage)
         memory = self.processes.memory(block.stage)
@@ -145,19 +145,19 @@ class Runner:
         return "exit", process.ending
 
     def adopt(self, block: Block, files: dict[str, bytes]) -> None:
-        """Add a run of another machine (`Run.packed`). Raises OSError."""
+        """Add a run of another machine (`RunFolder.packed`). Raises OSError."""
         run = self._new_run(block.graded)
         run.unpack(files)
         self._collect(block, run)
 
-    def _new_run(self, graded: Graded) -> Run:
+    def _new_run(self, graded: Graded) -> RunFolder:
         with self._lock:
             graded.runs.mkdir(parents=True, exist_ok=True)
             run = graded.runs / f"{len(list(graded.runs.iterdir())) + 1:04}"
             run.mkdir()
-            return Run(run)
+            return RunFolder(run)
 
-    def _collect(self, block: Block, run: Run) -> int:
+    def _collect(self, block: Block, run: RunFolder) -> int:
         """Count the records that a run has written since the last call, and return how many are new."""
         new = 0
         with self._lock:
@@ -177,7 +177,7 @@ class Runner:
             self._collect(block, run)
 
 
-def _discard_if_disk_is_full(run: Run) -> None:
+def _discard_if_disk_is_full(run: RunFolder) -> None:
     """Discard a run whose process has ended, and raise OSError, if its disk or the temporary folder is full.
 
     The folders of the run's servers are gone by now, so a submission that has filled them keeps its failures.

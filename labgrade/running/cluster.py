@@ -2,7 +2,7 @@
 
 Everyone who can connect to the scheduler can run programs on all workers.
 
-The grader sends blocks of trials to the workers. A block (Job) contains a copy of the submission, the course's own
+The grader sends blocks of trials to the workers. A RemoteBlock contains a copy of the submission, the course's own
 tests and the grading. The worker returns the records (Done), and the grader stores them like those of its own machine.
 In virtual time a seed gives the same record on every machine, except for the seconds that the trial took. A grading may
 therefore begin on a cluster and continue without one.
@@ -45,7 +45,7 @@ from labgrade.store.trial_results import Block, CostlyFailures, Graded
 from labgrade.submissions.safe_copy import make_folder
 from labgrade.submissions.stored_form import from_fields
 from labgrade.submissions.submission import take
-from labgrade.worker.run_folder import Run, Stage
+from labgrade.worker.run_folder import RunFolder, Stage
 from labrun.trial_id import Key
 from labrun.version import lab_version
 
@@ -58,7 +58,7 @@ RUN_BLOCK = "__import__('labgrade.cluster', fromlist=['_']).run_block(job)"  # a
 
 
 @dataclass(frozen=True)
-class Job:
+class RemoteBlock:
     """A block of trials with all that a worker needs."""
 
     version: str
@@ -73,7 +73,7 @@ class Job:
 
 @dataclass(frozen=True)
 class Done:
-    """The result of a Job."""
+    """The result of a RemoteBlock."""
 
     worker: str
     version: str  # of the worker's lab
@@ -81,7 +81,7 @@ class Done:
     trouble: str = ""  # why the submission cannot be graded
     not_judged: bool = False
     log: str = ""  # the traceback for `trouble`
-    runs: Sequence[dict[str, bytes]] = ()  # the files of each run (Run.packed)
+    runs: Sequence[dict[str, bytes]] = ()  # the files of each run (RunFolder.packed)
 
 
 @functools.cache
@@ -149,7 +149,7 @@ class Cluster:
             raise self._gone(self._client.status) from None
 
     def _job(self, block: Block) -> bytes:
-        """Return an encoded Job. Raises Refused if the submission can no longer be copied."""
+        """Return an encoded RemoteBlock. Raises Refused if the submission can no longer be copied."""
         s, grading = block.graded.submission, self._runner.grading
         files = {os.fsencode(f"tests/{name}"): file.read_bytes() for name, file in grading.course_files().items()}
         with scratch_folder() as scratch:
@@ -159,7 +159,9 @@ class Cluster:
         fields = {
             name: getattr(s, name) for name in ("name", "solution", "called", "digest", "work", "release", "doubts")
         }
-        job = Job(version(), grading, fields, files, block.stage, block.left, dict(block.parts), block.graded.costly)
+        job = RemoteBlock(
+            version(), grading, fields, files, block.stage, block.left, dict(block.parts), block.graded.costly
+        )
         return msgspec.msgpack.encode(job)
 
     def _store(self, block: Block, future: Future[bytes]) -> None:
@@ -208,17 +210,17 @@ class Cluster:
 
 
 def run_block(data: bytes) -> bytes:
-    """Run an encoded Job and return an encoded Done. Run nothing if the grader has another version."""
+    """Run an encoded RemoteBlock and return an encoded Done. Run nothing if the grader has another version."""
     done = Done(f"{os.uname().nodename}, process {os.getpid()}", version())
     if msgspec.msgpack.decode(data)["version"] == version():
         try:
-            done = _run(msgspec.msgpack.decode(data, type=Job), done)
+            done = _run(msgspec.msgpack.decode(data, type=RemoteBlock), done)
         except (OSError, SandboxError, GradingError) as e:
             done = replace(done, error=f"{type(e).__name__}: {e}")
     return msgspec.msgpack.encode(done)
 
 
-def _run(job: Job, done: Done) -> Done:
+def _run(job: RemoteBlock, done: Done) -> Done:
     with scratch_folder() as scratch:
         for name, content in job.files.items():
             file = scratch / os.fsdecode(name)
@@ -231,7 +233,7 @@ def _run(job: Job, done: Done) -> Done:
         submission = replace(from_fields(path, (), job.submission), piece=grading.syllabus.piece)
         graded = Graded(submission, results, costly=job.costly)
         Runner(Processes(grading, results)).run(Block(graded, job.stage, job.todo, job.parts))
-        runs = [Run(run).packed() for run in sorted(graded.runs.glob("*"))]
+        runs = [RunFolder(run).packed() for run in sorted(graded.runs.glob("*"))]
         trouble = results / "trouble.log"
         log = trouble.read_text(errors="replace") if trouble.exists() else ""
         return replace(done, trouble=graded.trouble, not_judged=graded.not_judged, log=log, runs=runs)

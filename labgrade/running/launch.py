@@ -26,7 +26,7 @@ from labgrade.sandbox.servers import describe_servers
 from labgrade.store.trial_results import Block
 from labgrade.submissions.find_solution import Work, folder_of
 from labgrade.submissions.given_modules import add_modules
-from labgrade.worker.run_folder import Plan, Run, Stage
+from labgrade.worker.run_folder import Plan, RunFolder, Stage
 from labrun import HOME, PACKAGES
 from labrun.catalog.record import Lab
 from labrun.lab_files import SOLUTIONS
@@ -75,7 +75,7 @@ class Processes:
         return min(limit, g.memory_in_all * MEGABYTE) if g.memory_in_all else limit
 
     def plan(
-        self, block: Block, run: Run, trials: list[Key], copy: str = "", servers: dict[str, Any] | None = None
+        self, block: Block, run: RunFolder, trials: list[Key], copy: str = "", servers: dict[str, Any] | None = None
     ) -> None:
         """Write the plan of a run into its folder. Raises OSError."""
         g, stage, submission = self.grading, block.stage, block.graded.submission
@@ -85,7 +85,7 @@ class Processes:
         run.prepare(plan, Task(trials, submission.called, servers))
 
     def start(
-        self, block: Block, copy: Path, run: Run, options: Sequence[str] = (), stdout: int = subprocess.PIPE
+        self, block: Block, copy: Path, run: RunFolder, options: Sequence[str] = (), stdout: int = subprocess.PIPE
     ) -> Process:
         """Start a process for a block's remaining trials. `options` are for pytest. Raises OSError and SandboxError."""
         g, stage, todo = self.grading, block.stage, block.left

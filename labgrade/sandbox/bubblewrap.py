@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labgrade.sandbox.files import DEVICES, TEMPORARY, VisibleFiles
-from labgrade.sandbox.process import Job
+from labgrade.sandbox.process import SandboxedCall
 
 ORIGINAL = "/submission"  # where bubblewrap shows the submission's folder, of which each process makes a copy
 NAMESPACES = ("--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts", "--unshare-cgroup-try")
@@ -40,7 +40,7 @@ def remedy_for(error: str) -> str:
     return next((remedy for message, remedy in REMEDIES.items() if message in error), "")
 
 
-def file_options(files: VisibleFiles, job: Job, *, sized: bool) -> list[str]:
+def file_options(files: VisibleFiles, job: SandboxedCall, *, sized: bool) -> list[str]:
     """Return the options that build the file system of a process. With `sized`, its folders have a limited size."""
 
     def tmpfs(path: str, size: int) -> list[str]:

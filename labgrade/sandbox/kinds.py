@@ -16,7 +16,7 @@ from labgrade.base.policy import Kind
 from labgrade.sandbox import bubblewrap
 from labgrade.sandbox.confine import STAGE, USER_NAME
 from labgrade.sandbox.files import DEVICES, TEMPORARY, VisibleFiles, check_reachable
-from labgrade.sandbox.process import Job, Process, SandboxError, take_user
+from labgrade.sandbox.process import Process, SandboxedCall, SandboxError, take_user
 from labrpc.harness.wording import listed, shown_path
 
 Rights = dict[str, Any]  # arguments of labgrade.sandbox.confine.confine
@@ -61,12 +61,12 @@ class Sandbox:
     def start(self, target: str, arguments: Sequence[str] = (), **options: Any) -> Process:
         """Run the Python function `target` ("pytest:main") in a process, with sys.argv[1:] = `arguments`.
 
-        `options` are the other fields of a Job, and the Streams. See `run`.
+        `options` are the other fields of a SandboxedCall, and the Streams. See `run`.
         """
         streams: Any = {name: options.pop(name) for name in Streams.__annotations__ if name in options}
-        return self.run(Job(target, arguments, **options), **streams)
+        return self.run(SandboxedCall(target, arguments, **options), **streams)
 
-    def run(self, job: Job, **streams: Unpack[Streams]) -> Process:
+    def run(self, job: SandboxedCall, **streams: Unpack[Streams]) -> Process:
         """Start a process for a job.
 
         Raises SandboxError if its user cannot reach the job's folders, and OSError if no process can start.
@@ -117,7 +117,7 @@ class Sandbox:
             "MALLOC_ARENA_MAX": "2",  # by default each thread reserves 64 MB, which count towards the limit
         }
 
-    def _python_command(self, job: Job, rights: Rights) -> list[str]:
+    def _python_command(self, job: SandboxedCall, rights: Rights) -> list[str]:
         """Return the command line of Python, which runs labgrade.sandbox.confine and then the job's function."""
         limits = job.limits.resources(own_user=self.own_user, user_namespace=self.user_namespace)
         rights = rights | {"limits": limits, "calls": self.kind != "none"}
@@ -125,7 +125,7 @@ class Sandbox:
         text = f"{CONFINE.read_text(encoding='utf-8')}\n\n{call}\n"
         return [self.python, "-P", "-s", *(["-B"] if self.kind != "none" else []), "-c", text]
 
-    def _bwrap_command(self, job: Job) -> list[str]:
+    def _bwrap_command(self, job: SandboxedCall) -> list[str]:
         options = [*bubblewrap.NAMESPACES, "--hostname", "lab", "--die-with-parent"]
         if self.user_namespace:
             options.append("--unshare-user")
@@ -141,7 +141,7 @@ class Sandbox:
         options += bubblewrap.file_options(self._files, job, sized=self.sized)
         return [self.bwrap, *options, "--remount-ro", "/", "--chdir", str(job.copy or "/")]
 
-    def _rights_in_bwrap(self, job: Job, process: Process) -> Rights:
+    def _rights_in_bwrap(self, job: SandboxedCall, process: Process) -> Rights:
         rights: Rights = {}
         if process.user and not self.user_namespace:
             rights["user"] = process.user.id, process.user.id
@@ -158,7 +158,7 @@ class Sandbox:
             rights["kept"] = bubblewrap.shown_below_tmp(self._files)
         return rights
 
-    def _rights_without_bwrap(self, job: Job, process: Process) -> Rights:
+    def _rights_without_bwrap(self, job: SandboxedCall, process: Process) -> Rights:
         rights: Rights = {"parent": os.getpid() if sys.platform == "linux" else 0}
         if job.forks:
             rights["scratch"] = str(process.scratch)
@@ -176,7 +176,7 @@ class Sandbox:
         return rights
 
     @staticmethod
-    def _landlock_rules(job: Job, visible: list[str], listed: list[str], home: Path | None = None) -> object:
+    def _landlock_rules(job: SandboxedCall, visible: list[str], listed: list[str], home: Path | None = None) -> object:
         """Return the paths that a process may read, only list, and write."""
         read = [*visible, *DEVICES, *([str(job.copy)] if job.copy else [])]
         return read, listed, [*(str(path) for path in (home, job.writable) if path), "/dev/null"]
@@ -208,7 +208,9 @@ class Sandbox:
         with tempfile.TemporaryFile() as names, tempfile.TemporaryFile() as numbers:
             names.write(b"\0".join(os.fsencode(os.path.realpath(file)) for file in files))
             names.seek(0)
-            with self.run(Job("__main__:find_readable", forks=True), stdin=names.fileno(), stdout=numbers) as process:
+            with self.run(
+                SandboxedCall("__main__:find_readable", forks=True), stdin=names.fileno(), stdout=numbers
+            ) as process:
                 if process.wait(PROBE_TIMEOUT) != 0:
                     raise SandboxError(f"the sandbox {self.kind} could not confirm that it hides the course's files")
             numbers.seek(0)
@@ -225,7 +227,7 @@ class Sandbox:
         try:
             if self._needs_open_folders():
                 check_reachable(*map(Path, filter(os.path.exists, self._files.shown)))
-            job = Job("__main__:probe", forks=True)
+            job = SandboxedCall("__main__:probe", forks=True)
             with self.run(job, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
                 status = process.wait(PROBE_TIMEOUT)
         except (OSError, SandboxError) as e:

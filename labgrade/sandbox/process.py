@@ -60,7 +60,7 @@ class Limits:
 
 
 @dataclass
-class Job:
+class SandboxedCall:
     """A Python function that a process runs, with its folders and limits.
 
     target     the function, such as "pytest:main"
@@ -122,7 +122,7 @@ class Process:
     If it forks the processes that run a submission, each of them makes its own folder in `scratch`.
     """
 
-    def __init__(self, user: User | None, job: Job, bwrap: bool) -> None:
+    def __init__(self, user: User | None, job: SandboxedCall, bwrap: bool) -> None:
         self.user = user
         self.writable = job.writable
         self._folders = contextlib.ExitStack()

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from labgrade.sandbox.kinds import Sandbox
-from labgrade.sandbox.process import Job, Limits, SandboxError
+from labgrade.sandbox.process import Limits, SandboxedCall, SandboxError
 from labrun.isolated.protocol.machine_errors import is_machine_error
 from labrun.worker.exchange import OPTION, Task
 
@@ -44,12 +44,12 @@ def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> Generator[None, py
 def start_servers_in_sandbox(submission: Path, servers: dict[str, Any]) -> None:
     """Start all later fork servers as Task.servers says. The judge calls this."""
     from labrun.isolated.judge.launcher import Started  # not above: the grader needs neither
-    from labrun.isolated.judge.trial import start_fork_servers_with
+    from labrun.isolated.judge.run import start_fork_servers_with
 
     sandbox, limits = Sandbox(**servers["sandbox"]), Limits(**servers["limits"])
 
     def start(module: str, stdin: int) -> Started:
-        job = Job(f"labrun.isolated.server.{module}:main", copy=submission, limits=limits, forks=True)
+        job = SandboxedCall(f"labrun.isolated.server.{module}:main", copy=submission, limits=limits, forks=True)
         try:
             fork_server = sandbox.run(job, stdin=stdin, stderr=2)
         except SandboxError as e:

@@ -20,7 +20,7 @@ from typing import Any
 from labgrade.base.policy import Grading, Mode
 from labgrade.store.trial_results import Graded, TrialCounts
 from labgrade.submissions.submission import Submission
-from labgrade.worker.run_folder import MAX_TEXTS, Plan, Run
+from labgrade.worker.run_folder import MAX_TEXTS, Plan, RunFolder
 from labrpc.harness.wording import counted
 from labrun.catalog.record import Piece
 from labrun.record import Record
@@ -109,7 +109,7 @@ def with_left_out(s: Submission, earlier_attempts: Sequence[Submission]) -> Subm
 def with_first_judges(s: Submission, folder: Path, pieces_by_test: Mapping[str, Iterable[Piece]]) -> Submission:
     """Add the version of the lab that first ran each piece, because each version searched in its own way."""
     judges: dict[str, str] = {}
-    for plan in filter(None, (Run(run).plan() for run in sorted((folder / "runs").glob("*")))):
+    for plan in filter(None, (RunFolder(run).plan() for run in sorted((folder / "runs").glob("*")))):
         for test in {key.test for key in plan.todo}:
             for piece in pieces_by_test.get(test, ()):
                 judges.setdefault(piece.key, plan.lab)
@@ -118,7 +118,7 @@ def with_first_judges(s: Submission, folder: Path, pieces_by_test: Mapping[str, 
 
 def results_of(submission: Submission, folder: Path, settings: dict[str, Any]) -> Graded:
     """Make an empty Graded that reads and counts the runs in `folder` in the way of the release that began them."""
-    plans = filter(None, (Run(run).plan() for run in (folder / "runs").glob("*")))
+    plans = filter(None, (RunFolder(run).plan() for run in (folder / "runs").glob("*")))
     if any(plan.isolated is None or plan.forgives for plan in plans):
         return _GradedEarlier(submission, folder, former_confirm=_former_confirm(settings))
     return Graded(submission, folder)

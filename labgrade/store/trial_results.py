@@ -18,7 +18,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission
-from labgrade.worker.run_folder import Plan, Run, Stage
+from labgrade.worker.run_folder import Plan, RunFolder, Stage
 from labrpc.harness.wording import shown
 from labrun.isolated.protocol.machine_errors import is_machine_error
 from labrun.record import COSTLY, Record
@@ -91,7 +91,7 @@ class Graded:
     def _read(self) -> Iterator[tuple[Plan, Record]]:
         """Read all records of the submission's runs."""
         for folder in sorted(self.runs.glob("*")):
-            run = Run(folder)
+            run = RunFolder(folder)
             if plan := run.plan():
                 yield from ((plan, record) for record in run.new_records())
 

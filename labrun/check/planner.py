@@ -74,7 +74,7 @@ MIN_TIME_FOR_SLOWDOWN = 1.0  # s
 MARGIN = 1.5  # the factor by which trials may take longer than their estimates
 
 
-class Trial(NamedTuple):
+class PlannedTrial(NamedTuple):
     part: Part
     check: Check
     test: str
@@ -197,10 +197,15 @@ class Planner:
             return False
         return all(running[check, test] for part in self.parts for check in checks for test in self._due(part, check))
 
-    def _due_trials(self) -> list[Trial]:
+    def _due_trials(self) -> list[PlannedTrial]:
         """Return the trials in virtual time that the first round still lacks, whether they have begun or not."""
         virtual = [check for check in self.checks if check.weight]
-        return [Trial(part, check, test) for part in self.parts for check in virtual for test in self._due(part, check)]
+        return [
+            PlannedTrial(part, check, test)
+            for part in self.parts
+            for check in virtual
+            for test in self._due(part, check)
+        ]
 
     def _first_job(self, checks: Sequence[Check], time_left: float) -> Job | None:
         """Plan a job of the first round's second stage. The first of `checks` is the furthest behind its share.
@@ -235,7 +240,7 @@ class Planner:
         """Whether trials of `total` seconds fit into the time, but the longest one might not fit as the last one."""
         return total / self.cores <= time_left < MARGIN * (total / self.cores + longest)
 
-    def _job_from(self, trials: Sequence[Trial], time_left: float) -> Job:
+    def _job_from(self, trials: Sequence[PlannedTrial], time_left: float) -> Job:
         """Make a job of the first trial, and of as many further ones of its part as fit."""
         part, check, first = trials[0]
         if check == HUNT:

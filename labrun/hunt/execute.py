@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Literal
 
 from labrun.hunt.activity import Activity
-from labrun.hunt.fixed import FixedTrial
-from labrun.hunt.plan import Habits, Outcome, Pattern, Plan, ScenarioTrial, hunts_of
+from labrun.hunt.fixed import FixedScenarioRun
+from labrun.hunt.plan import Habits, Outcome, Pattern, Plan, ScenarioRun, hunts_of
 from labrun.hunt.steps import Scenario
 from labrun.record import cause_of, message_of, without_numbers
 from labrun.scoring import ExtendedRules
@@ -81,10 +81,10 @@ class Target:
         *,
         wait_for_calls: bool = False,
         keep_journal: bool = False,
-    ) -> ScenarioTrial:
-        make: Callable[..., ScenarioTrial] = functools.partial(self.plan.trial, habits)
+    ) -> ScenarioRun:
+        make: Callable[..., ScenarioRun] = functools.partial(self.plan.trial, habits)
         if function := self.plan.fixed_of(scenario):
-            make = functools.partial(FixedTrial, function=function)
+            make = functools.partial(FixedScenarioRun, function=function)
         return make(
             solutions=self.solutions,
             file=Path(__file__),
@@ -145,7 +145,7 @@ def execute(
     return outcome
 
 
-def _symptoms(trial: ScenarioTrial, outcome: Outcome, error: Exception | None) -> list[str]:
+def _symptoms(trial: ScenarioRun, outcome: Outcome, error: Exception | None) -> list[str]:
     """Return a text for each wrong step of a run, and for its failure or its warnings. Equal texts are one symptom.
 
     A warning's text names the first wrong step that had an effect, because the warning may follow from it.

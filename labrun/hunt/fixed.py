@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from labrun.hunt.plan import FixedScenario, Outcome, ScenarioTrial
+from labrun.hunt.plan import FixedScenario, Outcome, ScenarioRun
 from labrun.trials.trial_run import LabTest
 from labsim import World
 
@@ -19,8 +19,8 @@ __tracebackhide__ = True
 
 
 @dataclass(eq=False, kw_only=True)
-class FixedTrial(ScenarioTrial):
-    """A trial of a fixed scenario."""
+class FixedScenarioRun(ScenarioRun):
+    """Runs a fixed scenario."""
 
     function: FixedScenario
     _config: Any = field(default=None, init=False)

@@ -3,7 +3,7 @@
 In one process, servers can share a variable by mistake, and so pass without sending messages. A submission could also
 change the harness that grades it. With --isolate, and in each graded trial, the two sides are separate:
 
-    judge/      the test, the harness, the network and the saved states. `trial` runs one trial
+    judge/      the test, the harness, the network and the saved states. `run` runs one trial
     server/     one server or client of the solution, with stubs for its client ends and its persister
     protocol/   the messages between them, over one socket for each process. `frames` lists them
 

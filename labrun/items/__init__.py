@@ -17,7 +17,7 @@ RUNNER: pytest.StashKey[ItemRunner] = pytest.StashKey()
 """The key under which the pytest item of a lab test keeps its runner."""
 
 
-class Worker(Protocol):
+class WorkerConnection(Protocol):
     """The connection to --check or the grader, if one of them has started this process (labrun.worker)."""
 
     is_of_check: bool
@@ -31,4 +31,4 @@ class Worker(Protocol):
         """Leave a failure for the case that this process ends before it has explained the failure."""
 
 
-WORKER = pytest.StashKey[Worker]()
+WORKER = pytest.StashKey[WorkerConnection]()

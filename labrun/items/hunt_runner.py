@@ -26,7 +26,7 @@ from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Target
-from labrun.hunt.plan import Outcome, ScenarioTrial, situation_of
+from labrun.hunt.plan import Outcome, ScenarioRun, situation_of
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario, Step
 from labrun.items.identities import TRIAL
@@ -38,7 +38,7 @@ from labrun.known_failures.store import SavedScenario
 from labrun.record import Record, cause_of, facts_of, message_of
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import Window
-from labrun.trials.world_trial import no_output
+from labrun.trials.world_run import no_output
 from labrun.worded_finding import warning_of
 from labwatch.findings.explanation import Mistake
 
@@ -72,7 +72,7 @@ class HuntFailure(Exception):
 class HuntRunner(ItemRunner):
     """Runs a hunt. After a failure, `execution` is the trial that failed."""
 
-    execution: ScenarioTrial
+    execution: ScenarioRun
     final_window: Window | None = Window()  # in which the failure's changes of fields are recorded
 
     def __init__(self, item: pytest.Item) -> None:

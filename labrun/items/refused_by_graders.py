@@ -21,7 +21,7 @@ from labrun.solution.locate import Solution
 from labrun.solution.shared_state import shared
 from labrun.trials.simulated_world import STATELESS, load_solution
 from labrun.trials.trial_run import TrialRun
-from labrun.trials.world_trial import no_output
+from labrun.trials.world_run import no_output
 from labrun.watchers.refused_calls import replaced
 from labsim import World
 from labwatch.journal import Journal, Sent

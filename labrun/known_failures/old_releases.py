@@ -34,7 +34,7 @@ T = TypeVar("T")
 
 
 @dataclass
-class _Trial:
+class _StoredTrial:
     test: str
     trial: int  # its seed
 
@@ -43,7 +43,7 @@ class _Trial:
 class _Finding:
     part: str
     check: str
-    record: _Trial
+    record: _StoredTrial
     scenario: int = 1
 
 

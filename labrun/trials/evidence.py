@@ -47,7 +47,7 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
     if run.journal is None:
         return Explanation()
     try:
-        trial = examined_trial(run, seen, error)
+        trial = examined_model(run, seen, error)
         explanation = present(trial, run.tools.diagnostics().detectors)
     except Exception as e:
         return Explanation().with_first_cause(shown(no_cause(e)))
@@ -100,11 +100,11 @@ def shows(run: TrialRun, kind: str) -> bool:
     detectors = [detector for detector in run.tools.diagnostics().detectors if detector.kind == kind]
     if run.journal is None or not detectors:
         return False
-    trial = examined_trial(run)
+    trial = examined_model(run)
     return any(finding for detector in detectors for finding in detector(trial))
 
 
-def examined_trial(
+def examined_model(
     run: TrialRun, seen: Iterable[warnings.WarningMessage] = (), error: BaseException | None = None
 ) -> Any:
     """Return the lab's model of a trial that has a journal."""

@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from labrpc.harness.wording import shown
 from labrun.record import WordedFinding
-from labrun.trials.evidence import examined_trial, has_facts, shown_facts, worded
+from labrun.trials.evidence import examined_model, has_facts, shown_facts, worded
 from labrun.trials.excerpts import choose_code
 from labrun.trials.trial_run import LabTest, TrialRun
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Explanation
 from labwatch.findings.fact import as_lines, first_facts
 from labwatch.findings.finding import Finding
@@ -40,7 +40,7 @@ def inspect_trial(run: TrialRun, test: LabTest, error: Exception | None = None) 
         return Inspection(unchecked=(_not_checked(obstacle),))
     found: dict[object, WordedFinding] = {}
     try:
-        trial = examined_trial(run, error=error)
+        trial = examined_model(run, error=error)
         for finding in (finding for detector in run.tools.diagnostics().inspections for finding in detector(trial)):
             key = finding.kind, finding.blamed
             if finding.certainty != "suspected" and key not in found and len(found) < MAX_FINDINGS:
@@ -64,7 +64,7 @@ def _not_checked(reason: str) -> str:
     return shown(f"not checked: the servers' steps, because {reason}")
 
 
-def _worded(finding: Finding, trial: AnyTrial) -> WordedFinding:
+def _worded(finding: Finding, trial: AnyModel) -> WordedFinding:
     facts = first_facts(locate(finding, trial))
     journal = trial.evidence.journal
     explanation = Explanation(

@@ -21,7 +21,7 @@ from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.watchers.busy_loops import BusyLoopSampler
 from labrun.watchers.hang_watchdog import Watchdog
-from labrun.watchers.integrity import Snapshot, refuse_changes
+from labrun.watchers.integrity import SavedAttributes, refuse_changes
 from labrun.watchers.locked_calls import LockedCalls
 from labrun.watchers.output_capture import OutputCapture
 from labrun.watchers.solution_logging import own_logging
@@ -32,8 +32,8 @@ __tracebackhide__ = True
 
 
 @dataclass(eq=False, repr=False)
-class RealTrial(TrialRun):
-    """A trial on real threads."""
+class RealTimeRun(TrialRun):
+    """Runs a trial on real threads."""
 
     _context: contextlib.ExitStack = field(default_factory=contextlib.ExitStack, init=False)
 
@@ -47,7 +47,7 @@ class RealTrial(TrialRun):
         """Call the test's function with a `make_config`. Raises what the function raises, or TooBusy."""
         assert test.function is not None
         function = test.function
-        harness = Snapshot(map(importlib.import_module, self.harness))
+        harness = SavedAttributes(map(importlib.import_module, self.harness))
         self._context.callback(random.setstate, random.getstate())  # other code keeps its random numbers
         random.seed(f"{self.streams}:student")
         with (

@@ -11,7 +11,7 @@ import pytest
 from labrpc.harness.failures import kind_of
 from labrun.record import cause_of, message_of, without_numbers
 from labrun.trials.trial_run import LabTest, TrialRun
-from labrun.trials.world_trial import failure_of
+from labrun.trials.world_run import failure_of
 from labrun.watchers.rule_check import PaperBroken
 
 SECONDS = 3.0  # of processor time, after which no further trial begins

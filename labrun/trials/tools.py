@@ -41,9 +41,9 @@ class Tools:
 
     def diagnostics(self) -> Diagnostics[Any]:
         from labwatch.detectors import DETECTORS, INSPECTIONS
-        from labwatch.findings.examined_trial import PlainTrial
+        from labwatch.findings.examined_model import PlainModel
 
-        return Diagnostics[PlainTrial](PlainTrial, DETECTORS, INSPECTIONS)
+        return Diagnostics[PlainModel](PlainModel, DETECTORS, INSPECTIONS)
 
     def before_make(self, role: str) -> BeforeMake | None:
         """Return a function that the recorder calls with the arguments of the solution's function for a role."""

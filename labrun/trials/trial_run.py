@@ -1,6 +1,6 @@
 """The interface of all ways to run a trial: real threads, virtual time and isolated servers.
 
-trial = RealTrial(solutions, file, "TestReElection", seed, print)
+trial = RealTimeRun(solutions, file, "TestReElection", seed, print)
 trial.run(test)                      # raises if the trial fails
 trial.findings, trial.journal        # for the report
 """
@@ -67,7 +67,7 @@ class Findings:
     wake_ups: WakeUps | None = None  # only counted with a recording
     standstills: Sequence[tuple[float, float]] = ()  # see labrun.watchers.standstills
     has_stalls: bool = False  # whether a thread has stalled (labrun.trials.stalls)
-    needs_stalls: bool | None = None  # see VirtualTrial.try_without_stalls
+    needs_stalls: bool | None = None  # see VirtualTimeRun.try_without_stalls
     overload: str = ""  # why a busy machine has spoilt the trial (labrun.trials.busy_machine)
 
 

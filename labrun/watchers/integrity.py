@@ -1,6 +1,6 @@
 """Detect a solution that changes the harness.
 
-A Snapshot stores the functions, classes, methods and constants of some modules before a solution is loaded. It finds
+SavedAttributes has the functions, classes, methods and constants of some modules before a solution is loaded. It finds
 every assignment to them, but it does not protect against code that also changes this module.
 """
 
@@ -17,7 +17,7 @@ from labrpc.harness.failures import LabFailure
 __tracebackhide__ = True
 
 
-class Snapshot:
+class SavedAttributes:
     def __init__(self, modules: Iterable[ModuleType]) -> None:
         owners = [owner for module in modules for owner in (module, *_classes(module))]
         self._namespaces = [(owner, vars(owner).copy()) for owner in owners]
@@ -47,7 +47,7 @@ class Snapshot:
 
 
 def refuse_changes(changed: Sequence[str]) -> None:
-    """Raise LabFailure if `Snapshot.restore` has found changes."""
+    """Raise LabFailure if `SavedAttributes.restore` has found changes."""
     if changed:
         raise LabFailure(
             f"the solution changed {', '.join(changed[:3])}", "it is judged by the harness as it was", cause="changed"

@@ -34,7 +34,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 @pytest.hookimpl(trylast=True)
 def pytest_configure(config: pytest.Config) -> None:
     folder = config.getoption(OPTION)
-    config.pluginmanager.register(_Lister(folder) if config.option.collectonly else _Worker(config, folder))
+    config.pluginmanager.register(_Lister(folder) if config.option.collectonly else _WorkerPlugin(config, folder))
 
 
 class _Lister:
@@ -70,7 +70,7 @@ def _obstacle_to_grading(item: pytest.Item) -> str:
     return ""
 
 
-class _Worker:
+class _WorkerPlugin:
     """Runs the Task."""
 
     def __init__(self, config: pytest.Config, folder: Path) -> None:

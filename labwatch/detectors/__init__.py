@@ -13,10 +13,10 @@ from labwatch.detectors import (
     waiting_loops,
     waits,
 )
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import Detector, only_if
 
-SLIPS: list[Detector[AnyTrial]] = [
+SLIPS: list[Detector[AnyModel]] = [
     slips.called_target,
     slips.unstarted_thread,
     slips.late_binding,
@@ -24,14 +24,14 @@ SLIPS: list[Detector[AnyTrial]] = [
     slips.unused_local,
 ]
 
-WITHOUT_JOURNAL: list[Detector[AnyTrial]] = [
+WITHOUT_JOURNAL: list[Detector[AnyModel]] = [
     fields.shared_object,
     exceptions.exception,
     *only_if(lambda trial: trial.evidence.error, *SLIPS),
 ]
 """The detectors that work even if the journal has dropped events. The others come after `incomplete_journal`."""
 
-PITFALLS: list[Detector[AnyTrial]] = [
+PITFALLS: list[Detector[AnyModel]] = [
     encoding.decoded_empty_state,
     encoding.decoded_none,
     encoding.untyped_field,
@@ -40,9 +40,9 @@ PITFALLS: list[Detector[AnyTrial]] = [
     pitfalls.unreleased_lock,
 ]
 
-DEFECTS: list[Detector[AnyTrial]] = [encoding.reused_reply, encoding.undeclared_field, locks.lock_taken_twice]
+DEFECTS: list[Detector[AnyModel]] = [encoding.reused_reply, encoding.undeclared_field, locks.lock_taken_twice]
 
-DISTORTIONS: list[Detector[AnyTrial]] = [
+DISTORTIONS: list[Detector[AnyModel]] = [
     circumstances.endless_loop,
     circumstances.busy_loop,
     circumstances.standstill,
@@ -50,13 +50,13 @@ DISTORTIONS: list[Detector[AnyTrial]] = [
 ]
 """Circumstances that delay messages. They come before the detectors that would take the delays for mistakes."""
 
-WAITS: list[Detector[AnyTrial]] = [locks.wait_with_lock_held]
+WAITS: list[Detector[AnyModel]] = [locks.wait_with_lock_held]
 """The waits that stop a server. They come before a lab's symptoms, which they explain."""
 
-WAITING_LOOPS: list[Detector[AnyTrial]] = [waiting_loops.loop_joins_call, waiting_loops.loop_waits_in_call]
+WAITING_LOOPS: list[Detector[AnyModel]] = [waiting_loops.loop_joins_call, waiting_loops.loop_waits_in_call]
 """Waits for a Call, which a protocol may intend. They come after a lab's symptoms."""
 
-DETECTORS: list[Detector[AnyTrial]] = [
+DETECTORS: list[Detector[AnyModel]] = [
     *WITHOUT_JOURNAL,
     circumstances.incomplete_journal,
     *PITFALLS,
@@ -70,5 +70,5 @@ DETECTORS: list[Detector[AnyTrial]] = [
     fields.last_changes,
 ]
 
-INSPECTIONS: list[Detector[AnyTrial]] = [locks.server_stays_locked]
+INSPECTIONS: list[Detector[AnyModel]] = [locks.server_stays_locked]
 """The detectors of --inspect, which also get trials that have passed. They yield proved findings and warnings."""

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any
 
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, HINT, STAGE, SYMPTOM, WARNING, Family, Finding, detects
 from labwatch.findings.state_index import StateIndex
@@ -16,28 +16,28 @@ LONG_STANDSTILL = 0.3  # s
 
 
 @detects("incomplete journal", CONTEXT, explains=tuple(Family))
-def incomplete_journal(trial: AnyTrial) -> Iterator[Finding]:
+def incomplete_journal(trial: AnyModel) -> Iterator[Finding]:
     """The test has created no servers, or the journal has dropped events. Then a missing event proves nothing."""
     if not trial.servers or trial.evidence.journal.dropped:
         yield Finding()
 
 
 @detects("standstill", CONTEXT, explains=(WARNING, SYMPTOM, HINT))
-def standstill(trial: AnyTrial) -> Iterator[Finding]:
+def standstill(trial: AnyModel) -> Iterator[Finding]:
     """While the machine does not let a process run, its servers look like ones that do not react."""
     if any(end - begin >= LONG_STANDSTILL for begin, end in trial.evidence.standstills if 0 <= begin < trial.end):
         yield Finding()
 
 
 @detects("stalls", CONTEXT, explains=(SYMPTOM, HINT))
-def stalls(trial: AnyTrial) -> Iterator[Finding]:
+def stalls(trial: AnyModel) -> Iterator[Finding]:
     """A thread that the test has stalled looks like one that is slow, or that waits for something."""
     if trial.evidence.has_stalls:
         yield Finding()
 
 
 @detects("endless loop", CONTEXT, explains=(WARNING, SYMPTOM, STAGE, HINT))
-def endless_loop(trial: AnyTrial) -> Iterator[Finding]:
+def endless_loop(trial: AnyModel) -> Iterator[Finding]:
     """A thread has computed for seconds without waiting, so the simulator has stopped the trial.
 
     Show that thread's line. No other thread could run, so leave out the findings about missing elections or messages.
@@ -49,7 +49,7 @@ def endless_loop(trial: AnyTrial) -> Iterator[Finding]:
 
 
 @detects("busy loop", CONTEXT, explains=("waits for a Call",))
-def busy_loop(trial: AnyTrial) -> Iterator[Finding]:
+def busy_loop(trial: AnyModel) -> Iterator[Finding]:
     """A loop never waits. If a call into the solution does not return, the loop holds the lock."""
     if trial.evidence.has_busy_loop:
         facts = list(_expired_wait(trial.state)) if trial.state else []

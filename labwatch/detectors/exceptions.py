@@ -10,7 +10,7 @@ from typing import Any
 
 from labrpc.harness.wording import joined
 from labwatch import journal as j
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact, describe_place
 from labwatch.findings.finding import CONTEXT, EXCEPTION, STAGE, Finding, detects
 from labwatch.findings.state_index import MAX_VALUES, StateIndex, is_constant, is_opaque
@@ -24,7 +24,7 @@ MAX_FIELDS_TEXT = 300  # characters
 
 
 @detects(EXCEPTION, CONTEXT)
-def exception(trial: AnyTrial) -> Iterator[Finding]:
+def exception(trial: AnyModel) -> Iterator[Finding]:
     """A line of the solution has raised the exception that ended the trial. The failure's message shows it."""
     error, state, source = trial.evidence.error, trial.state, trial.evidence.source
     died = next((e for e in trial.evidence.journal.events if isinstance(e, j.Died)), None)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any
 
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import MAX_FACTS, Fact
 from labwatch.findings.finding import CONTEXT, STAGE, Finding, detects
 from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
@@ -15,7 +15,7 @@ from labwatch.state.values import Path, path_text
 
 
 @detects("shared object", CONTEXT)
-def shared_object(trial: AnyTrial) -> Iterator[Finding]:
+def shared_object(trial: AnyModel) -> Iterator[Finding]:
     """Two fields, two servers or two items of a list had an object in common, which was then changed."""
     if trial.state is None:
         return
@@ -46,7 +46,7 @@ def _replaces(change: Change, path: Path) -> bool:
 
 
 @detects("last changes", STAGE)
-def last_changes(trial: AnyTrial) -> Iterator[Finding]:
+def last_changes(trial: AnyModel) -> Iterator[Finding]:
     """Nothing tells which fields matter, so show the ones that changed last before the failure, each once."""
     state = trial.state
     if state is None or trial.evidence.error is None:

@@ -26,7 +26,7 @@ from labwatch.detectors.waits import (
     live_blockages,
     wait_fact,
 )
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import DEFECT, SYMPTOM, Finding, detects
 from labwatch.findings.state_index import StateIndex
@@ -41,7 +41,7 @@ BLOCKING_CALLS = (".wait", ".wait_for", ".put", ".get", ".join", ".result", ".Ca
 
 
 @detects("Call with a lock held", DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))
-def call_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
+def call_with_lock_held(trial: AnyModel) -> Iterator[Finding]:
     """A line of the solution called another server inside `with lock`, or between acquire and release."""
     if call := trial.evidence.locked_call:
         blockages = live_blockages(trial.state) if trial.state else ()
@@ -60,7 +60,7 @@ def call_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
 
 
 @detects("Call with a lock held", SYMPTOM)
-def call_blocks_handlers(trial: AnyTrial) -> Iterator[Finding]:
+def call_blocks_handlers(trial: AnyModel) -> Iterator[Finding]:
     """A server called a service that it offers itself, and held a lock that its own handlers of that service need.
 
     Two servers that do so at the same time wait for each other. A lock that guards only a client is no mistake.
@@ -88,7 +88,7 @@ def call_blocks_handlers(trial: AnyTrial) -> Iterator[Finding]:
 
 
 @detects("lock taken twice", DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))
-def lock_taken_twice(trial: AnyTrial) -> Iterator[Finding]:
+def lock_taken_twice(trial: AnyModel) -> Iterator[Finding]:
     """A thread waits for a lock in the body of a `with` of the same lock."""
     source = trial.evidence.source
     for own in trial.evidence.self_deadlocks:
@@ -105,7 +105,7 @@ def lock_taken_twice(trial: AnyTrial) -> Iterator[Finding]:
 
 
 @detects("wait with a lock held", SYMPTOM, explains=ALL_DELAYS)
-def wait_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
+def wait_with_lock_held(trial: AnyModel) -> Iterator[Finding]:
     """Before a failure, threads needed a lock for long, while its holder slept or waited for another thread.
 
     Without a recording, the stacks at the failure show the holder, but no times.
@@ -125,7 +125,7 @@ def wait_with_lock_held(trial: AnyTrial) -> Iterator[Finding]:
 
 
 @detects("wait with a lock held", SYMPTOM)
-def server_stays_locked(trial: AnyTrial) -> Iterator[Finding]:
+def server_stays_locked(trial: AnyModel) -> Iterator[Finding]:
     """At the end, a lock's holder waits for another thread without a timeout, and its server has long been silent."""
     state = trial.state
     if state is None or trial.evidence.self_deadlocks:  # these have a diagnosis of their own
@@ -156,7 +156,7 @@ def _root(blockage: Blockage, state: StateIndex[Any]) -> Blockage:
     return chain[-1]
 
 
-def _is_silent(trial: AnyTrial, blockage: Blockage) -> bool:
+def _is_silent(trial: AnyModel, blockage: Blockage) -> bool:
     """Whether the holder's server has sent no request and finished no handler, once the blockage had begun."""
     owner, since = blockage.holder.owner, blockage.since + OVERDUE
     events = (event for call in trial.calls.values() for event in (call.sent, call.ended) if event)
@@ -205,7 +205,7 @@ def _facts_of(blockage: Blockage) -> Iterator[Fact]:
         )
 
 
-def _locks_held_at_failure(trial: AnyTrial) -> Iterator[Finding]:
+def _locks_held_at_failure(trial: AnyModel) -> Iterator[Finding]:
     def wait_of(thread: ThreadFacts) -> Wait:
         stack = (trial.source.line(place.file, place.line, place.function) for place in thread.stack)
         return Wait(thread.name, tuple(stack), thread.call)
@@ -232,12 +232,12 @@ def _is_blocked(thread: ThreadFacts) -> bool:
     return thread.call.endswith(BLOCKING_CALLS) or "sleep(" in linecache.getline(place.file, place.line)
 
 
-def line_of(trial: AnyTrial, thread: ThreadFacts) -> Line:
+def line_of(trial: AnyModel, thread: ThreadFacts) -> Line:
     place = thread.stack[0]
     return trial.source.line(place.file, place.line, place.function)
 
 
-def slow_requests(trial: AnyTrial, seconds: float = SLOW_HANDLER) -> list[Call]:
+def slow_requests(trial: AnyModel, seconds: float = SLOW_HANDLER) -> list[Call]:
     """The requests whose handler took longer than some seconds, in the order of their arrival."""
     slow = []
     for call in trial.calls.values():
@@ -247,11 +247,11 @@ def slow_requests(trial: AnyTrial, seconds: float = SLOW_HANDLER) -> list[Call]:
     return sorted(slow, key=lambda call: call.began.number)
 
 
-def stuck_requests(trial: AnyTrial) -> list[Call]:
+def stuck_requests(trial: AnyModel) -> list[Call]:
     """The requests whose handler had not returned for long when the trial ended."""
     return [call for call in slow_requests(trial, STUCK_HANDLER) if not call.ended]
 
 
-def has_stuck_handler(trial: AnyTrial) -> bool:
+def has_stuck_handler(trial: AnyModel) -> bool:
     """Whether a handler has taken very long, or a call from the test has not returned."""
     return trial.evidence.failure == "no return" or bool(slow_requests(trial, STUCK_HANDLER))

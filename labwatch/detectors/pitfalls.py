@@ -8,13 +8,13 @@ from collections.abc import Iterator
 import labgob
 from labrpc.harness.wording import counted, time_of
 from labwatch.detectors.locks import stuck_requests
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import PITFALL, Finding, detects
 from labwatch.source import Line, code_patterns
 
 
 @detects("lost reply", PITFALL)
-def lost_reply(trial: AnyTrial) -> Iterator[Finding]:
+def lost_reply(trial: AnyModel) -> Iterator[Finding]:
     """All replies of a method were empty or refused, and its handler returns its reply or assigns a new one."""
     replies: dict[str, list[bytes]] = defaultdict(list)
     for method, reply in trial.replies():
@@ -34,7 +34,7 @@ def lost_reply(trial: AnyTrial) -> Iterator[Finding]:
 
 
 @detects("unreleased lock", PITFALL)
-def unreleased_lock(trial: AnyTrial) -> Iterator[Finding]:
+def unreleased_lock(trial: AnyModel) -> Iterator[Finding]:
     """From some time on the handlers of a server did not return, and a function returns without releasing a lock."""
     for lock, acquired, left in code_patterns.unreleased_locks(trial.evidence.source):
         if effect := _describe_waiters(trial, left):
@@ -45,7 +45,7 @@ def unreleased_lock(trial: AnyTrial) -> Iterator[Finding]:
             )
 
 
-def _describe_waiters(trial: AnyTrial, line: Line) -> str:
+def _describe_waiters(trial: AnyModel, line: Line) -> str:
     """Say who has waited in vain in the piece that has a line; "" if nobody has."""
     if trial.source.has_file(line.file):
         stuck = stuck_requests(trial)

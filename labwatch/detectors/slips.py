@@ -13,7 +13,7 @@ from itertools import pairwise
 from labrpc.harness.stacks.source_files import name_of
 from labrpc.harness.wording import clipped
 from labwatch.detectors.waits import ALL_DELAYS
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import SLIP, Finding, detects
 from labwatch.source import Source
 from labwatch.source.index import N
@@ -24,7 +24,7 @@ WAITS = ("join", "result", "wait")
 
 
 @detects("statement without effect", SLIP)
-def useless_statement(trial: AnyTrial) -> Iterator[Finding]:
+def useless_statement(trial: AnyModel) -> Iterator[Finding]:
     """A statement only compares, computes or names something, as `self.role == LEADER` and `self.persist` do."""
     source = trial.evidence.source
     for statement in _in_functions(source, ast.Expr):
@@ -46,7 +46,7 @@ def useless_statement(trial: AnyTrial) -> Iterator[Finding]:
 
 
 @detects("unused local", SLIP)
-def unused_local(trial: AnyTrial) -> Iterator[Finding]:
+def unused_local(trial: AnyModel) -> Iterator[Finding]:
     """A method assigns a local variable that has the name of a field, and never reads it."""
     source = trial.evidence.source
     for assignment in _in_functions(source, ast.Assign):
@@ -84,7 +84,7 @@ def _fields_of(cls: ast.ClassDef) -> set[str]:
 
 
 @detects("late binding", SLIP)
-def late_binding(trial: AnyTrial) -> Iterator[Finding]:
+def late_binding(trial: AnyModel) -> Iterator[Finding]:
     """A thread runs a function that reads the variable of the loop around it. By then the loop may have gone on."""
     source = trial.evidence.source
     for_later = (node.elt for node in _in_functions(source, ast.ListComp) if isinstance(node.elt, ast.Lambda))
@@ -149,7 +149,7 @@ def _free_variables(function: ast.Lambda | ast.FunctionDef) -> set[str]:
 
 
 @detects("called target", SLIP, explains=("Call with a lock held", "lock taken twice", *ALL_DELAYS))
-def called_target(trial: AnyTrial) -> Iterator[Finding]:
+def called_target(trial: AnyModel) -> Iterator[Finding]:
     """`Thread(target=f(x))` calls `f` before the thread starts. That is right only if `f` returns a function."""
     source = trial.evidence.source
     for call, target in _targets_of_threads(source):
@@ -177,7 +177,7 @@ def _may_return_a_function(function: ast.FunctionDef) -> bool:
 
 
 @detects("unstarted thread", SLIP, explains=ALL_DELAYS)
-def unstarted_thread(trial: AnyTrial) -> Iterator[Finding]:
+def unstarted_thread(trial: AnyModel) -> Iterator[Finding]:
     """A line creates a Thread or a Timer, and no line can start it."""
     source = trial.evidence.source
     classes = _thread_makers(source).keys() - {"submit"}

@@ -20,7 +20,7 @@ from labwatch.detectors.waits import (
     live_blockages,
     wait_fact,
 )
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, SYMPTOM, Finding, detects
 from labwatch.state.recording import Origin
@@ -29,7 +29,7 @@ MIN_CALLS = 3  # that show a habit of a thread or of a server
 
 
 @detects("waits for a Call", SYMPTOM, explains=(STAGE,))
-def loop_waits_in_call(trial: AnyTrial) -> Iterator[Finding]:
+def loop_waits_in_call(trial: AnyModel) -> Iterator[Finding]:
     """Before a failure, a server left out a peer for long, while the thread that calls this peer waited in a Call."""
     state = trial.state
     if state is None or not has_stalled(trial):
@@ -64,7 +64,7 @@ def loop_waits_in_call(trial: AnyTrial) -> Iterator[Finding]:
 
 
 @detects("waits for a Call", SYMPTOM, explains=(STAGE,))
-def loop_joins_call(trial: AnyTrial) -> Iterator[Finding]:
+def loop_joins_call(trial: AnyModel) -> Iterator[Finding]:
     """Before a failure, a server was silent for long, while a loop joined a thread that was in a Call."""
     state = trial.state
     if state is None or not has_stalled(trial):

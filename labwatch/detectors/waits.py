@@ -7,7 +7,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, STAGE, SYMPTOM, WARNING, Finding, detects
 from labwatch.findings.state_index import StateIndex
@@ -26,7 +26,7 @@ SIGNALS = {"Event": "set()", "Condition": "notify", "Queue": "put", "SimpleQueue
 ALL_DELAYS = (WARNING, SYMPTOM, STAGE)  # while threads wait for each other, nothing else can work
 
 
-def has_stalled(trial: AnyTrial) -> bool:
+def has_stalled(trial: AnyModel) -> bool:
     return trial.evidence.error is not None and trial.evidence.failure in STALLS
 
 
@@ -78,7 +78,7 @@ def is_in_loop(wait: Wait, state: StateIndex[Any]) -> bool:
     return statement is not None and any(isinstance(node, ast.While) for node in state.source.around(statement))
 
 
-def waits_for_signals(trial: AnyTrial) -> list[Wait]:
+def waits_for_signals(trial: AnyModel) -> list[Wait]:
     """The waits in a Condition, an Event or a queue when the test failed. With a recording, only the long ones."""
     if state := trial.state:
         periods = state.recording.waits.for_signals.items()
@@ -106,7 +106,7 @@ def describe_sleep(wait: Wait) -> str:
     return f"a thread of {wait.owner} waits at {wait.line}{unwoken}"
 
 
-def with_waiting_thread(found: Finding, trial: AnyTrial, servers: Container[int], lines: Sequence[Line]) -> Finding:
+def with_waiting_thread(found: Finding, trial: AnyModel, servers: Container[int], lines: Sequence[Line]) -> Finding:
     """Add the thread that waits at one of some servers, although its function leads to lines that should have run."""
     graph = CallGraph(trial.source, "")
     for wait in waits_for_signals(trial) if found.observation else ():
@@ -117,7 +117,7 @@ def with_waiting_thread(found: Finding, trial: AnyTrial, servers: Container[int]
 
 
 @detects("waiting threads", CONTEXT)
-def waiting_threads(trial: AnyTrial) -> Iterator[Finding]:
+def waiting_threads(trial: AnyModel) -> Iterator[Finding]:
     """For a lab without stages: the lines at which threads waited for a signal. They may have had nothing to do."""
     if trial.state and has_stalled(trial):
         by_line = {wait.line: wait for wait in sorted(waits_for_signals(trial), key=lambda wait: wait.since or 0.0)}

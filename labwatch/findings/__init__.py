@@ -1,6 +1,6 @@
 """Explain a failed trial, in stages. No module here knows a protocol.
 
-    model     examined_trial    the trial's calls and servers, its evidence, and its recording (state_index)
+    model     examined_model    the trial's calls and servers, its evidence, and its recording (state_index)
     detect    finding           detector(model) yields Findings; see labwatch.detectors, and a lab's own folder
     locate    locate            a Finding's events and variables -> recorded changes, each with its line
     present   present           leave out consequences, choose the facts, and word the likely causes

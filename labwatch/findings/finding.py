@@ -1,7 +1,7 @@
 """A finding about a trial, the families of findings, and the detectors that yield them.
 
     @detects("split votes", SYMPTOM)
-    def split_votes(trial: TrialIndex) -> Iterator[Finding]:
+    def split_votes(trial: RaftModel) -> Iterator[Finding]:
         if ...:
             yield Finding("in 5 of 6 terms no candidate won", "are election timeouts random?")
 

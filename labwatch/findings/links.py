@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Hashable
 
 from labwatch import journal as j
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import Finding
 from labwatch.findings.locate import functions_of, locate
 from labwatch.source import Line
 
 
-def are_linked(earlier: Finding, own: Finding, trial: AnyTrial) -> bool:
+def are_linked(earlier: Finding, own: Finding, trial: AnyModel) -> bool:
     """Whether a finding and the failure's `own` evidence concern the same line, field, message or entry."""
     lines = _lines_of(own, trial)
     stacks = (line for fact in locate(own, trial) for line in fact.stack)
@@ -24,12 +24,12 @@ def are_linked(earlier: Finding, own: Finding, trial: AnyTrial) -> bool:
     return not _subjects(earlier, trial).isdisjoint(_subjects(own, trial) | context)
 
 
-def _lines_of(finding: Finding, trial: AnyTrial) -> list[Line]:
+def _lines_of(finding: Finding, trial: AnyModel) -> list[Line]:
     lines = (finding.blamed, finding.quoted, *finding.lines, *functions_of(finding, trial))
     return list(filter(None, lines))
 
 
-def _subjects(finding: Finding, trial: AnyTrial) -> set[Hashable]:
+def _subjects(finding: Finding, trial: AnyModel) -> set[Hashable]:
     """The names of the fields that a finding is about, its lines, its Calls and its entries."""
     subjects: set[Hashable] = {*finding.fields, *(name for each in finding.variables for name in trial.field(each)[:1])}
     lines = [

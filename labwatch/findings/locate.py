@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from labwatch import journal as j
 from labwatch.findings.builders import request_built
 from labwatch.findings.busy_senders import busiest_senders
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Family, Finding
 from labwatch.findings.state_index import StateIndex, concerns, is_constant, quote_request, request_fields
@@ -35,7 +35,7 @@ class Action(NamedTuple):
     handled: Call | None
 
 
-def functions_of(finding: Finding, trial: AnyTrial) -> list[Line]:
+def functions_of(finding: Finding, trial: AnyModel) -> list[Line]:
     """Return the finding's own places, or else the handlers in its events and the writers of its main variable."""
     if finding.places and finding.family is Family.STAGE:  # the stage's code should have run, so it may be unused
         return distinct(finding.places)
@@ -46,7 +46,7 @@ def functions_of(finding: Finding, trial: AnyTrial) -> list[Line]:
     return _having_run([*handlers, *_writers_behind(finding, trial)], trial)
 
 
-def _writers_behind(finding: Finding, trial: AnyTrial) -> list[Line]:
+def _writers_behind(finding: Finding, trial: AnyModel) -> list[Line]:
     """The lines that gave the main variable its values in the last and the first event. Only a recording tells them."""
     state = trial.state
     if state is None or not finding.variables:
@@ -63,7 +63,7 @@ def _writers_behind(finding: Finding, trial: AnyTrial) -> list[Line]:
     return lines
 
 
-def _having_run(lines: Iterable[Line | None], trial: AnyTrial) -> list[Line]:
+def _having_run(lines: Iterable[Line | None], trial: AnyModel) -> list[Line]:
     """With a recording, leave out the lines of functions that have not run."""
     source = trial.evidence.source
     if trial.state is None:
@@ -71,7 +71,7 @@ def _having_run(lines: Iterable[Line | None], trial: AnyTrial) -> list[Line]:
     return [line for line in distinct(lines) if source.function_has_run(line) or not source.functions_at(line)]
 
 
-def locate(finding: Finding, trial: AnyTrial) -> Iterator[Fact]:
+def locate(finding: Finding, trial: AnyModel) -> Iterator[Fact]:
     """Yield the facts behind a finding; none without a recording."""
     state = trial.state
     if state is None:
@@ -108,7 +108,7 @@ def _action_in(state: StateIndex[Any], event: j.OfServer) -> Action:
     return Action(event, state.owner_of(event), event.time, None)
 
 
-def _likely_fields(trial: AnyTrial, state: StateIndex[Any], actions: Sequence[Action]) -> list[Variable]:
+def _likely_fields(trial: AnyModel, state: StateIndex[Any], actions: Sequence[Action]) -> list[Variable]:
     """The last fields that the handlers in some actions have changed, if possible for the last action's function."""
     changes = [change for action in actions if action.handled for change in state.changes_in_handler(action.handled)]
     written = dict.fromkeys(change.variable for change in reversed(changes) if type(change.new) is not float)
@@ -118,7 +118,7 @@ def _likely_fields(trial: AnyTrial, state: StateIndex[Any], actions: Sequence[Ac
 
 
 def _changes_behind(
-    trial: AnyTrial, state: StateIndex[Any], actions: Sequence[Action], fields: Sequence[Variable]
+    trial: AnyModel, state: StateIndex[Any], actions: Sequence[Action], fields: Sequence[Variable]
 ) -> Iterator[Fact]:
     """Show how the fields came to have their values in the last action, and then which ones they had in the first."""
     first, context, last = actions[0], actions[1:-1], actions[-1]
@@ -157,7 +157,7 @@ def _changes_behind(
     yield from state.facts(c for c in state.last_changes(first.owner, others, first.time) if not is_constant(c))
 
 
-def _describe(trial: AnyTrial, state: StateIndex[Any], action: Action, field: Variable = ()) -> Iterator[Fact]:
+def _describe(trial: AnyModel, state: StateIndex[Any], action: Action, field: Variable = ()) -> Iterator[Fact]:
     if isinstance(action.event, j.Sent) and _is_computed_from(state, action.event, field):
         yield from request_built(state, action.event, field)
     elif isinstance(action.event, j.Saved):

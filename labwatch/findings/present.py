@@ -9,7 +9,7 @@ from itertools import chain, islice
 from typing import TypeVar
 
 from labrpc.harness.wording import one_line
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
 from labwatch.findings.finding import EXCEPTION, Detector, Family, Finding
@@ -26,10 +26,10 @@ MAX_CAUSES = 3  # and any slips
 MAX_CODE = 140  # characters of a quoted line
 MAX_FUNCTIONS = 3  # that one cause names; more of them would point nowhere
 
-Trial = TypeVar("Trial", bound=AnyTrial)
+Model = TypeVar("Model", bound=AnyModel)
 
 
-def present(trial: Trial, detectors: Sequence[Detector[Trial]]) -> Explanation:
+def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
     found = _find(trial, detectors)
     findings = [finding for finding in found if finding.is_linked is not False]
@@ -50,7 +50,7 @@ def present(trial: Trial, detectors: Sequence[Detector[Trial]]) -> Explanation:
     return replace(explanation, found=tuple(causes))
 
 
-def _facts_and_code(findings: Sequence[Finding], trial: AnyTrial) -> Explanation:
+def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation:
     """Return all of an explanation except its causes."""
     ranked_facts = _choose_facts(findings, trial)
     facts = in_order_of_time(ranked_facts)
@@ -72,11 +72,11 @@ def _facts_and_code(findings: Sequence[Finding], trial: AnyTrial) -> Explanation
     )
 
 
-def _code_of(fact: Fact, trial: AnyTrial) -> str:
+def _code_of(fact: Fact, trial: AnyModel) -> str:
     return quote(fact.stack[0], trial) if fact.stack and not fact.has_code else ""
 
 
-def _choose_facts(findings: Sequence[Finding], trial: AnyTrial) -> list[Fact]:
+def _choose_facts(findings: Sequence[Finding], trial: AnyModel) -> list[Fact]:
     """Return the facts to show, the most telling one first. After a proved wrong step, these are only its own."""
     main = _main_finding(findings)
     if main and main.certainty == "proved" and any(locate(main, trial)):
@@ -92,7 +92,7 @@ def _main_finding(findings: Iterable[Finding]) -> Finding | None:
     return next((finding for finding in findings if finding.family not in (Family.CONTEXT, Family.HINT)), None)
 
 
-def quote(line: Line, trial: AnyTrial, place: str = "") -> str:
+def quote(line: Line, trial: AnyModel, place: str = "") -> str:
     """Return the code of a line behind its place, which by default is its number."""
     if not trial.evidence.source.has_file(line.file):  # an isolated server may name any file
         return ""
@@ -100,7 +100,7 @@ def quote(line: Line, trial: AnyTrial, place: str = "") -> str:
     return f"{place or line.number} | {one_line(linecache.getline(line.file, line.number).strip(), MAX_CODE)}"
 
 
-def _name_mistake(findings: Sequence[Finding], trial: AnyTrial) -> Mistake:
+def _name_mistake(findings: Sequence[Finding], trial: AnyModel) -> Mistake:
     main = _main_finding(findings) or next((finding for finding in findings if finding.kind == STALLED), None)
     if main is None:
         return Mistake()
@@ -113,7 +113,7 @@ def _name_mistake(findings: Sequence[Finding], trial: AnyTrial) -> Mistake:
     return Mistake(main.kind, str(line) if line else "")
 
 
-def _find(trial: Trial, detectors: Sequence[Detector[Trial]]) -> list[Finding]:
+def _find(trial: Model, detectors: Sequence[Detector[Model]]) -> list[Finding]:
     """Return the findings to report. Those without a link to the failure have `is_linked` set to False.
 
     A slip knows nothing of the trial. So the other detectors run first, and a slip needs a link to their result.
@@ -131,7 +131,7 @@ def _find(trial: Trial, detectors: Sequence[Detector[Trial]]) -> list[Finding]:
     return [*slips, *(finding for finding in found if explained.isdisjoint((finding.kind, finding.family)))]
 
 
-def without_consequences(trial: Trial, detectors: Iterable[Detector[Trial]]) -> Iterator[Finding]:
+def without_consequences(trial: Model, detectors: Iterable[Detector[Model]]) -> Iterator[Finding]:
     """Yield the first finding of each detector, unless it follows from an earlier one that is linked to the failure.
 
     A detector does not run if its whole kind or family is explained. An exception has its own line, to which a finding
@@ -161,7 +161,7 @@ def _is_exception(finding: Finding) -> bool:
     return finding.kind == EXCEPTION and finding.quoted is not None
 
 
-def _with_link(finding: Finding, own: Finding | None, trial: AnyTrial) -> Finding:
+def _with_link(finding: Finding, own: Finding | None, trial: AnyModel) -> Finding:
     """Say whether a finding is linked to the failure's `own` evidence, unless its detector has said so."""
     if trial.state and not _has_happened(finding, trial):
         return replace(finding, is_linked=False)
@@ -170,18 +170,18 @@ def _with_link(finding: Finding, own: Finding | None, trial: AnyTrial) -> Findin
     return replace(finding, is_linked=are_linked(finding, own, trial))
 
 
-def _run(detector: Detector[Trial], trial: Trial) -> Iterator[Finding]:
+def _run(detector: Detector[Model], trial: Model) -> Iterator[Finding]:
     try:
         yield from detector(trial)
     except Exception as e:
         yield Finding(no_cause(e), kind="internal error", family=Family.CONTEXT)
 
 
-def _has_happened(finding: Finding, trial: AnyTrial) -> bool:
+def _has_happened(finding: Finding, trial: AnyModel) -> bool:
     return finding.blamed is None or trial.evidence.source.has_run(finding.blamed)
 
 
-def _briefly(finding: Finding, leads: Iterable[Lead], trial: AnyTrial) -> str:
+def _briefly(finding: Finding, leads: Iterable[Lead], trial: AnyModel) -> str:
     """Word a finding for a report that has the failure's message above it, and excerpts of the `leads` below it."""
     phrases = [*finding.preamble, finding.observation]
     error = trial.evidence.error
@@ -192,7 +192,7 @@ def _briefly(finding: Finding, leads: Iterable[Lead], trial: AnyTrial) -> str:
     return word(finding, trial, without=quoted).removeprefix("; ")
 
 
-def word(finding: Finding, trial: AnyTrial, without: Container[tuple[str, str]] = ()) -> str:
+def word(finding: Finding, trial: AnyModel, without: Container[tuple[str, str]] = ()) -> str:
     """Say what was observed, ask the finding's question, and name the functions to look at.
 
     `without` has the files and names of functions to leave out.

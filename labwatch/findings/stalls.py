@@ -18,7 +18,7 @@ from typing import Any
 from labrpc.harness.stacks.source_files import head_of, name_of
 from labrpc.harness.wording import joined
 from labwatch import journal as j
-from labwatch.findings.examined_trial import AnyTrial
+from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, HINT, Finding
 from labwatch.findings.state_index import MAX_STEP, StateIndex
@@ -35,7 +35,7 @@ Moment = tuple[float, int]
 """The time and the server of something wrong."""
 
 
-def explain_by_stall(trial: AnyTrial, findings: Sequence[Finding]) -> Iterator[Finding]:
+def explain_by_stall(trial: AnyModel, findings: Sequence[Finding]) -> Iterator[Finding]:
     """Yield the first cause of a failure that needs a stall, given the trial's other findings.
 
     --check does not try a scenario without its stalls, which are many. There, a stall counts only if it is suspect, and

@@ -36,7 +36,7 @@ from typing import Any
 
 import msgspec
 
-from labwatch.picture.data import Head, Mark, Message, Trial
+from labwatch.picture.data import Head, Mark, Message, PictureData
 from labwatch.picture.field_data import field_data
 from labwatch.released_names import narrator_for
 from labwatch.state.recording import Recording
@@ -76,14 +76,14 @@ def page(lines: Iterable[str], recording: Recording | None = None, narrator: typ
     events = read_events(others, head.unsent)
     narrator = narrator or narrator_for(head.protocol)
     left_out = 0
-    trial = Trial(head, events, narrator)
+    trial = PictureData(head, events, narrator)
     fields = _encoded_fields(recording, trial)
     while True:
         data = _packed(trial, left_out, fields)
         if len(data) <= MAX_DATA or left_out == len(events):
             return _filled(head.test, data)
         left_out = (left_out + len(events) + 1) // 2
-        trial = Trial(head, events[left_out:], narrator)
+        trial = PictureData(head, events[left_out:], narrator)
 
 
 def ours(page: str, title: str) -> str:
@@ -110,7 +110,7 @@ def write(path: Path, page: str) -> None:
     path.write_text(page, encoding="utf-8")
 
 
-def _encoded_fields(recording: Recording | None, trial: Trial) -> bytes:
+def _encoded_fields(recording: Recording | None, trial: PictureData) -> bytes:
     """Return the last changes of fields that fit into MAX_FIELDS, as JSON."""
     most = len(recording.changes) if recording else 0
     while recording and most:
@@ -122,7 +122,7 @@ def _encoded_fields(recording: Recording | None, trial: Trial) -> bytes:
     return b"null"
 
 
-def _packed(trial: Trial, left_out: int, fields: bytes) -> str:
+def _packed(trial: PictureData, left_out: int, fields: bytes) -> str:
     head, alarms = trial.head, trial.alarms
     values: dict[bytes, int] = {}  # by encoded value: its place in the page's list of distinct values
     texts: dict[bytes, int] = {}

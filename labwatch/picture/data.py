@@ -220,7 +220,7 @@ class _Lane:
         self.cut = _Spans()
 
 
-class Trial:
+class PictureData:
     """The data of a picture."""
 
     def __init__(self, head: Head, events: Sequence[j.Event], narrator: type[Narrator[Any]]) -> None:

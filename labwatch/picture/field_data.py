@@ -19,7 +19,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Sequence
 from typing import Any
 
-from labwatch.picture.data import Trial
+from labwatch.picture.data import PictureData
 from labwatch.state.recording import Change, Origin, Recording, by_owner, fields_after
 from labwatch.state.values import ABSENT, Key, Members, Object, Path, Value, value_text
 from labwatch.views.narrator import microseconds
@@ -29,7 +29,7 @@ MAX_STACK = 3  # lines
 NONE = -1
 
 
-def field_data(recording: Recording, trial: Trial, most: int) -> dict[str, Any] | None:
+def field_data(recording: Recording, trial: PictureData, most: int) -> dict[str, Any] | None:
     """Return the data for the last `most` changes of servers and services, or None if there are no changes."""
     changes = [change for change in recording.changes if not change.owner.is_client]
     if not changes:

@@ -11,7 +11,7 @@ from labwatch import journal as j
 from labwatch.groups import GroupView
 from labwatch.messages import decoded
 from labwatch.state.recording import Change
-from labwatch.trial_model import Call, PlainModel
+from labwatch.trial_model import Call, CallModel
 from labwatch.views.narrator import Arrow, LogLayout, Narrator, PlainNarrator, method_name
 
 MIN_SERIALS = 20  # distinct values of a field that numbers the requests of a method
@@ -36,7 +36,7 @@ class GroupedNarrator(Narrator[Call]):
         self._of_calls = {number: of for of in self._of_groups.values() for number in of.calls}
         self.calls = {
             number: self._of_calls[number].calls[number] if number in self._of_calls else call
-            for number, call in PlainModel(events).calls.items()
+            for number, call in CallModel(events).calls.items()
         }
         self._methods_of_clients = {call.sent.request.method for call in self.calls.values() if call.sent.server < 0}
         self._repeated = _find_repeated([call for number, call in self.calls.items() if number not in self._of_calls])

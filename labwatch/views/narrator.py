@@ -15,7 +15,7 @@ from labwatch import journal as j
 from labwatch.messages import decoded
 from labwatch.state.recording import Change
 from labwatch.state.values import Key, Path, Value
-from labwatch.trial_model import Call, CallType, PlainModel
+from labwatch.trial_model import Call, CallModel, CallType
 
 MAX_METHOD, MAX_FIELDS = 40, 60  # characters
 METHOD_STYLES = ("method0", "method1", "method2", "method3")  # of arrows; all later methods share the style "other"
@@ -86,7 +86,7 @@ class PlainNarrator(Narrator[Call]):
     """The narrator for any protocol. It shows all Calls, also those of clients."""
 
     def __init__(self, events: Sequence[j.Event]) -> None:
-        self.calls = PlainModel(events).calls
+        self.calls = CallModel(events).calls
         methods = dict.fromkeys(call.sent.request.method for call in self.calls.values())
         self._styles = dict(zip(methods, METHOD_STYLES, strict=False))
         self._repeated: set[Call] = set()  # equal to the last Call of the method between the same two, with its result

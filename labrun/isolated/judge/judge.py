@@ -34,7 +34,7 @@ from labrpc.harness.instance import Instance
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.reports import Reports
 from labrun.isolated.judge.server_proxy import Handlers, Part, Server, Shared, process_of
-from labrun.isolated.judge.workers import Workers
+from labrun.isolated.judge.thread_pool import ThreadPool
 from labrun.isolated.protocol import frames as wire
 from labrun.solution.solutions import Solutions
 from labsim import World
@@ -69,7 +69,7 @@ class Judge:
         self.reports = Reports(self.trial, world.now, self.name_of)
         self._shared = Shared(
             self.clock,
-            Workers(world.scheduler),
+            ThreadPool(world.scheduler),
             self.reports,
             labrpc=world.import_module("labrpc"),
             crashed=world.import_module("labrpc.harness.stacks.leaks").Crashed,

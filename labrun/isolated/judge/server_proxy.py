@@ -1,7 +1,7 @@
 """The judge's proxy for a server process. It passes on questions of the harness and the network, and takes messages.
 
 The scheduler calls `Server.take` between two threads, so this method must not wait. It leaves each Call to a thread of
-the judge's world (labrun.isolated.judge.workers), which waits in the network.
+the judge's world (labrun.isolated.judge.thread_pool), which waits in the network.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.reports import Died, RemoteTraceback, Reports
-from labrun.isolated.judge.workers import Workers
+from labrun.isolated.judge.thread_pool import ThreadPool
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.frames import FrameError, sanitized
 from labrun.isolated.protocol.message_schema import stand_in
@@ -85,7 +85,7 @@ class Shared:
     """The parts of a judge that all servers of its trial use."""
 
     clock: Clock
-    workers: Workers
+    workers: ThreadPool
     reports: Reports
     labrpc: Any  # the module, as the judge's world has it
     crashed: type[BaseException]  # labrpc.harness.stacks.leaks.Crashed, as the judge's world has it

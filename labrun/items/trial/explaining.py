@@ -29,7 +29,7 @@ from labrun.trials.excerpts import with_explanation
 from labrun.trials.similar_failure import find_similar, symptom_of
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.which_half import TRIALS, compare_pieces
-from labrun.trials.world_trial import failure_of
+from labrun.trials.world_run import failure_of
 from labrun.watchers.polling import Polling, find_polling
 from labwatch.findings.explanation import Explanation, no_cause
 

@@ -16,11 +16,11 @@ from labrun.items import WORKER, time_limit
 from labrun.items.identities import trial_of
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.solutions import Solutions
-from labrun.trials.real_time import RealTrial
+from labrun.trials.real_time import RealTimeRun
 from labrun.trials.similar_failure import symptom_of
 from labrun.trials.trial_run import LabTest, TrialRun
-from labrun.trials.virtual_time import VirtualTrial, Window
-from labrun.trials.world_trial import WorldTrial
+from labrun.trials.virtual_time import VirtualTimeRun, Window
+from labrun.trials.world_run import WorldRun
 
 __tracebackhide__ = True
 
@@ -61,7 +61,7 @@ class LabItem:
         )
         for first in range(settings.seeds.first, settings.seeds.first + number):
             trial = self._trial(solutions, replace(settings, seeds=Seeds(first)), lambda line: None)
-            assert isinstance(trial, WorldTrial)
+            assert isinstance(trial, WorldRun)
             trial.is_repetition = True  # so that isolated servers hide their output and their files, too
             yield trial
 
@@ -108,11 +108,11 @@ class LabItem:
             reported_rules=settings.reported_rules,
             rules_first=self.node.is_scenario,
         )
-        if isinstance(trial, WorldTrial):
+        if isinstance(trial, WorldRun):
             trial.schedule = settings.schedule
             trial.race_share = settings.race_share
             trial.keep_journal = settings.trials == 1 or settings.sim_check or settings.columns
-        if isinstance(trial, VirtualTrial):
+        if isinstance(trial, VirtualTimeRun):
             trial.sim_check = settings.sim_check
             if settings.watch or settings.picture:
                 trial.window = Window()
@@ -135,7 +135,7 @@ class HiddenSubtests:
 
 def _trial_class(settings: Settings) -> type[TrialRun]:
     if not settings.isolate:
-        return VirtualTrial if settings.sim else RealTrial
-    from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial  # not on Windows
+        return VirtualTimeRun if settings.sim else RealTimeRun
+    from labrun.isolated.judge.run import IsolatedRun, RealTimeIsolatedRun  # not on Windows
 
-    return IsolatedTrial if settings.sim else RealTimeIsolatedTrial
+    return IsolatedRun if settings.sim else RealTimeIsolatedRun

@@ -24,9 +24,9 @@ class RaftTools(Tools):
 
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.lab2.diagnoses import DETECTORS, INSPECTIONS
-        from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+        from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 
-        return Diagnostics[TrialIndex](TrialIndex, DETECTORS, INSPECTIONS)
+        return Diagnostics[RaftModel](RaftModel, DETECTORS, INSPECTIONS)
 
     def before_make(self, role: str) -> BeforeMake | None:
         from labrun.labs.lab2.apply_messages import follow_channel

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
 class ServiceTools(RaftTools):
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.lab3.diagnoses import DETECTORS, INSPECTIONS
-        from labrun.labs.lab3.service_index import ServiceTrial
+        from labrun.labs.lab3.service_model import ServiceModel
 
-        return Diagnostics[ServiceTrial](ServiceTrial, DETECTORS, INSPECTIONS)
+        return Diagnostics[ServiceModel](ServiceModel, DETECTORS, INSPECTIONS)
 
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab3.hunt import PLANS

@@ -19,9 +19,9 @@ class ControllerTools(RaftTools):
 
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.lab4.diagnoses import DETECTORS, INSPECTIONS
-        from labrun.labs.lab4.diagnoses.sharded_trial import ShardedTrial
+        from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel
 
-        return Diagnostics[ShardedTrial](ShardedTrial, DETECTORS, INSPECTIONS)
+        return Diagnostics[ShardedModel](ShardedModel, DETECTORS, INSPECTIONS)
 
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab4.hunt.parts import PLANS

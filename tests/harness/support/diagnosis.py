@@ -21,7 +21,7 @@ from labrun.solution import locate
 from labrun.solution.solutions import Solutions
 from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from support.fork_server import run_module
 
 KEEP_RECORD = """
@@ -75,7 +75,7 @@ def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True, record
     lab, file = lab_and_file_of(test)
     own = lab.subject if is_service(path) else lab.pieces[0]
     found = Solutions.of(*(locate.find(str(path) if p == own else p.default, HOME, p) for p in lab.pieces))
-    trial = VirtualTrial(
+    trial = VirtualTimeRun(
         found, file, test, seed, lambda line: None, keep_journal=True, paper=True, paper_only_warns=True
     )
     message, error = "", None

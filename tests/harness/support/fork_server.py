@@ -30,7 +30,7 @@ import pytest
 from _pytest.assertion.rewrite import AssertionRewritingHook
 
 PRELOADED = (
-    "labrun.isolated.judge.trial",
+    "labrun.isolated.judge.run",
     "labrun.items.hunt_items",
     "labrun.items.lab_test_runner",
     "labrun.labs.lab2.diagnoses",

@@ -15,7 +15,7 @@ from labrpc import Loss, Request
 from labrun.labs.lab2.model.server_roles import Stretch
 from labrun.labs.lab2.narrator import RaftNarrator
 from labwatch.journal import Event
-from labwatch.picture.data import Head, Trial
+from labwatch.picture.data import Head, PictureData
 from labwatch.stored_journal import read_events
 from support.browser import Page
 from support.fake_trial import FakeTrial
@@ -55,20 +55,20 @@ class PictureTrial(FakeTrial):
     def lines(self) -> list[str]:
         return list(self.journal.lines(**self.header))
 
-    def data(self) -> Trial:
+    def data(self) -> PictureData:
         return trial_of(self.lines())
 
     def roles(self, server: int) -> list[str]:
         return [f"{s.role} {s.term}" for s in stretches(self.data(), server)]
 
 
-def trial_of(lines: Iterable[str]) -> Trial:
+def trial_of(lines: Iterable[str]) -> PictureData:
     first, *others = map(json.loads, lines)
     head = msgspec.convert(first, Head)
-    return Trial(head, read_events(others, head.unsent), RaftNarrator)
+    return PictureData(head, read_events(others, head.unsent), RaftNarrator)
 
 
-def stretches(trial: Trial, server: int) -> list[Stretch]:
+def stretches(trial: PictureData, server: int) -> list[Stretch]:
     """Return the roles of a server, with times in microseconds."""
     return [Stretch(*rest) for of, *rest in trial.narration.picture_data()["stretches"] if of == server]
 

@@ -8,14 +8,14 @@ from typing import Any
 from conftest import REPOSITORY
 from labrun.trials.inspection import Inspection, inspect_trial
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from support.solutions import solutions
 
 
-def trial_of(raft: Path | str, test: str, **options: Any) -> VirtualTrial:
+def trial_of(raft: Path | str, test: str, **options: Any) -> VirtualTimeRun:
     file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
     service = "kvraft" if "3" in test[-2:] else None
-    return VirtualTrial(solutions(raft, service), file, test, 1, lambda line: None, **options)
+    return VirtualTimeRun(solutions(raft, service), file, test, 1, lambda line: None, **options)
 
 
 def inspected(raft: Path | str, test: str, seed: int = 1) -> Inspection:

@@ -2,7 +2,7 @@
 
 import itertools
 
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from support.solutions import solutions
 
 TEN_CLIENTS = """
@@ -17,7 +17,7 @@ def TestTenClients3A(make_config):
 
 def test_operations_are_few_and_quick_and_overlap(tmp_path):
     (tmp_path / "test_it.py").write_text(TEN_CLIENTS)
-    run = VirtualTrial(solutions(service="kvraft"), tmp_path / "test_it.py", "TestTenClients3A", 1, print)
+    run = VirtualTimeRun(solutions(service="kvraft"), tmp_path / "test_it.py", "TestTenClients3A", 1, print)
     run.run()
     history = run.trial.history
     assert 100 < len(history) < 400

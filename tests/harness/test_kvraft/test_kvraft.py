@@ -15,11 +15,11 @@ from labrun import HOME, TESTS
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt
-from labrun.isolated.judge import trial as isolated_run
-from labrun.isolated.judge.trial import IsolatedTrial
+from labrun.isolated.judge import run as isolated_run
+from labrun.isolated.judge.run import IsolatedRun
 from labrun.solution import load, locate
 from labrun.trials.trial_run import RaceFound
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from support.paths import STYLES
 from support.solutions import find_service, solutions
 
@@ -38,7 +38,7 @@ def run(
     seed: int = 1,
     service: str = "kvraft",
     raft: str = "raft/raft.py",
-    kind: Callable[..., VirtualTrial] = VirtualTrial,
+    kind: Callable[..., VirtualTimeRun] = VirtualTimeRun,
 ) -> list[str]:
     """Run a test of lab 3, and return what it printed. Raises what the test raises."""
     lines: list[str] = []
@@ -98,7 +98,7 @@ def test_history_of_a_finished_trial_is_drawn(lab: Lab) -> None:
 @pytest.mark.parametrize("test", ["TestOnePartition3A", "TestPersistOneClient3A", "TestSnapshotRPC3B"])
 def test_reference_service_passes_in_processes(test: str) -> None:
     """In TestPersistOneClient3A, all servers crash at the same time."""
-    assert run(test, kind=IsolatedTrial)[-1].startswith("  ... Passed --")
+    assert run(test, kind=IsolatedRun)[-1].startswith("  ... Passed --")
 
 
 SHARED = """
@@ -128,7 +128,7 @@ def test_isolated_clerks_do_not_share_globals(tmp_path: Path) -> None:
     service = str(tmp_path / "shared.py")
     run("TestUnreliableOneKey3A", service=service)
     with pytest.raises(AssertionError, match="missing element"):
-        run("TestUnreliableOneKey3A", service=service, kind=IsolatedTrial)
+        run("TestUnreliableOneKey3A", service=service, kind=IsolatedRun)
 
 
 @pytest.mark.slow_except("raise KeyError(key)-Get of a clerk raised KeyError")
@@ -143,7 +143,7 @@ def test_isolated_clerks_do_not_share_globals(tmp_path: Path) -> None:
 def test_failure_in_a_clerk_names_the_clerk(tmp_path: Path, code: str, message: str) -> None:
     (tmp_path / "shared.py").write_text(SHARED.replace('return data.get(key, "")', f"import os; {code}"))
     with pytest.raises(AssertionError, match=message):
-        run("TestUnreliableOneKey3A", service=str(tmp_path / "shared.py"), kind=IsolatedTrial)
+        run("TestUnreliableOneKey3A", service=str(tmp_path / "shared.py"), kind=IsolatedRun)
 
 
 # --- mistakes ---
@@ -167,7 +167,7 @@ def load_on_real_threads(test: str, service: str) -> None:
         pass
 
 
-@pytest.mark.parametrize("start", [load_on_real_threads, run, functools.partial(run, kind=IsolatedTrial)])
+@pytest.mark.parametrize("start", [load_on_real_threads, run, functools.partial(run, kind=IsolatedRun)])
 @pytest.mark.parametrize(
     ("client", "message"),
     [
@@ -235,7 +235,7 @@ def StartKVServer(*args):
 
 def test_only_races_of_the_service_are_reported(tmp_path: Path) -> None:
     (tmp_path / "racy.py").write_text(RACY)
-    kind = functools.partial(VirtualTrial, race_share=0.02)
+    kind = functools.partial(VirtualTimeRun, race_share=0.02)
     run("TestUnreliableOneKey3A", kind=kind)
     with pytest.raises(RaceFound, match="KVServer.requests"):
         run("TestUnreliableOneKey3A", service=str(tmp_path / "racy.py"), kind=kind)

@@ -15,10 +15,10 @@ import pytest
 
 from conftest import REPOSITORY
 from labrun.command_line.options import RACE_SHARE
-from labrun.isolated.judge import trial as isolated
+from labrun.isolated.judge import run as isolated
 from labrun.labs.lab2.diagnoses.wrong_steps import every_wrong_step
-from labrun.trials.evidence import examined_trial, explain
-from labrun.trials.virtual_time import VirtualTrial, Window
+from labrun.trials.evidence import examined_model, explain
+from labrun.trials.virtual_time import VirtualTimeRun, Window
 from support.paths import SOLUTIONS
 from support.solutions import solutions
 
@@ -54,7 +54,7 @@ def runs() -> Iterator[object]:
 @pytest.mark.parametrize(("raft", "test"), list(runs()))
 def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> None:
     lines: list[str] = []
-    kind = isolated.IsolatedTrial if test in ISOLATED else VirtualTrial
+    kind = isolated.IsolatedRun if test in ISOLATED else VirtualTimeRun
     share = RACE_SHARE if test in WITH_RACES else None
     options = {"window": Window()} if test in INSPECTED else {"race_share": share, "keep_journal": test in DIAGNOSED}
     trial = kind(solutions(raft), FILES[test], test, 1, lines.append, paper=True, **options)
@@ -70,4 +70,4 @@ def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> Non
         assert explain(trial, ()).causes == ()
     if test in INSPECTED:
         assert trial.recording.changes
-        assert not list(every_wrong_step(examined_trial(trial)))
+        assert not list(every_wrong_step(examined_model(trial)))

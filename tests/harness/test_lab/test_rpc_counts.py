@@ -11,8 +11,8 @@ import pytest
 
 from conftest import REPOSITORY
 from labgrade.base.paths import GALLERY
-from labrun.isolated.judge import trial as isolated
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.isolated.judge import run as isolated
+from labrun.trials.virtual_time import VirtualTimeRun
 from support.changes import PLAIN, changed, write_raft
 from support.diagnosis import diagnose
 from support.solutions import solutions
@@ -26,16 +26,16 @@ def close_fork_servers() -> Iterator[None]:
     isolated.close()
 
 
-def run(kind: type[VirtualTrial], raft: Path, seed: int) -> None:
+def run(kind: type[VirtualTimeRun], raft: Path, seed: int) -> None:
     kind(solutions(raft), REPOSITORY / "tests/test_2b.py", "TestCount2B", seed, print).run()
 
 
 NEEDS_FORK = pytest.mark.skipif(os.name != "posix", reason="isolated servers need fork")
 
 
-@pytest.mark.slow_except("VirtualTrial")
-@pytest.mark.parametrize("kind", [VirtualTrial, pytest.param(isolated.IsolatedTrial, marks=NEEDS_FORK)])
-def test_raft_passes_unless_each_commit_sends_rpcs(tmp_path: Path, kind: type[VirtualTrial]) -> None:
+@pytest.mark.slow_except("VirtualTimeRun")
+@pytest.mark.parametrize("kind", [VirtualTimeRun, pytest.param(isolated.IsolatedRun, marks=NEEDS_FORK)])
+def test_raft_passes_unless_each_commit_sends_rpcs(tmp_path: Path, kind: type[VirtualTimeRun]) -> None:
     """Both Rafts start a thread for each RPC, so each command is committed before the test gets far with the next."""
     run(kind, write_raft(tmp_path, changed(PLAIN, methods="pass")), 1)
     for seed in SEEDS:

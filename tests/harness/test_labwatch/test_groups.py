@@ -16,7 +16,7 @@ from labsim import World
 from labwatch import Journal, Monitor
 from labwatch import journal as j
 from labwatch.groups import GroupView
-from labwatch.trial_model import PlainModel
+from labwatch.trial_model import CallModel
 from support.fake_trial import FakeTrial
 from support.observed_trial import LAB
 from support.paths import BROKEN
@@ -111,13 +111,13 @@ def test_journal_has_all_calls_and_a_view_only_those_within_its_group():
         return [(call.sent.server, call.sent.to, call.began.server) for call in model.calls.values()]
 
     events = trial.journal.events
-    assert routes(PlainModel(events)) == [(0, 1, 1), (-1, 3, 3), (3, 2, 2), (0, 3, 3)]
+    assert routes(CallModel(events)) == [(0, 1, 1), (-1, 3, 3), (3, 2, 2), (0, 3, 3)]
     one, other = (GroupView(servers).of(events) for servers in trial.journal.groups)
-    assert routes(PlainModel(one)) == [(0, 1, 1)]
-    assert routes(PlainModel(other)) == [(3, 2, 2)]
+    assert routes(CallModel(one)) == [(0, 1, 1)]
+    assert routes(CallModel(other)) == [(3, 2, 2)]
     assert sum(isinstance(event, j.OfCall) for event in other) == 6
-    assert (PlainModel(other).numbers, PlainModel(other).live) == (range(2, 4), {3: 1})
-    assert (PlainModel(one).numbers, PlainModel(one).live) == (range(2), {0: 1, 1: 1})
+    assert (CallModel(other).numbers, CallModel(other).live) == (range(2, 4), {3: 1})
+    assert (CallModel(one).numbers, CallModel(one).live) == (range(2), {0: 1, 1: 1})
     assert [sum(isinstance(e, j.Partition) for e in view) for view in (one, other)] == [0, 1]
     assert [[e.server for e in view if isinstance(e, j.Printed)] for view in (one, other)] == [[], [3]]
 
@@ -138,7 +138,7 @@ def test_busy_client_displaces_no_event_of_the_servers():
         trial.ping(-1, 0)
     events = trial.journal.events
     assert trial.journal.dropped == 0
-    assert [call.sent.server for call in PlainModel(events).calls.values()] == [0, *[-1] * 5]
+    assert [call.sent.server for call in CallModel(events).calls.values()] == [0, *[-1] * 5]
     assert [event.number for event in events] == sorted(event.number for event in events)
 
 

@@ -23,11 +23,11 @@ from conftest import REPOSITORY
 from labgrade.base.paths import GALLERY
 from labrpc.harness.command_summary import summarize
 from labrpc.harness.stacks.threads import held_at
-from labrun.isolated.judge import trial as isolated
+from labrun.isolated.judge import run as isolated
 from labrun.solution import locate as solution
 from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from labsim.scheduler import core as scheduler
 
 RAFT = """\
@@ -130,9 +130,9 @@ HABITS = {
 }
 
 WAYS = {
-    "sim": (VirtualTrial, None),
-    "race": (VirtualTrial, 0.1),
-    "isolated": (isolated.IsolatedTrial, None),
+    "sim": (VirtualTimeRun, None),
+    "race": (VirtualTimeRun, 0.1),
+    "isolated": (isolated.IsolatedRun, None),
 }
 
 
@@ -142,7 +142,7 @@ def close_fork_servers() -> Iterator[None]:
     isolated.close()
 
 
-def make_trial(folder: Path, habit: str, way: str, **observers: Any) -> VirtualTrial:
+def make_trial(folder: Path, habit: str, way: str, **observers: Any) -> VirtualTimeRun:
     if not (folder / "mine.py").exists():
         shutil.copy(GALLERY / "_plain.py", folder)
         (folder / "mine.py").write_text(RAFT.format(habit=textwrap.dedent(HABITS[habit])))

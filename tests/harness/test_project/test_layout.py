@@ -30,7 +30,7 @@ FOLDERS = {
         "groups",
         "views",
         "detectors picture",
-        "grouped_trial",
+        "grouped_model",
     ],
     "labrun": [
         "home toml_text trial_id",

@@ -11,11 +11,11 @@ import pytest
 from conftest import needs_fork
 from labrun import HOME, TESTS
 from labrun.catalog.lab4 import CONTROLLER_LAB, SHARDED_LAB
-from labrun.isolated.judge import trial as isolated_run
-from labrun.isolated.judge.trial import IsolatedTrial
+from labrun.isolated.judge import run as isolated_run
+from labrun.isolated.judge.run import IsolatedRun
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from shardkv.api import key2shard
 from support.changes import write_service
 
@@ -54,7 +54,7 @@ def fork_server():
     isolated_run.close()
 
 
-def run(test, *, file=None, kind=VirtualTrial, seed=1, **folders):
+def run(test, *, file=None, kind=VirtualTimeRun, seed=1, **folders):
     """Run a test with the reference solutions, or with `folders` by package. Return what it printed."""
     lab = CONTROLLER_LAB if test in STEPS_OF_4A else SHARDED_LAB
     pieces = [find(str(folders.get(piece.package, piece.default)), HOME, piece) for piece in lab.pieces]
@@ -97,13 +97,13 @@ def test_plain_piece_works_with_the_other_reference(package: str) -> None:
 @pytest.mark.slow_except("TestMinimalAgain")
 @pytest.mark.parametrize("test", ["TestMinimalAgain", "TestMissChange"])
 def test_isolated_servers_pass(test: str) -> None:
-    assert run(test, kind=IsolatedTrial)[-1] == "  ... Passed"
+    assert run(test, kind=IsolatedRun)[-1] == "  ... Passed"
 
 
 @pytest.mark.slow
 def test_isolated_server_ignores_a_reply_that_arrives_after_kill() -> None:
     """With this seed, such a reply reaches server 2 during clean-up."""
-    run("TestChallenge2Partial", kind=IsolatedTrial, seed=3)
+    run("TestChallenge2Partial", kind=IsolatedRun, seed=3)
 
 
 @pytest.mark.slow
@@ -112,7 +112,7 @@ def test_hang_lists_the_same_threads_with_isolated_servers(tmp_path: Path) -> No
     file = tmp_path / "test_hang.py"
     file.write_text(HANG)
     lists = []
-    for kind in (VirtualTrial, IsolatedTrial):
+    for kind in (VirtualTimeRun, IsolatedRun):
         pieces = [find(piece.default, HOME, piece) for piece in SHARDED_LAB.pieces]
         trial = kind(Solutions.of(*pieces), file, "TestHang", 1, lambda line: None)
         with pytest.raises(AssertionError, match="has not returned"):

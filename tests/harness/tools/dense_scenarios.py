@@ -17,7 +17,7 @@ from pathlib import Path
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt
-from labrun.trials.world_trial import no_output
+from labrun.trials.world_run import no_output
 
 from .correct_rafts.generator import draw
 from .correct_rafts.modes import HUNTED_PARTS

@@ -16,12 +16,12 @@ from labrun.labs.lab2.diagnoses import (
     traffic,
     wrong_steps,
 )
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
 from labwatch.findings.finding import Detector, only_if
 
-MISTAKES: list[Detector[TrialIndex]] = [
+MISTAKES: list[Detector[RaftModel]] = [
     interface.empty_handler,
     threads.long_sleep,
     threads.uncancelled_timers,
@@ -44,7 +44,7 @@ MISTAKES: list[Detector[TrialIndex]] = [
 ]
 """Mistakes that no service can cause."""
 
-SYMPTOMS: list[Detector[TrialIndex]] = [
+SYMPTOMS: list[Detector[RaftModel]] = [
     threads.snapshot_hangs,
     traffic.calls_itself,
     rules.warning,
@@ -53,7 +53,7 @@ SYMPTOMS: list[Detector[TrialIndex]] = [
 ]
 """Reasons why a Raft makes slow progress. They say more than the stage at which it stops."""
 
-DETECTORS: list[Detector[TrialIndex]] = [
+DETECTORS: list[Detector[RaftModel]] = [
     *general.WITHOUT_JOURNAL,
     *only_if(lambda trial: trial.evidence.journal.dropped, traffic.flood),
     circumstances.incomplete_journal,
@@ -71,5 +71,5 @@ DETECTORS: list[Detector[TrialIndex]] = [
     interface.unknown_names,
 ]
 
-INSPECTIONS: list[Detector[TrialIndex]] = [wrong_steps.every_wrong_step, *general.INSPECTIONS]
+INSPECTIONS: list[Detector[RaftModel]] = [wrong_steps.every_wrong_step, *general.INSPECTIONS]
 """The detectors of --inspect, which also get trials that have passed."""

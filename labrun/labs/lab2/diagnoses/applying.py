@@ -12,14 +12,14 @@ from labrun.labs.lab2.diagnoses.common import (
     REACTION_TIME,
     are_equal,
 )
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
 from labwatch import journal as j
 from labwatch.findings.finding import WRONG_STEP, Finding, detects
 
 
 @detects("different commands", WRONG_STEP)
-def different_commands(trial: TrialIndex) -> Iterator[Finding]:
+def different_commands(trial: RaftModel) -> Iterator[Finding]:
     """Two servers applied commands at one index that came from different calls of Start, or have different values."""
     started = {repr(took.command) for took in trial.accepted}  # others may be commands that a service has changed
 
@@ -45,7 +45,7 @@ def different_commands(trial: TrialIndex) -> Iterator[Finding]:
         )
 
 
-def _differs_from_leader(trial: TrialIndex, put: j.Applied, of_leader: j.Applied, heard: list[RaftCall]) -> Finding:
+def _differs_from_leader(trial: RaftModel, put: j.Applied, of_leader: j.Applied, heard: list[RaftCall]) -> Finding:
     question, call = _skipped_rule([call for call in heard if call.sent.server == of_leader.server], put.index)
     is_old = any(took.index == put.index and are_equal(took.command, put.command) for took in trial.accepted)
     return Finding(
@@ -57,7 +57,7 @@ def _differs_from_leader(trial: TrialIndex, put: j.Applied, of_leader: j.Applied
     )
 
 
-def _heard(trial: TrialIndex, put: j.Applied) -> list[RaftCall]:
+def _heard(trial: RaftModel, put: j.Applied) -> list[RaftCall]:
     """The AppendEntries that reached a server before it applied a message, since it last sent a request itself."""
     sent = (c.sent.number for c in trial.calls.values() if c.sent.server == put.server)
     since = max((number for number in sent if number < put.number), default=0)
@@ -81,7 +81,7 @@ def _skipped_rule(heard: Sequence[RaftCall], index: int) -> tuple[str, RaftCall 
 
 
 @detects("applies out of order", WRONG_STEP)
-def applied_out_of_order(trial: TrialIndex) -> Iterator[Finding]:
+def applied_out_of_order(trial: RaftModel) -> Iterator[Finding]:
     """A server put an entry on applyCh that follows neither the entry nor the snapshot before it.
 
     A save in the journal has only the size of its snapshot, so a server may restart with any snapshot of that size.
@@ -114,7 +114,7 @@ def applied_out_of_order(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("rejected message", WRONG_STEP)
-def rejected_message(trial: TrialIndex) -> Iterator[Finding]:
+def rejected_message(trial: RaftModel) -> Iterator[Finding]:
     """The test's service has rejected a message on applyCh. The failure says why, so this finding only has facts."""
     failure = next((e for e in trial.evidence.journal.events if isinstance(e, j.Failed)), None)
     if not (_has_rejected_message(trial) and failure and failure.background):
@@ -128,12 +128,12 @@ def rejected_message(trial: TrialIndex) -> Iterator[Finding]:
         yield Finding(events=[received, put] if received else [put])
 
 
-def _has_rejected_message(trial: TrialIndex) -> bool:
+def _has_rejected_message(trial: RaftModel) -> bool:
     """Whether the test has failed because of a message that it took from applyCh."""
     return trial.evidence.failure == "wrong result" and trial.serves_the_test
 
 
-def _with_predecessor(trial: TrialIndex, put: j.Applied) -> list[j.Event]:
+def _with_predecessor(trial: RaftModel, put: j.Applied) -> list[j.Event]:
     """An entry after the message that it had to follow, or else after the save from which its server has restarted."""
     known = trial.servers[put.server]
     earlier = [e for e in known.messages if e.incarnation == put.incarnation and e.number < put.number]
@@ -155,7 +155,7 @@ def _restored_sizes(server: RaftServer, incarnation: int) -> set[int]:
     return sizes
 
 
-def _describe_gap(trial: TrialIndex, put: j.Applied, previous_index: int, snapshot_ends: list[int]) -> Finding:
+def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapshot_ends: list[int]) -> Finding:
     """Explain why a server has put an entry on applyCh whose index does not follow the previous one.
 
     `previous_index` is 0 for a server's first message. After a restart, `snapshot_ends` has the indices at which the
@@ -199,7 +199,7 @@ def _describe_gap(trial: TrialIndex, put: j.Applied, previous_index: int, snapsh
     return Finding(f"{observation} first, and it must be 1", places=puts)
 
 
-def _snapshot_received(trial: TrialIndex, put: j.OfServer, index: int) -> j.Began | None:
+def _snapshot_received(trial: RaftModel, put: j.OfServer, index: int) -> j.Began | None:
     """The InstallSnapshot up to an index that an instance had received before it put a message on applyCh."""
     for call, began in trial.received("install"):
         is_own = (began.server, began.incarnation) == (put.server, put.incarnation)
@@ -209,7 +209,7 @@ def _snapshot_received(trial: TrialIndex, put: j.OfServer, index: int) -> j.Bega
 
 
 @detects("snapshot not saved", WRONG_STEP)
-def snapshot_not_saved(trial: TrialIndex) -> Iterator[Finding]:
+def snapshot_not_saved(trial: RaftModel) -> Iterator[Finding]:
     """After a server was given a snapshot, it saved a snapshot whose size differs from all that the services made.
 
     The save is reported if the save before it was correct, if the server never saved a snapshot correctly and had

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
@@ -29,7 +29,7 @@ def by_link(calls: Iterable[RaftCall]) -> list[list[RaftCall]]:
     return list(found.values())
 
 
-def unsent(trial: TrialIndex, kind: str, observation: str, facts: Sequence[Fact]) -> Finding:
+def unsent(trial: RaftModel, kind: str, observation: str, facts: Sequence[Fact]) -> Finding:
     """Complete the observation that no server has sent an RPC with the line that should send it."""
     lines = trial.places.call_sites(kind)
     if not lines:
@@ -43,13 +43,13 @@ def unsent(trial: TrialIndex, kind: str, observation: str, facts: Sequence[Fact]
     return Finding(observation, question, places=way[1:], facts=facts, lines=lines[:1])
 
 
-def never_accepting(trial: TrialIndex, refused: RaftCall) -> list[Line]:
+def never_accepting(trial: RaftModel, refused: RaftCall) -> list[Line]:
     """Return a line that would accept a request, if a recording shows that no such line has ever run."""
     lines = trial.state.accepting_lines(refused) if trial.state else []
     return [] if any(map(trial.source.has_run, lines)) else lines[-1:]
 
 
-def with_hidden_errors(question: str, trial: TrialIndex) -> str:
+def with_hidden_errors(question: str, trial: RaftModel) -> str:
     """Extend a question for users of a thread pool."""
     if not trial.source.reads("submit"):
         return question

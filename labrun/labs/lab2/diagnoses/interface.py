@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from labrpc.harness.wording import counted, time_of
 from labrun.labs.lab2.diagnoses.common import answered_at, where
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.model.message_fields import FIGURE, SPELT
 from labrun.labs.lab2.model.message_text import field_of_entry
@@ -17,7 +17,7 @@ from labwatch.source import code_patterns
 
 
 @detects("empty handler", PITFALL)
-def empty_handler(trial: TrialIndex) -> Iterator[Finding]:
+def empty_handler(trial: RaftModel) -> Iterator[Finding]:
     """A test has failed, and the handler of one of the paper's RPCs is as empty as in the skeleton."""
     if trial.evidence.error is None:
         return
@@ -35,7 +35,7 @@ def empty_handler(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("wrong return value", DEFECT, explains=(SYMPTOM,))
-def wrong_return_value(trial: TrialIndex) -> Iterator[Finding]:
+def wrong_return_value(trial: RaftModel) -> Iterator[Finding]:
     """Start or GetState returned another number of values, or other types."""
     for name, event, expected in (
         ("Start", trial.wrong_start, "(index, term, isLeader), an int, an int and a bool"),
@@ -53,7 +53,7 @@ def wrong_return_value(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("wrong term from Start", DEFECT, explains=("Start on a follower", SYMPTOM))
-def wrong_term_from_start(trial: TrialIndex) -> Iterator[Finding]:
+def wrong_term_from_start(trial: RaftModel) -> Iterator[Finding]:
     """Start accepted a command and returned a term in which its server has never been."""
     if trial.has_other_methods:
         return
@@ -73,7 +73,7 @@ def wrong_term_from_start(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("Start on a follower", WRONG_STEP)
-def start_on_a_follower(trial: TrialIndex) -> Iterator[Finding]:
+def start_on_a_follower(trial: RaftModel) -> Iterator[Finding]:
     """Start accepted a command on a server that had never asked for votes, or had followed a leader since."""
     if trial.n < 2 or trial.has_other_methods or not all(trial.has_field(kind, "term") for kind in ("vote", "append")):
         return
@@ -101,7 +101,7 @@ def start_on_a_follower(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("placeholder sent", DEFECT, explains=("wrong first index", WRONG_STEP, SYMPTOM, STAGE))
-def placeholder_sent(trial: TrialIndex) -> Iterator[Finding]:
+def placeholder_sent(trial: RaftModel) -> Iterator[Finding]:
     """A request has an entry of term 0 after PrevLogIndex 0. No leader has that term."""
     if trial.evidence.error is None or not trial.counts_from_one():
         return
@@ -121,7 +121,7 @@ def placeholder_sent(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("wrong first index", DEFECT, explains=(SYMPTOM,))
-def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
+def wrong_first_index(trial: RaftModel) -> Iterator[Finding]:
     """The first command of a failed test of the Raft did not get index 1."""
     for took in trial.accepted[:1]:
         if took.index not in (1, None) and trial.evidence.error and (trial.serves_the_test or took.index == 0):
@@ -137,7 +137,7 @@ def wrong_first_index(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("invalid message on applyCh", DEFECT, explains=(SYMPTOM,))
-def ignored_message(trial: TrialIndex) -> Iterator[Finding]:
+def ignored_message(trial: RaftModel) -> Iterator[Finding]:
     """A message on applyCh had neither CommandValid nor SnapshotValid.
 
     An empty message may be intended, so one without an index counts only if no server has applied a command.
@@ -160,7 +160,7 @@ def ignored_message(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("unknown names", HINT)
-def unknown_names(trial: TrialIndex) -> Iterator[Finding]:
+def unknown_names(trial: RaftModel) -> Iterator[Finding]:
     """The log's fields in the messages have names that are not recognised, so most diagnoses do not apply."""
     missing = [
         f"{fields.name} has no {SPELT[name]}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 
 from labrun.labs.lab2.diagnoses.common import REACTION_TIME
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.state.recording import Owner
@@ -16,7 +16,7 @@ LAST_PHASE = 1.5  # s before the failure, unless the test has changed the networ
 class LastPhase:
     """The servers that were connected in the last phase, and their Calls to each other. It needs only the journal."""
 
-    def __init__(self, trial: TrialIndex) -> None:
+    def __init__(self, trial: RaftModel) -> None:
         self.trial = trial
         self.end = next((e.time for e in trial.evidence.journal.events if isinstance(e, j.Failed)), trial.end)
         self.settled = self.end - REACTION_TIME  # a server may not have reacted to later events yet

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labwatch import journal as j
 from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
 from labwatch.source import Line
@@ -15,7 +15,7 @@ MAX_START_TIME = 0.02  # s from a save to the return of Start, or to the first r
 
 
 @detects("nothing saved", DEFECT, explains=(WRONG_STEP, SYMPTOM))
-def nothing_saved(trial: TrialIndex) -> Iterator[Finding]:
+def nothing_saved(trial: RaftModel) -> Iterator[Finding]:
     """A server was restarted, and no server has ever saved any state, though one has asked for votes."""
     saves = [saved for known in trial.servers.values() for saved in known.saves]
     if not trial.elections or any(saved.state for saved in saves):
@@ -33,7 +33,7 @@ def nothing_saved(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("forgets in a crash", WRONG_STEP)
-def forgot_in_a_crash(trial: TrialIndex) -> Iterator[Finding]:
+def forgot_in_a_crash(trial: RaftModel) -> Iterator[Finding]:
     """After a restart, a server was in a lower term, or asked for votes without an entry that it had applied."""
     starts = (start for known in trial.servers.values() for start in known.starts if start.incarnation > 1)
     for start in sorted(starts, key=lambda start: start.number):
@@ -43,7 +43,7 @@ def forgot_in_a_crash(trial: TrialIndex) -> Iterator[Finding]:
             yield replace(_ask_about_saving(trial, start, said), events=[start])
 
 
-def _ask_about_saving(trial: TrialIndex, start: j.Start, said: str) -> Finding:
+def _ask_about_saving(trial: RaftModel, start: j.Start, said: str) -> Finding:
     saves = [saved.time for saved in trial.servers[start.server].saves if saved.time < start.time]
     if not saves:
         return Finding(f"{said}; it had saved nothing", places=trial.places.saves())
@@ -63,7 +63,7 @@ def _ask_about_saving(trial: TrialIndex, start: j.Start, said: str) -> Finding:
     return Finding(said, question, places=[*trial.places.saves(), *lines])
 
 
-def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> Line | None:
+def _last_change(trial: RaftModel, server: int, saved: float, until: float) -> Line | None:
     """The function that has changed the server's state after its last save. Both times are in seconds."""
     if any(took.server == server and saved + MAX_START_TIME < took.time < until for took in trial.accepted):
         return trial.source.head("Start")
@@ -77,7 +77,7 @@ def _last_change(trial: TrialIndex, server: int, saved: float, until: float) -> 
     return trial.places.election() if has_stood else None
 
 
-def _lost_term(trial: TrialIndex, server: int, incarnation: int, start: float) -> tuple[str, str] | None:
+def _lost_term(trial: RaftModel, server: int, incarnation: int, start: float) -> tuple[str, str] | None:
     terms = trial.terms[server]
     crashes = trial.servers[server].crashes  # an instance that was not killed goes on, and cannot save any more
     before = max((term for time, term, i in terms if i < incarnation and time < crashes.get(i, start)), default=0)
@@ -85,7 +85,7 @@ def _lost_term(trial: TrialIndex, server: int, incarnation: int, start: float) -
     return (f"was in term {before}", f"in term {after}") if after < before else None
 
 
-def _lost_entry(trial: TrialIndex, server: int, incarnation: int) -> tuple[str, str] | None:
+def _lost_entry(trial: RaftModel, server: int, incarnation: int) -> tuple[str, str] | None:
     """Describe what the server had applied, and its request for votes."""
     first = next(trial.calls_of("vote"), None)
     known = trial.servers[server]

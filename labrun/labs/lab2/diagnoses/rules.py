@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labwatch import journal as j
 from labwatch.findings.finding import WARNING, WRONG_STEP, Finding, detects
 from labwatch.source import Line
@@ -15,7 +15,7 @@ OF_EMPTY_REPLIES = ("no term in replies", "refusal without the term", "held back
 
 
 @detects("broken rule", WRONG_STEP)
-def broken_rule(trial: TrialIndex) -> Iterator[Finding]:
+def broken_rule(trial: RaftModel) -> Iterator[Finding]:
     """The first rule that was broken. If one event breaks two rules, a question of the rule knows more."""
     findings = (finding for finding in trial.evidence.of_rules if finding.family is WRONG_STEP)
     for finding in sorted(findings, key=lambda finding: (finding.events[-1].number, not finding.question)):
@@ -31,12 +31,12 @@ def broken_rule(trial: TrialIndex) -> Iterator[Finding]:
         yield replace(finding, preamble=preamble, question=question, places=places)
 
 
-def _have_asked_for_votes(trial: TrialIndex, events: Sequence[j.Event]) -> bool:
+def _have_asked_for_votes(trial: RaftModel, events: Sequence[j.Event]) -> bool:
     senders = {call.sent.server for call in trial.calls.values() if call.sent.number < events[-1].number}
     return all(event.server in senders for event in events if isinstance(event, j.Said))
 
 
-def _readers_of_newer_term(trial: TrialIndex, finding: Finding) -> Sequence[Line | None]:
+def _readers_of_newer_term(trial: RaftModel, finding: Finding) -> Sequence[Line | None]:
     """The code that should have deposed a leader after a reply. It has changed nothing, so no variable leads there."""
     first = finding.events[0]
     if finding.kind != "leads an old term" or not isinstance(first, j.OfCall) or first.call not in trial.calls:
@@ -44,7 +44,7 @@ def _readers_of_newer_term(trial: TrialIndex, finding: Finding) -> Sequence[Line
     return [*trial.places.after_call(trial.calls[first.call].kind), *trial.places.term_adopters()]
 
 
-def _ask_about_restart(trial: TrialIndex, finding: Finding) -> str:
+def _ask_about_restart(trial: RaftModel, finding: Finding) -> str:
     """Ask about a persistent variable, if the server that broke the rule was restarted between its events."""
     first, last = finding.events[0], finding.events[-1]
     if finding.variables[0] not in PERSISTENT or not isinstance(last, j.OfServer):
@@ -60,7 +60,7 @@ def _ask_about_restart(trial: TrialIndex, finding: Finding) -> str:
 
 
 @detects("older snapshot saved", WRONG_STEP)
-def older_snapshot(trial: TrialIndex) -> Iterator[Finding]:
+def older_snapshot(trial: RaftModel) -> Iterator[Finding]:
     """This warning of the rules is a wrong step, whose harm shows only after a restart."""
     for finding in trial.evidence.of_rules:
         if finding.kind == older_snapshot.kind:
@@ -68,11 +68,11 @@ def older_snapshot(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("warning of the rules", WARNING, explains=("heartbeats pause",))
-def warning(trial: TrialIndex) -> Iterator[Finding]:
+def warning(trial: RaftModel) -> Iterator[Finding]:
     return (found for found in trial.evidence.of_rules if found.family is WARNING and _may_be_cause(trial, found))
 
 
-def _may_be_cause(trial: TrialIndex, finding: Finding) -> bool:
+def _may_be_cause(trial: RaftModel, finding: Finding) -> bool:
     if finding.kind in OF_EMPTY_REPLIES:  # the handler may have set the value in a field that is not sent
         return not any(map(trial.has_incomplete_reply, trial.calls.values()))
     if finding.kind == "snapshot saved alone":  # it does harm only after a restart

@@ -11,8 +11,8 @@ from dataclasses import replace
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses import election_stages, log_stages
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labwatch.detectors.waits import has_stalled
 from labwatch.findings.finding import HINT, STAGE, Finding, detects, first_missing
 
@@ -36,7 +36,7 @@ WITHOUT_STATE = ("too slow", "snapshot too large")  # kinds of failures that no 
 
 
 @detects("stalled stage", STAGE)
-def stalled_stage(trial: TrialIndex) -> Iterator[Finding]:
+def stalled_stage(trial: RaftModel) -> Iterator[Finding]:
     """After a wrong result that no wrong step explains, the stage's facts are shown without its sentence."""
     evidence, phase = trial.evidence, LastPhase(trial)
     has_own_facts = evidence.failure == "no return" and trial.serves_the_test  # that message has threads and lines
@@ -62,7 +62,7 @@ def stalled_stage(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("log not trimmed", STAGE)
-def untrimmed_log(trial: TrialIndex) -> Iterator[Finding]:
+def untrimmed_log(trial: RaftModel) -> Iterator[Finding]:
     """The test has failed because a log is too large."""
     saves = [known.saves[-1] for known in trial.servers.values() if known.saves]
     if trial.evidence.failure != "log too large" or not saves:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from labrpc.harness.stacks.source_files import name_of
 from labrpc.harness.wording import joined, time_of
 from labrun.labs.lab2.diagnoses.common import REACTION_TIME, by_link
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labwatch.detectors.locks import SLOW_HANDLER, line_of, slow_requests
@@ -23,7 +23,7 @@ WAKE_UP_TIME = 0.005  # s that a thread needs to go on
 
 
 @detects("slow handlers", SYMPTOM)
-def slow_handlers(trial: TrialIndex) -> Iterator[Finding]:
+def slow_handlers(trial: RaftModel) -> Iterator[Finding]:
     """At least a fifth of all requests occupied their handler for long, although it has nothing to wait for."""
     slow, requests = slow_requests(trial), len(trial.received(*HANDLERS, "other"))
     if len(slow) < 5 or 5 * len(slow) < requests:
@@ -41,7 +41,7 @@ def slow_handlers(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("Snapshot does not return", SYMPTOM, explains=(STAGE,))
-def snapshot_hangs(trial: TrialIndex) -> Iterator[Finding]:
+def snapshot_hangs(trial: RaftModel) -> Iterator[Finding]:
     """When the test failed, the service had long waited in its call of Snapshot or CondInstallSnapshot."""
     for thread in trial.evidence.threads if has_stalled(trial) else ():
         own = [place for place in thread.stack if trial.source.has_file(place.file)]
@@ -61,7 +61,7 @@ def snapshot_hangs(trial: TrialIndex) -> Iterator[Finding]:
             )
 
 
-def _queued_calls(trial: TrialIndex) -> list[tuple[RaftCall, RaftCall]]:
+def _queued_calls(trial: RaftModel) -> list[tuple[RaftCall, RaftCall]]:
     """Pairs of a Call that took long, and one to another server that was sent only when the first had returned.
 
     The first got no reply, so its end gave the solution no reason for the second, except that a thread was free again.
@@ -88,7 +88,7 @@ def _queued_calls(trial: TrialIndex) -> list[tuple[RaftCall, RaftCall]]:
 
 
 @detects("waits for a Call", SYMPTOM)
-def waits_for_a_call(trial: TrialIndex) -> Iterator[Finding]:
+def waits_for_a_call(trial: RaftModel) -> Iterator[Finding]:
     """A Call was sent only when another one had returned."""
     for first, second in _queued_calls(trial):
         server = first.sent.server
@@ -115,7 +115,7 @@ def waits_for_a_call(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("long sleep", PITFALL)
-def long_sleep(trial: TrialIndex) -> Iterator[Finding]:
+def long_sleep(trial: RaftModel) -> Iterator[Finding]:
     """Elections or heartbeats are missing, and a thread that sends them had slept for seconds when the test failed."""
     state = trial.state
     kind = _missing_requests(trial)
@@ -140,7 +140,7 @@ def long_sleep(trial: TrialIndex) -> Iterator[Finding]:
             )
 
 
-def _missing_requests(trial: TrialIndex) -> str:
+def _missing_requests(trial: RaftModel) -> str:
     """Return "vote" if no server has asked for votes, "append" if no leader has sent regular heartbeats, or else ""."""
     if not any(trial.calls_of("vote")):
         return "" if trial.has_other_methods else "vote"
@@ -148,7 +148,7 @@ def _missing_requests(trial: TrialIndex) -> str:
 
 
 @detects("uncancelled Timers", PITFALL)
-def uncancelled_timers(trial: TrialIndex) -> Iterator[Finding]:
+def uncancelled_timers(trial: RaftModel) -> Iterator[Finding]:
     """A server has started elections faster than any election timeout allows, and no line cancels their Timers."""
     if trial.source.reads("cancel"):
         return
@@ -170,7 +170,7 @@ def uncancelled_timers(trial: TrialIndex) -> Iterator[Finding]:
                 )
 
 
-def _election_timers(trial: TrialIndex) -> Iterator[Line]:
+def _election_timers(trial: RaftModel) -> Iterator[Line]:
     """The lines that make a Timer whose function can begin an election, without first making another Timer."""
     timers = list(code_patterns.executed_calls(trial.source, "Timer"))
     makers = {line.function for _, line in timers}

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from labrpc.harness.wording import named_servers, time_of
 from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, by_link
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labwatch.findings.finding import DEFECT, FLOOD, STAGE, Finding, detects
@@ -28,7 +28,7 @@ TO_ITSELF = "to itself: leave out the server's own number"
 
 
 @detects(FLOOD, DEFECT)
-def flood(trial: TrialIndex) -> Iterator[Finding]:
+def flood(trial: RaftModel) -> Iterator[Finding]:
     """The servers sent too many RPCs or bytes: more than the test allows, or else too many in quick succession."""
     if trial.evidence.failure == "RPC bytes":
         calls = [call for call in trial.calls.values() if call.entries]
@@ -47,7 +47,7 @@ def flood(trial: TrialIndex) -> Iterator[Finding]:
 
 
 @detects("calls itself", DEFECT)
-def calls_itself(trial: TrialIndex) -> Iterator[Finding]:
+def calls_itself(trial: RaftModel) -> Iterator[Finding]:
     """A leader has sent itself a request. A candidate may rightly ask for its own vote, and a flood says so itself."""
     own = [
         call for call in trial.calls.values() if call.sent.to == call.sent.server and call.kind in ("append", "install")
@@ -68,12 +68,12 @@ def calls_itself(trial: TrialIndex) -> Iterator[Finding]:
         )
 
 
-def is_flood_the_failure(trial: TrialIndex) -> bool:
+def is_flood_the_failure(trial: RaftModel) -> bool:
     """Whether the test has counted the RPCs, or they may have slowed it down. In virtual time, they delay nothing."""
     return trial.evidence.failure == "RPC bytes" or bool(_counted(trial)) or not trial.evidence.is_virtual
 
 
-def _in_quick_succession(trial: TrialIndex) -> Iterator[Finding]:
+def _in_quick_succession(trial: RaftModel) -> Iterator[Finding]:
     """A server mostly sent a peer RPCs in quick succession, and more than the commands need.
 
     The gaps between the RPCs count, because standstills of the machine lower their mean rate.
@@ -95,7 +95,7 @@ def _in_quick_succession(trial: TrialIndex) -> Iterator[Finding]:
             yield replace(finding, observation=observation)
 
 
-def _describe(trial: TrialIndex, calls: Sequence[RaftCall]) -> Finding:
+def _describe(trial: RaftModel, calls: Sequence[RaftCall]) -> Finding:
     """Describe the most frequent kind of request, apart from those that bring new entries."""
     events = [call.sent for call in calls]
     groups: dict[tuple[str, str], list[RaftCall]] = defaultdict(list)  # by method and purpose
@@ -109,7 +109,7 @@ def _describe(trial: TrialIndex, calls: Sequence[RaftCall]) -> Finding:
     return Finding(said, events=events, places=_places(trial, surplus[0].kind, method, purpose))
 
 
-def _counted(trial: TrialIndex) -> list[RaftCall]:
+def _counted(trial: RaftModel) -> list[RaftCall]:
     """The Calls that the failed check has counted; none if the test has failed in another way."""
     if trial.evidence.failure == "RPCs for election":
         since = 0.0
@@ -123,7 +123,7 @@ def _counted(trial: TrialIndex) -> list[RaftCall]:
     return [call for call in trial.calls.values() if call.began and call.began.time >= since]
 
 
-def _purposes(trial: TrialIndex, calls: Iterable[RaftCall]) -> Iterator[tuple[RaftCall, str]]:
+def _purposes(trial: RaftModel, calls: Iterable[RaftCall]) -> Iterator[tuple[RaftCall, str]]:
     """The Calls that bring no new entry, each with words that say what it brings; "" if that is unknown."""
     is_readable = all(trial.has_field("append", name) for name in ("prevlogindex", "entries", "leadercommit"))
     appends = []
@@ -145,7 +145,7 @@ def _purposes(trial: TrialIndex, calls: Iterable[RaftCall]) -> Iterator[tuple[Ra
             last, commit = max(last, call.last), max(commit, call.commit)
 
 
-def _places(trial: TrialIndex, kind: str, method: str, purpose: str) -> list[Line]:
+def _places(trial: RaftModel, kind: str, method: str, purpose: str) -> list[Line]:
     """The Call of a method, and the functions that lead there."""
     if kind not in HANDLERS:
         return trial.places.calls(method)

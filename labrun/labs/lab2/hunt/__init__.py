@@ -9,7 +9,8 @@
     ungraded_patterns   long logs, and snapshots at different indices; a policy's hunt has neither
     extensions          longer and further faults for any scenario
     phrases             short forms of steps, for both kinds of patterns
-    scenario            how steps become lines of a lab test
+    interpreter         how steps become lines of a lab test
+    run                 one run of a scenario in a world
     duties              which servers must show after a scenario that they can still lead
     waits               the states for which steps wait
     habits              the solution's timers, names and traits, which the steps follow

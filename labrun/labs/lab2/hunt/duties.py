@@ -9,29 +9,29 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labrun.labs.lab2.model.likely import LikelyCluster
+from labrun.labs.lab2.model.likely import LikelyModel
 
-Change = Callable[[LikelyCluster, int], bool]
+Change = Callable[[LikelyModel, int], bool]
 """Tells whether a server has gone through a change."""
 
 
-def has_stepped_down(view: LikelyCluster, server: int) -> bool:
+def has_stepped_down(view: LikelyModel, server: int) -> bool:
     return any(term < view.servers[server].term for term in _terms_led(view, server))
 
 
-def has_restarted(view: LikelyCluster, server: int) -> bool:
+def has_restarted(view: LikelyModel, server: int) -> bool:
     return view.servers[server].has_restarted
 
 
-def has_lost_an_election(view: LikelyCluster, server: int) -> bool:
+def has_lost_an_election(view: LikelyModel, server: int) -> bool:
     return not has_restarted(view, server) and view.servers[server].timeouts > len(_terms_led(view, server))
 
 
-def has_installed_a_snapshot(view: LikelyCluster, server: int) -> bool:
+def has_installed_a_snapshot(view: LikelyModel, server: int) -> bool:
     return view.servers[server].offered > 0
 
 
-def _terms_led(view: LikelyCluster, server: int) -> list[int]:
+def _terms_led(view: LikelyModel, server: int) -> list[int]:
     """Return the terms that a server has led since it was last started."""
     leaders = (leader for leader in view.known.leader_of.values() if leader.server == server)
     return [leader.term for leader in leaders if leader.first.number > view.servers[server].started]
@@ -41,7 +41,7 @@ CHANGES: tuple[Change, ...] = (has_stepped_down, has_restarted, has_installed_a_
 """After each of these changes, a server must still be able to start an election, win it, lead and commit."""
 
 
-def servers_to_lead(view: LikelyCluster, servers: int) -> list[int]:
+def servers_to_lead(view: LikelyModel, servers: int) -> list[int]:
     """Return few servers that together have gone through all changes of the scenario.
 
     The current leader has just passed the last check, so its own changes are no longer in question.

@@ -15,13 +15,13 @@ from typing import Any, ClassVar
 
 from labrun.hunt.activity import Activity
 from labrun.hunt.execute import Target
-from labrun.hunt.plan import Pattern, Plan, ScenarioTrial
+from labrun.hunt.plan import Pattern, Plan, ScenarioRun
 from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
 from labrun.labs.lab2.hunt.density import DenseSteps
 from labrun.labs.lab2.hunt.extensions import EXTENSIONS
 from labrun.labs.lab2.hunt.habits import SLOWEST, Habits, measure, probe_for
-from labrun.labs.lab2.hunt.scenario import ScenarioRun
-from labrun.labs.lab2.hunt.trial import RaftScenarioTrial
+from labrun.labs.lab2.hunt.interpreter import RaftInterpreter
+from labrun.labs.lab2.hunt.run import RaftScenarioRun
 from labrun.solution.solutions import Solutions
 
 PROBE_SEED = 1  # the same for each hunt, so that a cached scenario has the same pauses in the next one
@@ -72,7 +72,7 @@ _NEEDS |= dict.fromkeys(("stall", "stop_stalls", "check_majority"), "wait")
 class RaftPlan(Plan):
     """How to hunt in a part whose servers are Rafts."""
 
-    run_class: ClassVar[type[ScenarioRun]] = ScenarioRun
+    interpreter_class: ClassVar[type[RaftInterpreter]] = RaftInterpreter
     dense_length: ClassVar[float] = 20  # election timeouts
     client_roles: ClassVar[tuple[int, ...]] = ()
 
@@ -156,9 +156,9 @@ class RaftPlan(Plan):
             return Habits()
         return replace(measure(trial.journal.events), unchecked=trial.rules.monitor.unchecked)
 
-    def trial(self, habits: Habits | None, **fields: Any) -> ScenarioTrial:
-        new_run = functools.partial(self.run_class, config=self.config, max_commands=self.max_commands)
-        return RaftScenarioTrial(**fields, habits=habits or Habits(), new_run=new_run)
+    def trial(self, habits: Habits | None, **fields: Any) -> ScenarioRun:
+        new_interpreter = functools.partial(self.interpreter_class, config=self.config, max_commands=self.max_commands)
+        return RaftScenarioRun(**fields, habits=habits or Habits(), new_interpreter=new_interpreter)
 
 
 def _random_roles(rng: Random) -> int:

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple
 
 from labrun.labs.lab2.model.cluster import RaftCall
-from labrun.labs.lab2.model.likely import LikelyCluster, agreed_length, last_index, snapshot_index
+from labrun.labs.lab2.model.likely import LikelyModel, agreed_length, last_index, snapshot_index
 from labrun.labs.lab2.model.message_fields import Vocabulary
 from labwatch import journal as j
 from raft._harness.delays import MAX_SERVICE_HOLD
@@ -72,7 +72,7 @@ class Situations:
     """A listener for a journal. `seen` has the situations in the order of their first occurrence."""
 
     def __init__(self, vocabulary: Vocabulary) -> None:
-        self.view = LikelyCluster(vocabulary)
+        self.view = LikelyModel(vocabulary)
         self.seen: dict[Situation, None] = {}
         self.held_services: dict[int, int] = {}  # by server: the index at which the scenario holds its service
         self._newest_call: dict[tuple[int, int], int] = defaultdict(int)  # by sender and receiver

@@ -1,7 +1,7 @@
 """The known facts about the Rafts of one group: their Calls, and the terms and leaders that these show.
 
-The rules read a Cluster while it grows, so it has only what is certain and cheap. `history` adds the events of a whole
-trial for diagnoses and views, and `likely` adds guesses for hunts.
+The rules read a ClusterModel while it grows, so it has only what is certain and cheap. `history` adds the events of a
+whole trial for diagnoses and views, and `likely` adds guesses for hunts.
 """
 
 from __future__ import annotations
@@ -132,7 +132,7 @@ class RaftServer(Server):
         return [put for put in self.applied if put.incarnation == incarnation]
 
 
-class Cluster(TrialModel[RaftCall, RaftServer]):
+class ClusterModel(TrialModel[RaftCall, RaftServer]):
     """The Rafts of one group, and their messages. It leaves out the Calls of clients.
 
     durable   whether servers must survive crashes with their state

@@ -3,7 +3,7 @@
     history = History(journal.events)
 
 The values in its messages show the meaning of unknown names, and the solution's conventions (`learning`). Unlike the
-facts of a Cluster, the answers here include crashed instances, and some are only likely.
+facts of a ClusterModel, the answers here include crashed instances, and some are only likely.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from labrun.labs.lab2.model.cluster import Cluster, RaftCall
+from labrun.labs.lab2.model.cluster import ClusterModel, RaftCall
 from labrun.labs.lab2.model.learning import vocabulary_of
 from labrun.labs.lab2.model.message_fields import Fields
 from labwatch import journal as j
@@ -31,7 +31,7 @@ class Leadership:
     successes: list[tuple[float, int, int]] = field(default_factory=list)  # s, follower, and the acknowledged index
 
 
-class History(Cluster):
+class History(ClusterModel):
     """The events of a trial, by server and by RPC."""
 
     def __init__(self, events: Sequence[j.Event]) -> None:

@@ -27,7 +27,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from labrun.labs.lab2.model.cluster import Cluster, RaftCall
+from labrun.labs.lab2.model.cluster import ClusterModel, RaftCall
 from labrun.labs.lab2.model.message_fields import AS_IN_THE_PAPER, Conventions, Numbering, Vocabulary
 from labrun.labs.lab2.model.recognition import is_command, recognise
 from labwatch import journal as j
@@ -206,8 +206,8 @@ class _Successes:
         }
 
 
-class LearningCluster(Cluster):
-    """A Cluster that also collects the evidence for conventions."""
+class LearningModel(ClusterModel):
+    """A ClusterModel that also collects the evidence for conventions."""
 
     def __init__(self, vocabulary: Vocabulary, *, durable: bool = False, virtual: bool = False) -> None:
         super().__init__(vocabulary, keeps_calls=False, durable=durable, virtual=virtual)
@@ -253,6 +253,6 @@ class LearningCluster(Cluster):
 def vocabulary_of(events: Sequence[j.Event]) -> Vocabulary:
     """Return the names and the conventions that the events of a finished trial show."""
     recognised = recognise(events)
-    cluster = LearningCluster(Vocabulary(recognised))
+    cluster = LearningModel(Vocabulary(recognised))
     cluster.read(events)
     return Vocabulary(recognised, conventions=cluster.learned())

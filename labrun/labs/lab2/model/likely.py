@@ -10,7 +10,7 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from labrun.labs.lab2.model.cluster import Cluster, RaftCall
+from labrun.labs.lab2.model.cluster import ClusterModel, RaftCall
 from labrun.labs.lab2.model.message_fields import Message, Vocabulary
 from labwatch import journal as j
 from labwatch.trial_model import handlers_of
@@ -51,11 +51,11 @@ class SenderLog(NamedTuple):
     is_installed: bool
 
 
-class LikelyCluster:
+class LikelyModel:
     """Follows the events of a trial. It ignores the requests and services of crashed instances."""
 
     def __init__(self, vocabulary: Vocabulary) -> None:
-        self.known = Cluster(vocabulary, keeps_calls=False)
+        self.known = ClusterModel(vocabulary, keeps_calls=False)
         self.servers: dict[int, LikelyServer] = defaultdict(LikelyServer)
         self.sender_logs: dict[int, SenderLog] = {}  # by the number of a Call, until it returns
         self.leader: int | None = None  # of the newest term that has had one; it may have stepped down

@@ -52,7 +52,7 @@ from typing import Any
 from labrun.labs.lab2.model.message_fields import Fields, Recognised, Vocabulary, is_prevote, kind_of
 from labrun.labs.lab2.model.message_fields.fields import Key, parts_of_entry
 from labwatch import journal as j
-from labwatch.trial_model import Call, PlainModel
+from labwatch.trial_model import Call, CallModel
 
 # With more unknown fields of one type, `_Table.find` gives up, because it tries all pairs. The value is a guess.
 MAX_CANDIDATES = 12
@@ -76,7 +76,7 @@ class _Facts:
 
     @classmethod
     def of(cls, events: Sequence[j.Event]) -> _Facts:
-        trial = PlainModel(events)
+        trial = CallModel(events)
         facts = cls(trial.numbers)
         for call in trial.calls.values():
             if call.sent.server >= 0:  # not of a client

@@ -11,7 +11,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Cluster, RaftCall
+from labrun.labs.lab2.model.cluster import ClusterModel, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import Logs
@@ -35,7 +35,7 @@ class _Acknowledgement:
 
 
 class Acknowledged:
-    def __init__(self, cluster: Cluster, logs: Logs, findings: Findings) -> None:
+    def __init__(self, cluster: ClusterModel, logs: Logs, findings: Findings) -> None:
         self._cluster = cluster
         self._logs = logs
         self._findings = findings

@@ -11,7 +11,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Cluster, Leader, RaftCall
+from labrun.labs.lab2.model.cluster import ClusterModel, Leader, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.applying import Applying
 from labrun.labs.lab2.rules.findings import Findings
@@ -33,7 +33,7 @@ class _Series:
 
 
 class CatchingUp:
-    def __init__(self, cluster: Cluster, logs: Logs, applying: Applying, findings: Findings) -> None:
+    def __init__(self, cluster: ClusterModel, logs: Logs, applying: Applying, findings: Findings) -> None:
         self._cluster = cluster
         self._logs = logs
         self._applying = applying

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Cluster, Leader, RaftCall
+from labrun.labs.lab2.model.cluster import ClusterModel, Leader, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import Logs
@@ -18,7 +18,7 @@ ADVICE = "send the index of the last committed entry"
 class Commitment:
     """The entries that followers have acknowledged, and the indices that each instance may consider committed."""
 
-    def __init__(self, cluster: Cluster, logs: Logs, findings: Findings) -> None:
+    def __init__(self, cluster: ClusterModel, logs: Logs, findings: Findings) -> None:
         self._cluster = cluster
         self._logs = logs
         self._findings = findings

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from labrun.labs.lab2.model.cluster import PAPER_KINDS, Leader, RaftCall
-from labrun.labs.lab2.model.learning import LearningCluster
+from labrun.labs.lab2.model.learning import LearningModel
 from labrun.labs.lab2.model.message_fields import Fields, Message, Vocabulary
 from labrun.labs.lab2.rules.acknowledged import Acknowledged
 from labrun.labs.lab2.rules.applying import Applying
@@ -33,7 +33,7 @@ class Dispatcher:
     def __init__(self, vocabulary: Vocabulary, *, durable: bool, virtual: bool, extended: bool) -> None:
         self.findings = findings = Findings(extended=extended)
         self.methods = Methods(vocabulary, findings)
-        self.cluster = cluster = LearningCluster(vocabulary, durable=durable, virtual=virtual)
+        self.cluster = cluster = LearningModel(vocabulary, durable=durable, virtual=virtual)
         self.bytes = 0  # of the messages so far
         self._elections = Elections(cluster, findings)
         self._terms = Terms(cluster, findings)

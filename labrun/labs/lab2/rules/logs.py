@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from labrpc.harness.wording import short_repr, time_of
-from labrun.labs.lab2.model.cluster import Cluster, Entry, Leader
+from labrun.labs.lab2.model.cluster import ClusterModel, Entry, Leader
 from labrun.labs.lab2.model.message_fields import Fields, Message
 from labrun.labs.lab2.rules.findings import Findings
 from labwatch import journal as j
@@ -24,7 +24,7 @@ OTHER_INDICES = (
 class Logs:
     """The entries that leaders have sent, and whether the solution numbers them as the lab does."""
 
-    def __init__(self, cluster: Cluster, findings: Findings) -> None:
+    def __init__(self, cluster: ClusterModel, findings: Findings) -> None:
         self._cluster = cluster
         self._findings = findings
         self.trusts_indices: bool | None = None  # whether the solution counts as the lab does; None: unknown

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Cluster, RaftCall
+from labrun.labs.lab2.model.cluster import ClusterModel, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.random_timeouts import Timeouts
@@ -51,7 +51,7 @@ class _Silence:
 
 
 class RefusedVotes:
-    def __init__(self, cluster: Cluster, timeouts: Sequence[Timeouts], findings: Findings) -> None:
+    def __init__(self, cluster: ClusterModel, timeouts: Sequence[Timeouts], findings: Findings) -> None:
         self._cluster = cluster
         self._timeouts = timeouts
         self._findings = findings

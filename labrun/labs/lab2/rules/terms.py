@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Cluster, RaftCall
+from labrun.labs.lab2.model.cluster import ClusterModel, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME, REACTION_TIME, NewerTerm, NewerTerms
@@ -14,7 +14,7 @@ from labwatch.findings.finding import STRICT
 
 
 class Terms:
-    def __init__(self, cluster: Cluster, findings: Findings) -> None:
+    def __init__(self, cluster: ClusterModel, findings: Findings) -> None:
         self._cluster = cluster
         self._findings = findings
         self._newer_terms = NewerTerms()

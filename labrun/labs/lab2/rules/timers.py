@@ -11,7 +11,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Cluster, RaftCall
+from labrun.labs.lab2.model.cluster import ClusterModel, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME
@@ -55,7 +55,7 @@ class _Timer:
 
 
 class Timers:
-    def __init__(self, cluster: Cluster, findings: Findings) -> None:
+    def __init__(self, cluster: ClusterModel, findings: Findings) -> None:
         self._cluster = cluster
         self._findings = findings
         self._timers: dict[int, _Timer] = defaultdict(_Timer)  # of the running servers

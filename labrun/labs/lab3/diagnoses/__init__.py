@@ -9,8 +9,8 @@ import functools
 from collections.abc import Iterator
 
 from labrun.labs.lab2 import diagnoses as raft
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab3.diagnoses import (
     commands,
     operations,
@@ -20,31 +20,31 @@ from labrun.labs.lab3.diagnoses import (
     stages,
     unwritten,
 )
-from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
+from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
 from labwatch.findings.finding import Detector, Finding, only_if
 
 
-def of_raft(*detectors: Detector[TrialIndex]) -> list[Detector[ServiceTrial]]:
+def of_raft(*detectors: Detector[RaftModel]) -> list[Detector[ServiceModel]]:
     """Return detectors whose findings say that they are about the Raft. They do not search the reference Raft."""
 
-    def label(detector: Detector[TrialIndex], trial: ServiceTrial) -> Iterator[Finding]:
+    def label(detector: Detector[RaftModel], trial: ServiceModel) -> Iterator[Finding]:
         return map(stages.in_the_raft, () if trial.evidence.trusts_base else detector.find(trial))
 
     return [Detector(functools.partial(label, d), d.kind, d.family, d.explains) for d in detectors]
 
 
-def of_service(*detectors: Detector[ServiceIndex]) -> list[Detector[ServiceTrial]]:
+def of_service(*detectors: Detector[ServiceIndex]) -> list[Detector[ServiceModel]]:
     """Return detectors that look at the operations of a trial."""
 
-    def look(detector: Detector[ServiceIndex], trial: ServiceTrial) -> Iterator[Finding]:
+    def look(detector: Detector[ServiceIndex], trial: ServiceModel) -> Iterator[Finding]:
         return detector(trial.service)
 
     return [Detector(functools.partial(look, d), d.kind, d.family, d.explains) for d in detectors]
 
 
-DETECTORS: list[Detector[ServiceTrial]] = [
+DETECTORS: list[Detector[ServiceModel]] = [
     *general.WITHOUT_JOURNAL,
     *only_if(lambda trial: trial.evidence.journal.dropped, *of_raft(raft.traffic.flood)),
     circumstances.incomplete_journal,
@@ -71,7 +71,7 @@ DETECTORS: list[Detector[ServiceTrial]] = [
     *of_service(stages.stalled_operation, operations.failed_operation),
 ]
 
-INSPECTIONS: list[Detector[ServiceTrial]] = [
+INSPECTIONS: list[Detector[ServiceModel]] = [
     *of_raft(raft.wrong_steps.every_wrong_step),
     commands.changed_in_log,
     *general.INSPECTIONS,

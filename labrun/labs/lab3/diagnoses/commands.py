@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from itertools import islice
 
 from labrpc.harness.wording import short_repr
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
-from labrun.labs.lab3.service_index import ServiceIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
+from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
 from labwatch.findings.state_index import concerns
 from labwatch.state.recording import Change
@@ -41,7 +41,7 @@ def changed_command(service: ServiceIndex) -> Iterator[Finding]:
 
 
 @detects("changes a command", DEFECT, explains=BLAMED_ON_RAFT)
-def changed_in_log(trial: TrialIndex) -> Iterator[Finding]:
+def changed_in_log(trial: RaftModel) -> Iterator[Finding]:
     """A line outside the Raft has changed an entry of the Raft's log. The trial may have passed nevertheless."""
     state = trial.state
     if state is None:

@@ -15,7 +15,7 @@ from labrpc.harness.wording import short_repr
 from labrun.labs.lab2.apply_messages import receipts_in
 from labrun.labs.lab2.diagnoses.stages import WITHOUT_STATE
 from labrun.labs.lab2.model.cluster import RaftCall
-from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
+from labrun.labs.lab3.service_model import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, Finding, detects
 from labwatch.findings.state_index import StateIndex, concerns, is_constant

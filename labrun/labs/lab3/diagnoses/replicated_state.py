@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labrun.labs.lab2.apply_messages import receipts_in
-from labrun.labs.lab3.service_index import ServiceIndex
+from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch.findings.finding import DEFECT, Finding, detects
 from labwatch.state.recording import Change
 from labwatch.state.values import ABSENT, Key, path_text

@@ -8,7 +8,7 @@ from typing import Any
 
 from kvraft._harness.operation import Operation
 from labrpc.harness.wording import describe_fields
-from labrun.labs.lab3.service_index import ServiceIndex, fields_of
+from labrun.labs.lab3.service_model import ServiceIndex, fields_of
 from labwatch.findings.finding import Finding
 
 

@@ -8,8 +8,8 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
-from labrun.labs.lab3.service_index import ServiceIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
+from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 
 SLOW_STEP = 0.015  # s; almost half of the time that the speed test allows for an operation
@@ -73,7 +73,7 @@ def _describe_step(service: ServiceIndex, step: int, delay: str) -> Finding | No
     }.get(step)
 
 
-def _majority_times(trial: TrialIndex) -> dict[int, float]:
+def _majority_times(trial: RaftModel) -> dict[int, float]:
     """By index: the time (s) when a leader learned that a majority has the entry."""
     found: dict[int, float] = {}
     for leader in trial.leaderships():

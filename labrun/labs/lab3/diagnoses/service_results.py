@@ -14,7 +14,7 @@ from labrpc.harness.wording import describe_fields, short_repr, time_of
 from labrun.labs.lab3.diagnoses.operations import decision_to_execute, effects_of
 from labrun.labs.lab3.diagnoses.request_numbers import looks_repeated
 from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
-from labrun.labs.lab3.service_index import Entry, ServiceIndex, fields_of
+from labrun.labs.lab3.service_model import Entry, ServiceIndex, fields_of
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 
 

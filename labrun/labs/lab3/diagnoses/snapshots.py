@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from labrpc.harness.wording import counted
 from labrun.labs.lab2.apply_messages import Put, receipts_in
-from labrun.labs.lab3.service_index import ServiceIndex
+from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import MAX_STEP, StateIndex
 from labwatch.source.code import Variable

@@ -13,7 +13,7 @@ from labrun.labs.lab2.diagnoses import stages as raft
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.log_stages import applies
 from labrun.labs.lab3.diagnoses.operations import follow, last_decisions
-from labrun.labs.lab3.service_index import CLOCK_SKEW, ServiceIndex, fields_of
+from labrun.labs.lab3.service_model import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch import journal as j
 from labwatch.detectors.locks import line_of
 from labwatch.findings.fact import Fact

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from labrpc.harness.wording import counted
-from labrun.labs.lab3.service_index import ServiceIndex
+from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch.findings.finding import PITFALL, Finding, detects
 from labwatch.source.code_patterns import empty_handlers
 

@@ -10,16 +10,16 @@ from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
 from labrun.labs.lab3.diagnoses import commands, of_raft, of_service, replicated_state, service_progress, unwritten
 from labrun.labs.lab4.diagnoses import configurations, hangs, histories, results
-from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
+from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
 from labwatch.detectors.waits import has_stalled
 from labwatch.findings.finding import Detector, only_if
-from labwatch.grouped_trial import in_each_group
+from labwatch.grouped_model import in_each_group
 
-OF_SAVED_DATA: list[Detector[GroupTrial]] = [*of_service(service_progress.saved_data_grows), untrimmed_log]
+OF_SAVED_DATA: list[Detector[GroupModel]] = [*of_service(service_progress.saved_data_grows), untrimmed_log]
 
-DETECTORS: list[Detector[ShardedTrial]] = [
+DETECTORS: list[Detector[ShardedModel]] = [
     *general.WITHOUT_JOURNAL,
     circumstances.incomplete_journal,
     *general.PITFALLS,
@@ -28,7 +28,7 @@ DETECTORS: list[Detector[ShardedTrial]] = [
     locks.call_with_lock_held,
     *in_each_group(commands.changed_in_log, *of_raft(*raft.MISTAKES)),
     *in_each_group(*of_service(replicated_state.changed_by_another_thread)),
-    *in_each_group(*only_if(GroupTrial.has_saved_too_much, *OF_SAVED_DATA)),
+    *in_each_group(*only_if(GroupModel.has_saved_too_much, *OF_SAVED_DATA)),
     *general.WAITS,
     *only_if(has_stalled, locks.call_blocks_handlers),
     *in_each_group(*general.DISTORTIONS),
@@ -39,7 +39,7 @@ DETECTORS: list[Detector[ShardedTrial]] = [
 ]
 
 
-INSPECTIONS: list[Detector[ShardedTrial]] = [
+INSPECTIONS: list[Detector[ShardedModel]] = [
     *in_each_group(*of_raft(raft.wrong_steps.every_wrong_step), commands.changed_in_log),
     histories.wrong_controller_history,
     histories.wrong_history,

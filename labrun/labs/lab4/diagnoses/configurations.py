@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any, cast
 
 from labrpc.harness.wording import listed
-from labrun.labs.lab4.diagnoses.sharded_trial import ShardedTrial, configurations_in
+from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel, configurations_in
 from labwatch.findings.finding import DEFECT, Finding, detects
 from labwatch.source import Line
 from labwatch.source.code import Code
@@ -33,7 +33,7 @@ QUESTIONS: dict[Subject, str] = {
 
 
 @detects("wrong configuration", DEFECT)
-def wrong_configuration(trial: ShardedTrial) -> Iterator[Finding]:
+def wrong_configuration(trial: ShardedModel) -> Iterator[Finding]:
     """The results of the controller's clerks contradict its contract."""
     error = trial.evidence.error
     if error is None or trial.evidence.failure != "wrong result":
@@ -66,7 +66,7 @@ def _without_repetition(facts: str, rejected: Sequence[Config]) -> str:
 class _MadeConfigurations:
     """The configurations in the recorded fields of the controller. A test asks only for some of them."""
 
-    def __init__(self, trial: ShardedTrial) -> None:
+    def __init__(self, trial: ShardedModel) -> None:
         self.stored: dict[int, Change] = {}  # by number: the first change that stored each
         self.overwritten: dict[int, Change] = {}  # by number: its first change after a newer one was begun
         self.configs: list[Config] = []
@@ -97,7 +97,7 @@ def _as_config(fields: dict[str, Any]) -> Config:
     return Config(fields["Num"], fields["Shards"], fields["Groups"]).copy()
 
 
-def _with_code(finding: Finding, violation: Violation, made: _MadeConfigurations, trial: ShardedTrial) -> Finding:
+def _with_code(finding: Finding, violation: Violation, made: _MadeConfigurations, trial: ShardedModel) -> Finding:
     """Add the code that has made the wrong part of a configuration."""
     service = next(iter(trial.of_groups.values())).service
     state = trial.state

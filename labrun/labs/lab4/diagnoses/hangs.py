@@ -20,9 +20,9 @@ from labrun.labs.lab2.diagnoses.log_stages import has_entry_of_its_term
 from labrun.labs.lab3.diagnoses import stages
 from labrun.labs.lab3.diagnoses.operations import effects_of
 from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
-from labrun.labs.lab3.service_index import fields_of
+from labrun.labs.lab3.service_model import fields_of
 from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay, Transfer
-from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
+from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, Finding, detects, first_missing
 from labwatch.findings.state_index import StateIndex, quote_request, quote_sent
@@ -40,14 +40,14 @@ LATELY = 5.0  # s before the failure, in which a group that still tries to move 
 
 
 @detects("hanging operation", STAGE)
-def hanging_operation(trial: ShardedTrial) -> Iterator[Finding]:
+def hanging_operation(trial: ShardedModel) -> Iterator[Finding]:
     if not trial.evidence.is_hang:
         return
     hang: Hang | None = getattr(trial.evidence.harness, "hang", None)  # part 4A has none
     groups = sorted(trial.of_groups.values(), key=lambda group: hang is None or group.numbers != hang.awaited)
     views = {group: stages.Hang(group.service) for group in groups}
 
-    def missing_in(group: GroupTrial, found: Finding | None) -> Iterator[Finding]:
+    def missing_in(group: GroupModel, found: Finding | None) -> Iterator[Finding]:
         if found and found.observation:
             yield in_group(found, group.numbers, group.name) if len(groups) > 1 else found
 
@@ -74,7 +74,7 @@ def _is_answered(of_owner: stages.Hang) -> bool:
 
 
 def _shard_has_stopped(
-    trial: ShardedTrial, way: ShardWay, of_owner: stages.Hang, owner: GroupTrial
+    trial: ShardedModel, way: ShardWay, of_owner: stages.Hang, owner: GroupModel
 ) -> Iterator[Finding]:
     """Follow the shard from the group that last served it, and say where it has stopped."""
     if not way.knows_replies:
@@ -120,7 +120,7 @@ def _shard_has_stopped(
         )
 
 
-def _moves_after(operation: Operation, way: ShardWay, owner: GroupTrial) -> list[Move]:
+def _moves_after(operation: Operation, way: ShardWay, owner: GroupModel) -> list[Move]:
     """The shard's moves, without those that had brought it to the group that served an operation."""
     answer = owner.service.answer(operation)
     if not answer:
@@ -131,7 +131,7 @@ def _moves_after(operation: Operation, way: ShardWay, owner: GroupTrial) -> list
     return [move for move in way.moves if move.number > last_arrival]
 
 
-def _configuration_is_missing(trial: ShardedTrial, way: ShardWay, move: Move) -> Iterator[Finding]:
+def _configuration_is_missing(trial: ShardedModel, way: ShardWay, move: Move) -> Iterator[Finding]:
     """One of the two groups has skipped a configuration, or has stopped at an earlier one."""
     for group in sorted((move.old, move.new), key=lambda group: max(way.fetched(group), default=0)):
         newest = max(way.fetched(group), default=0)
@@ -150,7 +150,7 @@ def _configuration_is_missing(trial: ShardedTrial, way: ShardWay, move: Move) ->
         yield Finding(observation, question, places=places, facts=facts)
 
 
-def _not_sent(trial: ShardedTrial, way: ShardWay, move: Move) -> Finding:
+def _not_sent(trial: ShardedModel, way: ShardWay, move: Move) -> Finding:
     """Both groups have fetched a configuration, and the shard has not travelled."""
     calls = way.calls_of(move.old, move.new, since=move.time)
     if (newest := max(way.fetched(move.new), default=0)) > move.number + 1:
@@ -179,7 +179,7 @@ def _not_sent(trial: ShardedTrial, way: ShardWay, move: Move) -> Finding:
     )
 
 
-def _still_calling(trial: ShardedTrial, observation: str, calls: list[Call]) -> Finding:
+def _still_calling(trial: ShardedModel, observation: str, calls: list[Call]) -> Finding:
     call = _most_telling(trial, calls)
     sent = call.sent
     if call.delivered:
@@ -196,14 +196,14 @@ def _still_calling(trial: ShardedTrial, observation: str, calls: list[Call]) -> 
     )
 
 
-def _after_arrival(state: StateIndex[Call], group: GroupTrial, write: Operation, arrival: Transfer) -> Iterator[Fact]:
+def _after_arrival(state: StateIndex[Call], group: GroupModel, write: Operation, arrival: Transfer) -> Iterator[Fact]:
     """The line at which a group's leader has stored a shard that arrived, or else the decision of the handler."""
     effects = effects_of(state, group.leader, write, state.end) if group.leader is not None else ()
     stored = [fact for fact, _ in effects if fact.time >= arrival.time]
     yield from stored[-1:] or _decision_of_handler(state, arrival.call)
 
 
-def _most_telling(trial: ShardedTrial, calls: list[Call]) -> Call:
+def _most_telling(trial: ShardedModel, calls: list[Call]) -> Call:
     """The last Call, or a recent one that the receiver's leader has answered: a follower only says that it follows."""
     leader = trial.of_groups[trial.group_of(calls[-1].sent.to)].leader
     recent = (call for call in reversed(calls) if call.sent.time > trial.end - LATELY)
@@ -219,10 +219,10 @@ def _decision_of_handler(state: StateIndex[Call], call: Call) -> Iterator[Fact]:
             yield state.decided(own[-1], f"got {quote_request(call)}; ")
 
 
-def _why_no_query(state: StateIndex[Call], group: GroupTrial) -> Iterator[Fact]:
+def _why_no_query(state: StateIndex[Call], group: GroupModel) -> Iterator[Fact]:
     return state.stalled(_leader_of(group), group.service.places.polling(), state.end - LATELY)
 
 
-def _leader_of(group: GroupTrial) -> Owner:
+def _leader_of(group: GroupModel) -> Owner:
     assert group.leader is not None
     return Owner("service", group.leader, group.live[group.leader])

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from kvraft._harness.operation import Operation
-from labrun.labs.lab4.diagnoses.sharded_trial import GroupTrial, ShardedTrial
+from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labrun.labs.lab4.ownership import configs_in_replies, configurations
 from labwatch.findings.finding import Finding
 from labwatch.trial_model import Call
@@ -24,8 +24,8 @@ class Move(NamedTuple):
     shard: int
     number: int
     time: float  # s at which the configuration is first known to exist
-    old: GroupTrial
-    new: GroupTrial
+    old: GroupModel
+    new: GroupModel
     is_certain: bool  # otherwise nobody has asked for the configuration before it
 
     def __str__(self) -> str:
@@ -38,8 +38,8 @@ class Transfer(NamedTuple):
     """A message that has brought a value from one group to another."""
 
     time: float
-    sender: GroupTrial
-    receiver: GroupTrial
+    sender: GroupModel
+    receiver: GroupModel
     call: Call
 
     def __str__(self) -> str:
@@ -49,7 +49,7 @@ class Transfer(NamedTuple):
 class ShardWay:
     """The moves of a key's shard, and the Calls between groups."""
 
-    def __init__(self, trial: ShardedTrial, key: str) -> None:
+    def __init__(self, trial: ShardedModel, key: str) -> None:
         self._trial = trial
         self._controller = next(iter(trial.of_groups))
         self._groups = {server: group for group in trial.shard_groups for server in group.numbers}
@@ -73,16 +73,16 @@ class ShardWay:
             last_known = number if gids else last_known
         return moves
 
-    def group_of(self, server: int) -> GroupTrial:
+    def group_of(self, server: int) -> GroupModel:
         return self._groups[server]
 
-    def fetched(self, group: GroupTrial) -> set[int]:
+    def fetched(self, group: GroupModel) -> set[int]:
         """The numbers of the configurations in the controller's replies to a group."""
         calls = (call for call in self._trial.calls.values() if call.sent.server in group.numbers)
         replies = [call.ended for call in calls if call.ended]
         return {number for _, number, _ in configs_in_replies(replies, self._controller)}
 
-    def wrong_polling(self, group: GroupTrial) -> Iterator[Finding]:
+    def wrong_polling(self, group: GroupModel) -> Iterator[Finding]:
         """Yield a finding if a group has fetched no configuration, or has skipped one."""
         fetched = self.fetched(group)
         places = group.service.places.polling()
@@ -96,7 +96,7 @@ class ShardWay:
             observation = f"{group.name} fetched configuration {max(fetched)}, but never number {min(skipped)}"
             yield Finding(observation, "does a group take the configurations one at a time?", places=places)
 
-    def calls_of(self, *groups: GroupTrial, since: float = 0.0) -> list[Call]:
+    def calls_of(self, *groups: GroupModel, since: float = 0.0) -> list[Call]:
         """The Calls from one group to another in which all of `groups` take part."""
         calls = []
         for call in self._trial.calls.values():

@@ -9,8 +9,8 @@ from random import Random
 from labrun.hunt.steps import Step
 from labrun.labs.lab2.hunt.extensions import Extension, long_pause, longer_fault
 from labrun.labs.lab2.hunt.phrases import replies, requests
+from labrun.labs.lab4.hunt.interpreter import EVERY_GROUP, GROUPS
 from labrun.labs.lab4.hunt.patterns import ELECTION, RELEASE, STOP
-from labrun.labs.lab4.hunt.scenario import EVERY_GROUP, GROUPS
 
 CHANGES = ("join", "leave", "move")
 REPAIRS = ("start", "heal", "calm", "stop_holding", "release", "lose")

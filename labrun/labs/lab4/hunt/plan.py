@@ -9,14 +9,22 @@ from random import Random
 from typing import Any
 
 from labrun.hunt.activity import Activity
-from labrun.hunt.plan import Outcome, Pattern, ScenarioTrial
+from labrun.hunt.plan import Outcome, Pattern, ScenarioRun
 from labrun.hunt.steps import Scenario, Step
 from labrun.labs.lab2.hunt.density import LASTING_SHARE, STALL_SHARE, disturb
 from labrun.labs.lab2.hunt.habits import Habits
 from labrun.labs.lab3.hunt import ServicePlan
 from labrun.labs.lab4.hunt.extensions import CHANGES, EXTENSIONS
+from labrun.labs.lab4.hunt.interpreter import (
+    CLIENTS,
+    CONTROLLER,
+    EVERY_GROUP,
+    GROUPS,
+    LEADER_ONLY,
+    ShardInterpreter,
+    config_of,
+)
 from labrun.labs.lab4.hunt.patterns import ELECTION, LIMITS, first_steps
-from labrun.labs.lab4.hunt.scenario import CLIENTS, CONTROLLER, EVERY_GROUP, GROUPS, LEADER_ONLY, ShardRun, config_of
 from labrun.trials.trial_run import LabTest
 from labsim import World
 from shardkv.api import NShards
@@ -103,8 +111,8 @@ class ShardPlan(ServicePlan):
     def config_of(self, scenario: Scenario) -> Mapping[str, int | bool]:
         return config_of(scenario)
 
-    def trial(self, habits: Habits | None, **fields: Any) -> ScenarioTrial:
-        return ShardTrial(**fields, habits=habits or Habits())
+    def trial(self, habits: Habits | None, **fields: Any) -> ScenarioRun:
+        return ShardScenarioRun(**fields, habits=habits or Habits())
 
 
 def _disturb_parties(rng: Random, activity: Activity) -> Iterator[Step]:
@@ -117,15 +125,15 @@ def _disturb_parties(rng: Random, activity: Activity) -> Iterator[Step]:
 
 
 @dataclass(eq=False, kw_only=True)
-class ShardTrial(ScenarioTrial):
-    """A scenario on a controller and three groups."""
+class ShardScenarioRun(ScenarioRun):
+    """Runs a scenario on a controller and three groups."""
 
     habits: Habits
-    shard_run: ShardRun | None = field(default=None, init=False)
+    shard_run: ShardInterpreter | None = field(default=None, init=False)
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Any]], object]:
         assert self.rules is not None
-        self.shard_run = ShardRun(self.scenario, self.habits, self.rules)
+        self.shard_run = ShardInterpreter(self.scenario, self.habits, self.rules)
         return self.shard_run.run
 
     def outcome(self) -> Outcome:

@@ -11,7 +11,7 @@ import pytest
 from labgrade.base.policy import Grading
 from labgrade.running.launch import Processes
 from labgrade.store.trial_results import Block
-from labgrade.worker.run_folder import Run
+from labgrade.worker.run_folder import RunFolder
 from labrun import HOME
 from labrun.record import Record, to_line
 from labrun.report import RECORDS
@@ -30,7 +30,7 @@ def judge_at_once(monkeypatch: pytest.MonkeyPatch, except_for: str = "") -> None
     def choose_no_sandbox(self: Processes, grading: Grading, out: Path, secrets=()) -> None:
         self.grading, self.line = grading, "no sandbox, because no process is started"
 
-    def start(self: Processes, block: Block, copy: Path, run: Run) -> object:
+    def start(self: Processes, block: Block, copy: Path, run: RunFolder) -> object:
         solution = copy / block.graded.submission.solution
         code = solution.read_text()
         if code == except_for:

@@ -196,7 +196,7 @@ def test_worker_of_a_cluster_needs_only_its_job(course):
     grading = read_policy(course)
     files = {f"tests/{name}".encode(): file.read_bytes() for name, file in grading.course_files().items()}
     shutil.rmtree(course / "counters")
-    job = cluster.Job(
+    job = cluster.RemoteBlock(
         version=cluster.version(),
         grading=grading,
         submission={"name": "ann", "solution": "ann.py", "called": "counter.py"},

@@ -25,7 +25,7 @@ from labgrade.base.scratch import scratch_folder
 from labgrade.running import batch
 from labgrade.running.progress import Progress
 from labgrade.store.graded_class import Counts
-from labgrade.worker.run_folder import Run
+from labgrade.worker.run_folder import RunFolder
 from labrun.lab_files import SOLUTIONS
 from labrun.record import Record
 from support.course.grading import GOOD, HOSTILE, SITTING, grades_of
@@ -248,14 +248,14 @@ def test_points_and_rule_options_determine_the_score(tmp_path: Path, monkeypatch
     judge_at_once(monkeypatch)
     tests = ["TestInitialElection2A", "TestReElection2A"]
     monkeypatch.setattr(batch, "collect", lambda grading: {test: test[-2:] for test in tests})
-    new_records = Run.new_records
+    new_records = RunFolder.new_records
 
-    def fail_one(self: Run) -> Iterator[Record]:
+    def fail_one(self: RunFolder) -> Iterator[Record]:
         for record in new_records(self):
             unlucky = (record.test, record.trial) == ("TestReElection2A", 1)
             yield record.changed(outcome="failed", cause="lab", message="bad luck") if unlucky else record
 
-    monkeypatch.setattr(Run, "new_records", fail_one)
+    monkeypatch.setattr(RunFolder, "new_records", fail_one)
     (tmp_path / "erin.py").write_text((STYLES / "ticker.py").read_text())
     how = ["--sim", "--trials", "2", "--seed", "1", "--points", "ReElection2A=50", "--out", str(tmp_path / "out")]
     for rule, score in (("all", 0), ("share", 25)):

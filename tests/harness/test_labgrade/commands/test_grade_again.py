@@ -20,7 +20,7 @@ import pytest
 from labgrade.__main__ import main
 from labgrade.running import batch, block_runner
 from labgrade.submissions import submission as submissions
-from labgrade.worker.run_folder import Plan, Run
+from labgrade.worker.run_folder import Plan, RunFolder
 from labrun.trial_id import Key
 from labrun.worker.exchange import Task
 from support.course.grading import BAD, GOOD, SITTING, Course, grades_of
@@ -174,7 +174,7 @@ def test_grading_continues_after_a_full_disk(
     for number in (errno.ENOSPC, errno.EROFS):
         full = OSError(number, os.strerror(number), "somewhere")
         with monkeypatch.context() as patch:
-            patch.setattr(Run, "prepare", Mock(side_effect=full))
+            patch.setattr(RunFolder, "prepare", Mock(side_effect=full))
             assert course.grade(ann) == 2
         complaint = f"somewhere: {os.strerror(number)}. Nothing is lost: mend that, and the same command"
         assert complaint in capsys.readouterr().err
@@ -395,11 +395,11 @@ def test_repeat_command_draws_a_picture_of_any_trial(
 
 def test_all_records_of_a_long_file_are_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     todo = [Key("TestInitialElection2A", trial) for trial in range(3)]
-    Run(tmp_path / "0001").prepare(Plan("trials", "virtual", 1, "", "", "", todo), Task(todo, "raft.py"))
-    Run(tmp_path / "0001").add_failures(todo[:2], "timeout", "too slow")
+    RunFolder(tmp_path / "0001").prepare(Plan("trials", "virtual", 1, "", "", "", todo), Task(todo, "raft.py"))
+    RunFolder(tmp_path / "0001").add_failures(todo[:2], "timeout", "too slow")
     size = (tmp_path / "0001/ended.jsonl").stat().st_size
     monkeypatch.setattr("labgrade.worker.run_folder.MAX_READ", size * 3 // 4)  # one record, but not two
-    run = Run(tmp_path / "0001")
+    run = RunFolder(tmp_path / "0001")
     assert [record.trial for record in run.new_records()] == [0, 1]
     run.add_failures(todo[2:], "timeout", "too slow")
     with (tmp_path / "0001/ended.jsonl").open("a") as file:

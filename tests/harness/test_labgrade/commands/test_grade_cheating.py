@@ -12,7 +12,7 @@ import pytest
 
 from labgrade.__main__ import main
 from labgrade.running import batch
-from labgrade.worker.run_folder import Plan, Run
+from labgrade.worker.run_folder import Plan, RunFolder
 from labrun.record import Record, from_line, to_line
 from labrun.trial_id import Key
 from labrun.worker.exchange import UNEXPLAINED, Outcome, Task
@@ -249,17 +249,17 @@ def one_test(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def simulate_busy_machine(monkeypatch: pytest.MonkeyPatch, times: int) -> None:
     """Let the first trials report that the machine was too busy, whatever their results."""
-    new_records = Run.new_records
+    new_records = RunFolder.new_records
     left = [times]
 
-    def busy(self: Run) -> Iterator[Record]:
+    def busy(self: RunFolder) -> Iterator[Record]:
         for record in new_records(self):
             if left[0]:
                 left[0] -= 1
                 record = record.changed(outcome="failed", cause="load", message="the machine was too busy to judge")
             yield record
 
-    monkeypatch.setattr(Run, "new_records", busy)
+    monkeypatch.setattr(RunFolder, "new_records", busy)
 
 
 @pytest.mark.usefixtures("one_test")
@@ -281,7 +281,7 @@ def test_trials_on_a_busy_machine_run_again(
 
 
 def test_judge_that_is_killed_in_a_hidden_run_keeps_the_result_of_its_trial(tmp_path: Path) -> None:
-    run, trials = Run(tmp_path), [Key("TestX2A", 0), Key("TestX2A", 1)]
+    run, trials = RunFolder(tmp_path), [Key("TestX2A", 0), Key("TestX2A", 1)]
     run.prepare(Plan("trials", "isolated", 1, "", "", "", trials), Task(trials))
     record = Record(nodeid="", test="TestX2A", trial=0, seed=1, mode="isolated", outcome="failed", cause="load")
     (run.box / UNEXPLAINED).write_bytes(msgspec.json.encode(Outcome(record)))

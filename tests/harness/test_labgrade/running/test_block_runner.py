@@ -78,7 +78,7 @@ def run_trials(folder: Path, troubles: list[str]) -> None:
 
 
 def stored_causes(folder: Path) -> list[str]:
-    return [record.cause for run in sorted(folder.glob("runs/*")) for record in run_folder.Run(run).new_records()]
+    return [record.cause for run in sorted(folder.glob("runs/*")) for record in run_folder.RunFolder(run).new_records()]
 
 
 @pytest.mark.slow
@@ -117,7 +117,7 @@ def test_records_that_the_machine_cannot_open_do_not_count_as_missing(tmp_path: 
     def fail(*_: object) -> None:
         raise OSError(errno.EMFILE, "too many")
 
-    run = run_folder.Run(tmp_path)
+    run = run_folder.RunFolder(tmp_path)
     run.prepare(run_folder.Plan("trials", "virtual", 1, "", "", ""), Task([]))
     monkeypatch.setattr(run_folder, "opened", fail)
     with pytest.raises(OSError, match="too many"):

@@ -23,8 +23,7 @@ import pytest
 import labgob
 from conftest import REPOSITORY, Lab, needs_fork
 from labrun import library_folders
-from labrun.isolated.judge import real_clock, server_proxy
-from labrun.isolated.judge import trial as run
+from labrun.isolated.judge import real_clock, run, server_proxy
 from labrun.isolated.judge.launcher import Launcher
 from labrun.isolated.judge.reports import Died, RemoteTraceback
 from labrun.isolated.protocol import frames as wire
@@ -112,7 +111,7 @@ class Servers:
     @contextlib.contextmanager
     def cluster(self, n: int, body: str = "", top: str = "", launcher: Launcher | None = None) -> Iterator[Any]:
         """Yield a Config with isolated servers. It has its own clock: sleep and start threads with these methods."""
-        trial = run.RealTimeIsolatedTrial(
+        trial = run.RealTimeIsolatedRun(
             Solutions.of(self.find(body, top)), self.folder / "test_x.py", "TestX", 1, print
         )
         with pytest.MonkeyPatch.context() as patch:
@@ -981,7 +980,7 @@ def test_failure_on_overloaded_machine_is_not_judged(servers: Servers, monkeypat
 
     def fail(min_standstill: float) -> None:
         monkeypatch.setattr(real_clock, "MIN_STANDSTILL", min_standstill)
-        run.RealTimeIsolatedTrial(Solutions.of(servers.find()), file, "TestX", 1, print).run()
+        run.RealTimeIsolatedRun(Solutions.of(servers.find()), file, "TestX", 1, print).run()
 
     with pytest.raises(run.TooBusy, match="too busy to judge; the test ended with: no answer"):
         fail(-math.inf)
@@ -1002,7 +1001,7 @@ def test_machine_is_not_blamed_for_a_loop_that_never_waits(servers: Servers, mon
     file.write_text(
         "def TestX(make_config):\n    with make_config(1) as cfg:\n        cfg.fail(str(cfg.GetState(0)))\n"
     )
-    trial = run.RealTimeIsolatedTrial(Solutions.of(servers.find(body, top)), file, "TestX", 1, print)
+    trial = run.RealTimeIsolatedRun(Solutions.of(servers.find(body, top)), file, "TestX", 1, print)
     monkeypatch.setattr(real_clock.RealClock, "begin_test", lambda clock: clock.standstills.append((0.0, math.inf)))
     with pytest.raises(AssertionError, match=r"^\(0, False\)"):
         trial.run()

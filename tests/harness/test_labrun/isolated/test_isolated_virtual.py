@@ -19,16 +19,16 @@ import pytest
 from conftest import REPOSITORY, Lab, needs_fork
 from labrun import HOME
 from labrun.catalog import lab_of_part
+from labrun.isolated.judge import run as isolated_run
 from labrun.isolated.judge import server_proxy, shared_clock
-from labrun.isolated.judge import trial as isolated_run
 from labrun.isolated.judge.judge import Judge
-from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
+from labrun.isolated.judge.run import IsolatedRun, RealTimeIsolatedRun
 from labrun.isolated.protocol.turns import Begin
 from labrun.isolated.server import virtual_server
 from labrun.solution import load, locate
 from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from raft.config import LabFailure
 
 pytestmark = needs_fork
@@ -77,7 +77,7 @@ class Raft:
 # A loop without end, which labsim stops after 0.2 s instead of its usual 3 s
 SPINS = "from labsim.scheduler.spin_watchdog import _watchdog, hurry\nassert _watchdog.target[1] == 3\nhurry()\nwhile True: pass"
 
-Run = Callable[..., IsolatedTrial]
+Run = Callable[..., IsolatedRun]
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -93,7 +93,7 @@ def run(tmp_path: Path) -> Run:
     `body` is the body of the test.
     """
 
-    def run(body: str, *, server: str = "", kind: type[VirtualTrial] = IsolatedTrial, **how: Any) -> Any:
+    def run(body: str, *, server: str = "", kind: type[VirtualTimeRun] = IsolatedRun, **how: Any) -> Any:
         (tmp_path / "raft.py").write_text(SERVER + textwrap.indent(textwrap.dedent(server), "    ") + MAKE)
         body = textwrap.indent(textwrap.dedent(body), " " * 8)
         (tmp_path / "test_x.py").write_text(f"def TestX(make_config):\n    with make_config(3) as cfg:\n{body}")
@@ -128,8 +128,8 @@ def test_same_seed_prints_the_same_lines_in_every_run(lab: Lab) -> None:
     assert first == lines()
 
 
-@pytest.mark.parametrize("kind", [VirtualTrial, IsolatedTrial])
-def test_rpc_and_byte_counts_equal_those_of_one_process(run: Run, kind: type[VirtualTrial]) -> None:
+@pytest.mark.parametrize("kind", [VirtualTimeRun, IsolatedRun])
+def test_rpc_and_byte_counts_equal_those_of_one_process(run: Run, kind: type[VirtualTimeRun]) -> None:
     body = """
         cfg.begin("calls")
         cfg.rafts[0].Start("assert self.call('x' * 100, to=1) == (True, 'x' * 100)")
@@ -175,15 +175,15 @@ def test_output_is_prefixed_with_server_number(run: Run, capsys: pytest.CaptureF
 @pytest.mark.parametrize(
     ("kind", "statement", "end"),
     [
-        (IsolatedTrial, "pass", nullcontext()),
-        (RealTimeIsolatedTrial, "pass", nullcontext()),
-        (IsolatedTrial, "sys.stdout.flush(); sys.stdout.close()", nullcontext()),
-        (RealTimeIsolatedTrial, "os._exit(3)", pytest.raises(LabFailure, match="os._exit")),
-        (IsolatedTrial, SPINS, pytest.raises(LabFailure, match="has run for 0.2 s")),
+        (IsolatedRun, "pass", nullcontext()),
+        (RealTimeIsolatedRun, "pass", nullcontext()),
+        (IsolatedRun, "sys.stdout.flush(); sys.stdout.close()", nullcontext()),
+        (RealTimeIsolatedRun, "os._exit(3)", pytest.raises(LabFailure, match="os._exit")),
+        (IsolatedRun, SPINS, pytest.raises(LabFailure, match="has run for 0.2 s")),
     ],
 )
 def test_last_line_is_shown_without_its_newline(
-    run: Run, capsys: pytest.CaptureFixture[str], kind: type[VirtualTrial], statement: str, end: Any
+    run: Run, capsys: pytest.CaptureFixture[str], kind: type[VirtualTimeRun], statement: str, end: Any
 ) -> None:
     statements = f"print('first'); print('last', end='')\n{statement}"
     with end:
@@ -191,9 +191,9 @@ def test_last_line_is_shown_without_its_newline(
     assert capsys.readouterr().out == "server 1: first\nserver 1: last\n"
 
 
-@pytest.mark.parametrize(("kind", "name"), [(VirtualTrial, ""), (IsolatedTrial, "server 1: ")])
+@pytest.mark.parametrize(("kind", "name"), [(VirtualTimeRun, ""), (IsolatedRun, "server 1: ")])
 def test_threads_may_print_after_kill(
-    run: Run, capsys: pytest.CaptureFixture[str], kind: type[VirtualTrial], name: str
+    run: Run, capsys: pytest.CaptureFixture[str], kind: type[VirtualTimeRun], name: str
 ) -> None:
     server = """
         def Kill(self): self.killed = True
@@ -218,9 +218,9 @@ def test_thread_may_print_any_amount_after_kill(run: Run, capsys: pytest.Capture
     assert capsys.readouterr().out.startswith("server 1: xxx")
 
 
-@pytest.mark.parametrize("kind", [IsolatedTrial, RealTimeIsolatedTrial])
+@pytest.mark.parametrize("kind", [IsolatedRun, RealTimeIsolatedRun])
 def test_process_that_a_server_has_started_ends_with_it(
-    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: type[VirtualTrial]
+    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: type[VirtualTimeRun]
 ) -> None:
     monkeypatch.setattr(shared_clock, "MAX_SILENCE", 1)
     os.mkfifo(tmp_path / "pipe")
@@ -432,8 +432,8 @@ def save_twice(self):
 """
 
 
-@pytest.mark.parametrize("kind", [VirtualTrial, IsolatedTrial, RealTimeIsolatedTrial])
-def test_crash_after_save_keeps_the_first_save_and_nothing_later(run: Run, kind: type[VirtualTrial]) -> None:
+@pytest.mark.parametrize("kind", [VirtualTimeRun, IsolatedRun, RealTimeIsolatedRun])
+def test_crash_after_save_keeps_the_first_save_and_nothing_later(run: Run, kind: type[VirtualTimeRun]) -> None:
     body = """
         with cfg.scenario as scenario:
             cfg.rafts[0].Start("threading.Thread(target=self.save_twice).start()")

@@ -12,7 +12,7 @@ from labrpc import Request
 from labrun.record import Record, cause_of, from_line
 from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.evidence import explain
-from labrun.trials.real_time import RealTrial
+from labrun.trials.real_time import RealTimeRun
 from labrun.trials.trial_run import TrialRun
 from labrun.trials_table import repeat_lines, trials_table
 from labrun.watchers import standstills
@@ -31,7 +31,7 @@ HANG = LabFailure("Kill has not returned for 10 s", cause="deadlock")
 def failed_trial(*periods: tuple[float, float], rpcs: int = 200, gap: float = 0.1, commands: int = 0) -> TrialRun:
     """A trial that failed after 20 s, in which server 0 sent an RPC each `gap` s, and accepted some commands."""
     now = 0.0
-    run = RealTrial(solutions(), Path("test_x.py"), "TestX2A", 1, print)
+    run = RealTimeRun(solutions(), Path("test_x.py"), "TestX2A", 1, print)
     run.findings.standstills = periods
     run.journal = journal = Journal(lambda: now)
     journal.began_trial(2)

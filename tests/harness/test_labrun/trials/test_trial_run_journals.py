@@ -14,12 +14,12 @@ from typing import Any
 import pytest
 
 from conftest import REPOSITORY, Lab
-from labrun.isolated.judge.trial import IsolatedTrial, RealTimeIsolatedTrial
+from labrun.isolated.judge.run import IsolatedRun, RealTimeIsolatedRun
 from labrun.record import from_line, without_numbers
 from labrun.solution.solutions import Solutions
-from labrun.trials.real_time import RealTrial
+from labrun.trials.real_time import RealTimeRun
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.version import digest_of
 from labwatch import Journal
 from labwatch.journal import KINDS, as_json
@@ -35,9 +35,9 @@ def of(file: Path) -> Solutions:
     return solutions(file)
 
 
-def virtual(raft: Path, test: str = "TestReElection2A", **how: Any) -> VirtualTrial:
+def virtual(raft: Path, test: str = "TestReElection2A", **how: Any) -> VirtualTimeRun:
     file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
-    return VirtualTrial(of(raft), file, test, 1, lambda line: None, **how)
+    return VirtualTimeRun(of(raft), file, test, 1, lambda line: None, **how)
 
 
 def lines(journal: Journal | None) -> list[dict[str, Any]]:
@@ -53,7 +53,7 @@ def elects(make_config: Callable[..., Config]) -> None:
 
 
 def test_journal_is_always_kept_on_real_threads() -> None:
-    running = RealTrial(of(RAFT), REPOSITORY / "tests/test_2a.py", "TestElects2A", 1, lambda line: None)
+    running = RealTimeRun(of(RAFT), REPOSITORY / "tests/test_2a.py", "TestElects2A", 1, lambda line: None)
     assert running.journal is None
     running.run(LabTest(elects))
     assert running.journal is not None
@@ -81,8 +81,8 @@ def test_journal_is_always_kept_on_real_threads() -> None:
 
 
 @pytest.mark.skipif(os.name != "posix", reason="POSIX processes")
-@pytest.mark.parametrize("kind", [IsolatedTrial, RealTimeIsolatedTrial], ids=["virtual", "real"])
-def test_isolated_trial_leaves_no_references_to_its_journal(tmp_path: Path, kind: type[IsolatedTrial]) -> None:
+@pytest.mark.parametrize("kind", [IsolatedRun, RealTimeIsolatedRun], ids=["virtual", "real"])
+def test_isolated_trial_leaves_no_references_to_its_journal(tmp_path: Path, kind: type[IsolatedRun]) -> None:
     (tmp_path / "test_x.py").write_text(
         "def TestX(make_config):\n    with make_config(3) as cfg: cfg.checkOneLeader()\n"
     )
@@ -107,7 +107,7 @@ def test_virtual_trial_leaves_no_references_to_its_journal(
         made.append(weakref.ref(journal))
         return journal
 
-    monkeypatch.setattr("labrun.trials.world_trial.Journal", make)
+    monkeypatch.setattr("labrun.trials.world_run.Journal", make)
     virtual(RAFT, "TestInitialElection2A", **how).execute(LabTest())
     gc.collect()
     assert [journal() for journal in made] == [None]
@@ -126,7 +126,7 @@ def test_world_that_outlives_its_trial_keeps_no_encoded_entries(
 
 def test_virtual_trial_keeps_a_journal_only_if_requested(monkeypatch: pytest.MonkeyPatch) -> None:
     made: list[Journal] = []
-    monkeypatch.setattr("labrun.trials.world_trial.Journal", lambda *args: made.append(Journal(*args)) or made[-1])
+    monkeypatch.setattr("labrun.trials.world_run.Journal", lambda *args: made.append(Journal(*args)) or made[-1])
     trial = virtual(RAFT, "TestInitialElection2A")
     trial.execute(LabTest())
     assert (trial.journal, made) == (None, [])

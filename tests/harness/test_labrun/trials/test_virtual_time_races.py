@@ -10,7 +10,7 @@ from conftest import REPOSITORY, Lab
 from labrun.command_line.options import RACE_SHARE
 from labrun.trials.simulated_world import Watched, server_of
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from labsim.race.report import Place, Race, RacingAccess
 from support.changes import INHERITED, changed
 from support.solutions import solutions
@@ -22,7 +22,7 @@ def races(what: Path, test: str, seed: int, *, must_pass: bool = False) -> list[
     """Return the races in one trial of a lab test. The test itself may fail."""
     part = test[-2:].lower()
     file = REPOSITORY / f"tests/test_{part}.py"
-    trial = VirtualTrial(solutions(what), file, test, seed, lambda line: None, race_share=RACE_SHARE)
+    trial = VirtualTimeRun(solutions(what), file, test, seed, lambda line: None, race_share=RACE_SHARE)
     try:
         trial.execute(LabTest())
     except Exception:

@@ -14,7 +14,7 @@ from types import FrameType
 
 import pytest
 
-from labrun.trials.real_time import RealTrial
+from labrun.trials.real_time import RealTimeRun
 from labrun.trials.trial_run import LabTest
 from labrun.watchers import hang_watchdog
 from raft.config import Config, LabFailure
@@ -167,7 +167,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     tests_file.write_text(LAB_TESTS)
 
     def run(test_name: str) -> None:
-        trial = RealTrial(solutions(tmp_path / raft), tests_file, "TestHang2A", 1, lambda line: None)
+        trial = RealTimeRun(solutions(tmp_path / raft), tests_file, "TestHang2A", 1, lambda line: None)
         test: Callable[[Callable[..., Config]], object] = runpy.run_path(str(tests_file))[test_name]
         trial.run(LabTest(test))
 

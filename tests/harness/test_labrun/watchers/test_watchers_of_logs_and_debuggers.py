@@ -7,7 +7,7 @@ import pytest
 
 from conftest import ISOLATE
 from labrun.solution.libraries import own_libraries
-from labrun.trials.world_trial import no_output
+from labrun.trials.world_run import no_output
 from labrun.watchers.debugger_calls import debugger_replaced
 from labsim import World
 from support.changes import INHERITED, changed

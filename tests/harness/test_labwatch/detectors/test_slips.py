@@ -9,7 +9,7 @@ import pytest
 from labrun import HOME
 from labwatch.detectors import SLIPS
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_trial import PlainTrial
+from labwatch.findings.examined_model import PlainModel
 from labwatch.source import Source
 from support.fake_trial import FakeTrial
 from support.paths import SOLUTIONS
@@ -81,7 +81,7 @@ INTENDED = [
 
 
 def slips_in(*files):
-    trial = PlainTrial(Evidence(FakeTrial().journal, Source(files)))
+    trial = PlainModel(Evidence(FakeTrial().journal, Source(files)))
     return [finding for detector in SLIPS for finding in detector(trial)]
 
 

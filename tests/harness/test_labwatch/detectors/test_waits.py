@@ -13,7 +13,7 @@ from labrun.solution.solutions import Solutions
 from labrun.trials.evidence import explain
 from labrun.trials.inspection import Inspection, inspect_trial
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from support.changes import REFERENCE, changed, write_raft
 from support.diagnosis import diagnose
 from support.paths import SOLUTIONS
@@ -128,7 +128,7 @@ class Jobs:
         self.solutions, self.file = Solutions(lab, (find("jobs.py", folder, lab.pieces[0]),)), folder / "test_jobs.py"
 
     def trial(self, test, **options):
-        return VirtualTrial(self.solutions, self.file, test, 1, lambda line: None, part="A", **options)
+        return VirtualTimeRun(self.solutions, self.file, test, 1, lambda line: None, part="A", **options)
 
     def explanation(self, test="test_checks", recorded=True, **options):
         trial = self.trial(test, keep_journal=True, **options)

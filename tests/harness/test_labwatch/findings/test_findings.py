@@ -10,11 +10,11 @@ import pytest
 from conftest import REPOSITORY
 from labrun.catalog import LABS
 from labrun.labs.lab2.diagnoses import DETECTORS
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.trials.tools import tools_of
 from labwatch import detectors
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_trial import PlainTrial
+from labwatch.findings.examined_model import PlainModel
 from labwatch.findings.finding import (
     CONTEXT,
     DEFECT,
@@ -43,11 +43,11 @@ def finds(kind, family, explains=(), **fields):
 
 
 def explain(*found_by, source=None):
-    return present(PlainTrial(Evidence(FakeTrial().journal, source or Source([]))), found_by)
+    return present(PlainModel(Evidence(FakeTrial().journal, source or Source([]))), found_by)
 
 
 def explain_raft(trial):
-    return present(TrialIndex(Evidence(trial.journal, Source([]), of_rules=trial.monitor.findings)), DETECTORS)
+    return present(RaftModel(Evidence(trial.journal, Source([]), of_rules=trial.monitor.findings)), DETECTORS)
 
 
 # --- consequences ---
@@ -139,7 +139,7 @@ def test_detectors_for_any_lab_say_nothing_about_raft():
     docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
     texts = [node.value for node in nodes if isinstance(node, ast.Constant) and node not in docstrings]
     assert not [text for text in texts if re.search(r"(?i)raft|paper|leader|\bterm\b|applyCh", str(text))]
-    assert present(PlainTrial(Evidence(FakeTrial().journal, Source([]))), detectors.DETECTORS).causes == ()
+    assert present(PlainModel(Evidence(FakeTrial().journal, Source([]))), detectors.DETECTORS).causes == ()
 
 
 # --- suspicions of the rules ---

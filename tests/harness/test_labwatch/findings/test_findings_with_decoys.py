@@ -15,7 +15,7 @@ from conftest import REPOSITORY
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest
-from labrun.trials.world_trial import no_output
+from labrun.trials.world_run import no_output
 from support.changes import REFERENCE, changed
 from support.decoys import write_with_decoys
 from support.paths import BROKEN, SOLUTIONS

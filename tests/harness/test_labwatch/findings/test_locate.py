@@ -17,8 +17,8 @@ from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.record import Cause
 from labrun.trials.evidence import explain
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
-from labrun.trials.world_trial import no_output
+from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.world_run import no_output
 from labwatch.findings.explanation import Explanation
 from support.changes import INHERITED, MARK, changed, edit, marked_line
 from support.paths import SOLUTIONS
@@ -34,7 +34,7 @@ OTHER_NAMES = {
 def explain_first_failure(raft: Path, test: str, service: Path | None = None) -> Explanation:
     for seed in range(1, 9):
         file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
-        trial = VirtualTrial(solutions(raft, service), file, test, seed, lambda line: None, paper=True)
+        trial = VirtualTimeRun(solutions(raft, service), file, test, seed, lambda line: None, paper=True)
         try:
             with no_output():
                 trial.run()

@@ -14,7 +14,7 @@ import pytest
 from kvraft._harness.history import Operation, describe
 from labrun import HOME
 from labrun.labs.lab2.variables.log_layout import find_log
-from labrun.trials.virtual_time import VirtualTrial, Window
+from labrun.trials.virtual_time import VirtualTimeRun, Window
 from labwatch import picture
 from labwatch.journal import Took
 from labwatch.picture import page, write
@@ -63,7 +63,7 @@ def open_trial(chromium: Browser, folder: Path, raft: Path, test: str) -> Page:
     """Record one of the SCENARIOS, and open its picture."""
     (folder / "scenarios.py").write_text(SCENARIOS)
     service = "kvraft" if test.endswith("3A") else None
-    trial = VirtualTrial(solutions(raft, service), folder / "scenarios.py", test, 1, print, window=Window())
+    trial = VirtualTimeRun(solutions(raft, service), folder / "scenarios.py", test, 1, print, window=Window())
     trial.run()
     assert trial.journal
     write(folder / "page.html", page(trial.journal.lines(test=test), trial.recording))

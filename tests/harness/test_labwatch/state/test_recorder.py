@@ -18,9 +18,9 @@ from conftest import REPOSITORY
 from labrun.trials import virtual_time
 from labrun.trials.trial_recorder import TrialRecorder
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial, Window
+from labrun.trials.virtual_time import VirtualTimeRun, Window
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_trial import PlainTrial
+from labwatch.findings.examined_model import PlainModel
 from labwatch.source import Source
 from labwatch.state.inspection import MAX_KEYS, Inspector
 from labwatch.state.recording import Owner, Recording, fields_after
@@ -188,7 +188,7 @@ def test_conditions_are_recorded_with_their_outcomes(tmp_path: Path) -> None:
 def describe_decisions(program: Program) -> list[str]:
     """Run the body, and return the fact for each of its decisions, after the number of its line in the body."""
     program.act()
-    state = PlainTrial(Evidence(program.journal, program.source, program.recording)).state
+    state = PlainModel(Evidence(program.journal, program.source, program.recording)).state
     facts = map(state.decided, program.recording.decisions)
     return [f"{fact.stack[0].number - program.first_line}: {fact.text}" for fact in facts]
 
@@ -325,7 +325,7 @@ def test_exception_has_the_state_from_before_the_release_of_its_lock(tmp_path: P
 # --- in trials ---
 
 
-def failed_and_repeated(raft: Path, test: str) -> VirtualTrial:
+def failed_and_repeated(raft: Path, test: str) -> VirtualTimeRun:
     trial = trial_of(raft, test)
     with pytest.raises(AssertionError) as failed:
         trial.run()

@@ -43,8 +43,8 @@ from pathlib import Path
 home = Path(sys.argv[1])
 sys.path.insert(0, str(home))
 from labrun import HOME, solution
-from labrun.isolated.judge.trial import IsolatedTrial
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.isolated.judge.run import IsolatedRun
+from labrun.trials.virtual_time import VirtualTimeRun
 assert home.resolve() == HOME.resolve(), HOME
 found = solution.find(sys.argv[2], Path())
 
@@ -73,7 +73,7 @@ for line in sys.stdin:
     file, tests, seed, isolate, race, paper = json.loads(line)
     solutions, more = arguments(Path(file).name.startswith("test_3"))
     share = 0.0 if race else None
-    kind = IsolatedTrial if isolate else VirtualTrial
+    kind = IsolatedRun if isolate else VirtualTimeRun
     began = used()
     for test in tests:
         gc.disable()  # as the plugin does: a world is collected after its trial

@@ -21,7 +21,7 @@ from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import HOME
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.rounds import MAX_FIRST_TRIES
-from labrun.trials.world_trial import no_output
+from labrun.trials.world_run import no_output
 
 from .arguments import regex
 from .report import markdown

@@ -29,8 +29,8 @@ from labrun.hunt.search import Hunt
 from labrun.record import COSTLY, LAB_WARNING, cause_of, message_of
 from labrun.trials import evidence
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial, Window
-from labrun.trials.world_trial import no_output
+from labrun.trials.virtual_time import VirtualTimeRun, Window
+from labrun.trials.world_run import no_output
 
 from .changes import add_probes
 from .subject import Copy, Mutant, Subject, test_file
@@ -149,7 +149,7 @@ def _reaching(mutant: Mutant, baselines: Iterable[Baseline]) -> Iterator[Baselin
 
 def _run_test(copy: Copy, test: str, seed: int, *, explain: bool = False) -> Finding:
     lines: list[str] = []
-    trial = VirtualTrial(copy.solutions_for(test), test_file(test), test, seed, lines.append, paper=True)
+    trial = VirtualTimeRun(copy.solutions_for(test), test_file(test), test, seed, lines.append, paper=True)
     with paused_garbage_collector(), no_output(), warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         try:
@@ -210,7 +210,7 @@ def _explained(finding: Finding, target: Target, outcome: Outcome) -> Finding:
     return finding
 
 
-def _failure(step: Step, trial: VirtualTrial, caught: list[warnings.WarningMessage], error: Exception) -> Finding:
+def _failure(step: Step, trial: VirtualTimeRun, caught: list[warnings.WarningMessage], error: Exception) -> Finding:
     loop = [trial.findings.busy_loop.message(trial.source())] if trial.findings.busy_loop else []
     found = evidence.explain(trial, caught, error)
     output = str(error), *found.facts, *loop, *found.causes

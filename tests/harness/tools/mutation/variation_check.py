@@ -13,8 +13,8 @@ from typing import NamedTuple
 from labrun.record import message_of
 from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
-from labrun.trials.world_trial import no_output
+from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.world_run import no_output
 from labsim import World
 from raft.config import Config
 
@@ -83,7 +83,7 @@ def measure_times(subject: Subject) -> Times:
 
 
 @dataclass(eq=False)
-class _TimingTrial(VirtualTrial):
+class _TimingTrial(VirtualTimeRun):
     times: Times = field(init=False)
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:

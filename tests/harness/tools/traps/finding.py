@@ -16,8 +16,8 @@ from labrun.record import message_of
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
-from labrun.trials.world_trial import failure_of, no_output
+from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.world_run import failure_of, no_output
 
 
 class Result(NamedTuple):
@@ -49,7 +49,7 @@ def run(target: Target, name: str, seed: int) -> Result:
 
 @paused_garbage_collector()
 def _run_test(target: Target, test: str, seed: int) -> Result:
-    trial = VirtualTrial(target.solutions, TESTS / PARTS[target.part].file, test, seed, lambda line: None, paper=True)
+    trial = VirtualTimeRun(target.solutions, TESTS / PARTS[target.part].file, test, seed, lambda line: None, paper=True)
     failure = failure_of(trial, LabTest())
     if failure is not None:
         return Result(message_of(failure))

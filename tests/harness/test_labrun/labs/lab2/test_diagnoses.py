@@ -13,7 +13,7 @@ from conftest import REPOSITORY, Lab
 from labrpc.harness.failures import FailureKind
 from labrun.labs.lab2.diagnoses import DETECTORS
 from labrun.labs.lab2.diagnoses.applying import applied_out_of_order
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.watchers.standstills import is_standstill
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.finding import WRONG_STEP, Finding
@@ -36,7 +36,7 @@ def diagnose_first_failure(raft: Path, test: str, seeds: int = 6) -> Diagnosed:
 
 
 def likely(evidence: Evidence) -> tuple[str, ...]:
-    return present(TrialIndex(evidence), DETECTORS).causes
+    return present(RaftModel(evidence), DETECTORS).causes
 
 
 STYLES = SOLUTIONS / "styles"
@@ -399,7 +399,7 @@ def test_only_an_additional_number_that_changes_with_snapshots_is_an_offset(
         trial.journal.made_snapshot(0, 1, 1, b"snapshot")  # the Raft may send its next messages before it saves
     args.Base = after
     trial.send(0, 1, args, PlainReply, "AppendEntries")
-    index = TrialIndex(Evidence(trial.journal, Source([])))
+    index = RaftModel(Evidence(trial.journal, Source([])))
     assert index.counts_from_snapshots == is_offset
 
 
@@ -407,7 +407,7 @@ def test_entry_that_does_not_follow_the_snapshot_on_apply_channel() -> None:
     trial = FakeTrial()
     trial.journal.applied(1, 1, ApplyMsg(SnapshotValid=True, Snapshot=b"s", SnapshotIndex=10))
     trial.apply(1, 12, "a")
-    (said,) = applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([]))))
+    (said,) = applied_out_of_order(RaftModel(Evidence(trial.journal, Source([]))))
     assert said.observation.endswith("server 1 put index 12 on applyCh after index 10")
 
 
@@ -417,7 +417,7 @@ def test_entry_after_a_newer_snapshot_counts_if_the_service_has_rejected_it(fail
     trial.apply(1, 1, "a")
     trial.journal.applied(1, 1, ApplyMsg(SnapshotValid=True, Snapshot=b"s", SnapshotIndex=10))
     trial.apply(1, 2, "b")
-    said = list(applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([]), failure=failure))))
+    said = list(applied_out_of_order(RaftModel(Evidence(trial.journal, Source([]), failure=failure))))
     assert ["put index 2 on applyCh, after a snapshot up to index 10" in cause.observation for cause in said] == [
         True
     ] * count
@@ -432,7 +432,7 @@ def test_snapshot_that_is_saved_after_a_crash_may_be_lost() -> None:
             trial.journal.crashed(1)
     trial.journal.started(1, 2, [])
     trial.journal.applied(1, 2, ApplyMsg(True, "a", 11))
-    assert not any(applied_out_of_order(TrialIndex(Evidence(trial.journal, Source([])))))
+    assert not any(applied_out_of_order(RaftModel(Evidence(trial.journal, Source([])))))
 
 
 def test_reused_reply_that_hides_a_refusal_is_the_first_cause() -> None:
@@ -457,7 +457,7 @@ def test_minority_of_a_partition_is_not_connected() -> None:
     trial.journal.partitioned([0, 2], [1])
     for server in range(3):
         trial.journal.connected(server, True)
-    servers = TrialIndex(Evidence(trial.journal, Source([]))).servers
+    servers = RaftModel(Evidence(trial.journal, Source([]))).servers
     assert [servers[server].was_connected(1.0, 2.0) for server in range(3)] == [True, False, True]
 
 

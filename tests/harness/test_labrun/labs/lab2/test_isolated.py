@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab
-from labrun.isolated.judge import trial as isolated_run
-from labrun.isolated.judge.trial import IsolatedTrial
+from labrun.isolated.judge import run as isolated_run
+from labrun.isolated.judge.run import IsolatedRun
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
 from support.paths import SOLUTIONS
@@ -58,7 +58,7 @@ def test_lock_taken_twice_is_found_with_isolated_servers(seed: int) -> None:
     """The tickers of all servers wait for a lock that they hold. Some servers are asked for it again after their Kill."""
     found = locate.find(SOLUTIONS / "broken/getstate_deadlocks.py", Path())
     test = REPOSITORY / "tests/test_2a.py", "TestInitialElection2A"
-    trial = IsolatedTrial(Solutions.of(found), *test, seed, out=lambda line: None)
+    trial = IsolatedRun(Solutions.of(found), *test, seed, out=lambda line: None)
     with pytest.raises(AssertionError, match="has not returned"):
         trial.run()
     places = {(waits[2], holds[2]) for _, _, waits, holds in trial.findings.self_deadlocks}

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.diagnoses.rules import broken_rule
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
 from labrun.labs.lab2.rules import RULES
 from labwatch import Monitor
 from labwatch.findings.evidence import Evidence
@@ -83,7 +83,7 @@ def test_likely_cause_names_the_snapshot_after_which_entries_were_lost(trial: Fa
     heartbeats(trial, 1, 1)
     (tmp_path / "a.py").write_text("def InstallSnapshot(self, args, reply):\n    pass\n")
     evidence = Evidence(trial.journal, Source([tmp_path / "a.py"]), of_rules=trial.monitor.findings)
-    (cause,) = present(TrialIndex(evidence), [broken_rule]).causes
+    (cause,) = present(RaftModel(evidence), [broken_rule]).causes
     assert cause.endswith("; see InstallSnapshot (a.py:1)")
 
 

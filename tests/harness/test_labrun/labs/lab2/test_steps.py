@@ -9,9 +9,9 @@ import pytest
 
 from conftest import REPOSITORY
 from labrun.labs.lab2.diagnoses.wrong_steps import every_wrong_step
-from labrun.trials.evidence import examined_trial, explain
+from labrun.trials.evidence import examined_model, explain
 from labrun.trials.virtual_time import Window
-from labrun.trials.world_trial import no_output
+from labrun.trials.world_run import no_output
 from support.changes import MARK, PLAIN, changed, marked_line, write_raft
 from support.paths import SOLUTIONS
 from support.virtual_trials import inspected, trial_of
@@ -35,7 +35,7 @@ def record(raft: Path, test: str, seed: int = 1, **options):
 
 
 def wrong_steps(run, error=None) -> set[tuple[str, int, str]]:
-    found = every_wrong_step(examined_trial(run, error=error))
+    found = every_wrong_step(examined_model(run, error=error))
     return {(finding.kind, finding.blamed.number, finding.certainty) for finding in found}
 
 
@@ -390,7 +390,7 @@ def test_correct_raft_in_an_unusual_style_has_no_wrong_step(tmp_path, style, tes
     run, error = record(write_raft(tmp_path, changed(PLAIN, edits)), test)
     assert error is None
     assert wrong_steps(run) == set()
-    instances = examined_trial(run).reading.instances
+    instances = examined_model(run).reading.instances
     assert [name for name in confirmed.split() if not any(getattr(each, name).changes for each in instances)] == []
 
 

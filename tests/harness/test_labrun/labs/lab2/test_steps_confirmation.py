@@ -4,7 +4,7 @@ import pytest
 
 from labrun.trials.inspection import inspect_trial
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial, Window
+from labrun.trials.virtual_time import VirtualTimeRun, Window
 from support.solutions import solutions
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft
@@ -112,7 +112,7 @@ def inspect(tmp_path):
     def run(test, names="", *more):
         (tmp_path / "test_it.py").write_text(SCENARIOS)
         raft = solutions(write_raft(tmp_path, [*more, *named(names.split())]))
-        trial = VirtualTrial(raft, tmp_path / "test_it.py", test, 1, print, paper=True, window=Window())
+        trial = VirtualTimeRun(raft, tmp_path / "test_it.py", test, 1, print, paper=True, window=Window())
         trial.run()
         return inspect_trial(trial, LabTest())
 

@@ -4,7 +4,7 @@ import pytest
 
 from labrun.trials.inspection import inspect_trial
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from support.changes import PLAIN, changed, write_raft
 from support.solutions import solutions
 
@@ -89,7 +89,7 @@ SILENT_LEADER = {
 def findings(folder, test, *edits):
     (folder / "test_it.py").write_text(SCENARIOS)
     raft = solutions(write_raft(folder, changed(PLAIN, *edits)))
-    trial = VirtualTrial(raft, folder / "test_it.py", test, 1, print, paper=True)
+    trial = VirtualTimeRun(raft, folder / "test_it.py", test, 1, print, paper=True)
     trial.run()
     return [finding.kind for finding in inspect_trial(trial, LabTest())[0]]
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from labrun.isolated.judge import trial as run
+from labrun.isolated.judge import run
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
 from labwatch import journal
@@ -38,8 +38,8 @@ def fork_server() -> Iterator[None]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", [run.IsolatedTrial, run.RealTimeIsolatedTrial])
-def test_service_runs_on_a_raft_without_kill_and_is_observed(tmp_path: Path, kind: type[run.IsolatedTrial]) -> None:
+@pytest.mark.parametrize("kind", [run.IsolatedRun, run.RealTimeIsolatedRun])
+def test_service_runs_on_a_raft_without_kill_and_is_observed(tmp_path: Path, kind: type[run.IsolatedRun]) -> None:
     (tmp_path / "test_short.py").write_text(SHORT_TEST)
     raft = locate.find("tests/harness/staff/solutions/styles/without_kill.py", REPOSITORY)
     service = find_service("kvraft", REPOSITORY)

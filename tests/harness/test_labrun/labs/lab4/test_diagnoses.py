@@ -18,7 +18,7 @@ from labrun.solution.solutions import Solutions
 from labrun.trials.evidence import explain
 from labrun.trials.inspection import inspect_trial
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTrial
+from labrun.trials.virtual_time import VirtualTimeRun
 from raft.persister import Persister
 from shardkv._harness.hangs import Hang, describe_threads
 from support.paths import SOLUTIONS
@@ -103,7 +103,7 @@ def _quiet(monkeypatch):
     monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
 
 
-def trial_of(tmp_path: Path, test: str, seed: int = 1, **pieces: Path) -> VirtualTrial:
+def trial_of(tmp_path: Path, test: str, seed: int = 1, **pieces: Path) -> VirtualTimeRun:
     """Make a trial of the lab or of TESTS. `pieces` are named as their options; the others are the references."""
     lab = CONTROLLER_LAB if test == "TestBasic" else SHARDED_LAB
     file = lab.tests / lab.parts[0].file
@@ -111,7 +111,7 @@ def trial_of(tmp_path: Path, test: str, seed: int = 1, **pieces: Path) -> Virtua
         file = tmp_path / "test_own.py"
         file.write_text(TESTS)
     found = (locate.find(str(pieces.get(piece.key, piece.default)), REPOSITORY, piece) for piece in lab.pieces)
-    return VirtualTrial(Solutions.of(*found), file, test, seed, lambda line: None, part=lab.parts[0].name)
+    return VirtualTimeRun(Solutions.of(*found), file, test, seed, lambda line: None, part=lab.parts[0].name)
 
 
 def service(tmp_path: Path, methods: str) -> Path:
@@ -123,7 +123,7 @@ def line_with(text: str, file: Path) -> str:
     return f"{file.name}:{next(n for n, line in enumerate(file.read_text().splitlines(), 1) if text in line)}"
 
 
-def findings_of(trial: VirtualTrial):
+def findings_of(trial: VirtualTimeRun):
     trial.run()
     inspection = inspect_trial(trial, LabTest())
     assert inspection.unchecked == ()
@@ -138,7 +138,7 @@ class Failure(NamedTuple):
     threads: str
 
 
-def failure_of(trial: VirtualTrial) -> Failure:
+def failure_of(trial: VirtualTimeRun) -> Failure:
     with pytest.raises(AssertionError) as raised:
         trial.run()
     trial.record_changes(LabTest(), raised.value)
@@ -225,7 +225,7 @@ def test_value_that_is_executed_twice_is_followed_through_both_groups(tmp_path):
     assert re.search(r"service \d+  state.Shards\[\d\].Data\['\d'\] now contains '.{5}'  in apply", failure.facts)
 
 
-def fails(trial: VirtualTrial) -> bool:
+def fails(trial: VirtualTimeRun) -> bool:
     try:
         trial.run()
     except AssertionError:

@@ -14,7 +14,7 @@ from labrun.hunt.execute import Target, execute
 from labrun.hunt.search import Hunt
 from labrun.hunt.steps import Scenario, Step
 from labrun.labs.lab4.hunt import patterns
-from labrun.labs.lab4.hunt.scenario import CONTROLLER, EVERY_GROUP, MAX_CHANGES
+from labrun.labs.lab4.hunt.interpreter import CONTROLLER, EVERY_GROUP, MAX_CHANGES
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
 from support.paths import SOLUTIONS

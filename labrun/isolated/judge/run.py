@@ -28,7 +28,7 @@ from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.rewritten_asserts import rewriting_asserts
 from labrun.trials.simulated_world import MOVED, WAKEUPS, observe_encoding
 from labrun.trials.trial_run import LabTest
-from labrun.trials.world_trial import WorldTrial
+from labrun.trials.world_run import WorldRun
 from labrun.watchers.refused_calls import replaced
 from labsim import Endless, World
 from labsim.modules.importer import Compiler
@@ -60,8 +60,8 @@ def close() -> None:
         _launchers.popitem()[1].close()
 
 
-class IsolatedTrial(WorldTrial):
-    """A trial with a process for each server, in virtual time."""
+class IsolatedRun(WorldRun):
+    """Runs a trial with a process for each server, in virtual time."""
 
     judge: Judge | None = None  # while its servers run
     _observer: Journal | None = None
@@ -146,8 +146,8 @@ class IsolatedTrial(WorldTrial):
         self.findings.locked_call = judge.reports.locked_call
 
 
-class RealTimeIsolatedTrial(IsolatedTrial):
-    """An IsolatedTrial in real time. It always keeps its journal, because it cannot be repeated."""
+class RealTimeIsolatedRun(IsolatedRun):
+    """An IsolatedRun in real time. It always keeps its journal, because it cannot be repeated."""
 
     virtual = False
 

@@ -1,6 +1,6 @@
 """The model that detectors get: the calls and servers of a trial, together with its evidence.
 
-A lab derives its own model from ExaminedTrial, and overrides the methods that depend on its protocol.
+A lab derives its own model from ExaminedModel, and overrides the methods that depend on its protocol.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from labwatch.findings.state_index import StateIndex
 from labwatch.messages import sent_fields
 from labwatch.source import Source
 from labwatch.source.code import Code, Variable
-from labwatch.trial_model import Call, CallType, PlainModel, Server, ServerType, TrialModel
+from labwatch.trial_model import Call, CallModel, CallType, Server, ServerType, TrialModel
 
 
-class ExaminedTrial(TrialModel[CallType, ServerType]):
+class ExaminedModel(TrialModel[CallType, ServerType]):
     """A mixin for the model of a finished trial. A subclass is constructed from Evidence, and calls `examine`."""
 
     def examine(self, evidence: Evidence) -> None:
@@ -78,11 +78,11 @@ class ExaminedTrial(TrialModel[CallType, ServerType]):
         return False
 
 
-AnyTrial = ExaminedTrial[Any, Any]
+AnyModel = ExaminedModel[Any, Any]
 
 
-class PlainTrial(PlainModel, ExaminedTrial[Call, Server]):
-    """A trial whose protocol is unknown."""
+class PlainModel(CallModel, ExaminedModel[Call, Server]):
+    """The model of a trial whose protocol is unknown."""
 
     def __init__(self, evidence: Evidence) -> None:
         super().__init__(evidence.events)

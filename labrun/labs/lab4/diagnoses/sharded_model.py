@@ -6,14 +6,14 @@ import functools
 from collections.abc import Iterator
 
 from labrun.labs.lab3.diagnoses.stages import LONG
-from labrun.labs.lab3.service_index import ServiceIndex, ServiceTrial
+from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labwatch.findings.evidence import Evidence
-from labwatch.grouped_trial import GroupedTrial
+from labwatch.grouped_model import GroupedModel
 from labwatch.source import Line, Source
 from labwatch.state.values import Object, Path, Value, parts_of
 
 
-class GroupTrial(ServiceTrial):
+class GroupModel(ServiceModel):
     """The servers of a controller, or of a group that serves shards."""
 
     @property
@@ -51,11 +51,11 @@ class GroupTrial(ServiceTrial):
         return is_named and self.evidence.failure in ("log too large", "snapshot too large")
 
 
-class ShardedTrial(GroupedTrial[GroupTrial]):
-    """A trial of part 4A or 4B."""
+class ShardedModel(GroupedModel[GroupModel]):
+    """The model of a finished trial of part 4A or 4B."""
 
-    def model_of_group(self, evidence: Evidence) -> GroupTrial:
-        return GroupTrial(evidence)
+    def model_of_group(self, evidence: Evidence) -> GroupModel:
+        return GroupModel(evidence)
 
     @property
     def source(self) -> Source:
@@ -63,7 +63,7 @@ class ShardedTrial(GroupedTrial[GroupTrial]):
         return self.evidence.source
 
     @property
-    def shard_groups(self) -> list[GroupTrial]:
+    def shard_groups(self) -> list[GroupModel]:
         return [group for group in self.of_groups.values() if group.serves_shards]
 
 

@@ -1,6 +1,6 @@
 """Run the detectors that know one group of servers on a trial that has several.
 
-    class Model(GroupedTrial[OneGroup]):
+    class Model(GroupedModel[OneGroup]):
         def model_of_group(self, evidence): return OneGroup(evidence)
 
     DETECTORS = [a_detector_of_the_whole_trial, *in_each_group(a_detector_of_one_group)]
@@ -20,18 +20,18 @@ from itertools import islice, repeat
 from typing import Generic, TypeVar
 
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_trial import AnyTrial, PlainTrial
+from labwatch.findings.examined_model import AnyModel, PlainModel
 from labwatch.findings.finding import Detector, Finding
 from labwatch.findings.locate import functions_of, locate
 from labwatch.groups import GroupView, in_group
 
 MAX_LOCATED = 50  # facts of a finding, from which a few are shown
 
-OfGroup = TypeVar("OfGroup", bound=AnyTrial, covariant=True)
+OfGroup = TypeVar("OfGroup", bound=AnyModel, covariant=True)
 
 
-class GroupedTrial(PlainTrial, Generic[OfGroup]):
-    """A trial with all its Calls, and with a model of each group."""
+class GroupedModel(PlainModel, Generic[OfGroup]):
+    """The model of a trial with all its Calls, and with a model of each group."""
 
     @abstractmethod
     def model_of_group(self, evidence: Evidence) -> OfGroup: ...
@@ -63,10 +63,10 @@ class GroupedTrial(PlainTrial, Generic[OfGroup]):
         )
 
 
-def in_each_group(*detectors: Detector[OfGroup]) -> list[Detector[GroupedTrial[OfGroup]]]:
+def in_each_group(*detectors: Detector[OfGroup]) -> list[Detector[GroupedModel[OfGroup]]]:
     """Return detectors that look at each group of a trial. Of the groups' findings, the earliest comes first."""
 
-    def find(detector: Detector[OfGroup], trial: GroupedTrial[OfGroup]) -> Iterator[Finding]:
+    def find(detector: Detector[OfGroup], trial: GroupedModel[OfGroup]) -> Iterator[Finding]:
         of_groups = (zip(detector.find(model), repeat(servers)) for servers, model in trial.of_groups.items())
         for finding, servers in heapq.merge(*of_groups, key=lambda pair: _time_of(pair[0])):
             located = _located(finding, trial.of_groups[servers])
@@ -80,7 +80,7 @@ def _time_of(finding: Finding) -> float:
     return finding.events[-1].time if finding.events else finding.facts[0].time if finding.facts else math.inf
 
 
-def _located(finding: Finding, model: AnyTrial) -> Finding:
+def _located(finding: Finding, model: AnyModel) -> Finding:
     """Replace the events and variables of a finding by its places and facts, which only its group's model can find."""
     facts = list(islice(locate(finding, model), MAX_LOCATED))
     places = functions_of(finding, model)

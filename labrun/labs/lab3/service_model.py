@@ -1,6 +1,6 @@
 """An index of a trial of lab 3: the Calls and the log entries that belong to each operation of a clerk.
 
-    service = ServiceTrial(evidence).service
+    service = ServiceModel(evidence).service
     service.calls(operation)      # to servers, in order
     service.entries(operation)    # that servers passed to Start for it, in order
 
@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any
 
 import labgob
 from labrpc.harness.command_summary import MAX_SHOWN
-from labrun.labs.lab2.diagnoses.trial_index import TrialIndex
+from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab3.places import ServicePlaces
 from labwatch import journal as j
 from labwatch.source import Source
@@ -59,7 +59,7 @@ class ServiceIndex:
     `source` is the service's, and `start` the name of its function that makes a server.
     """
 
-    def __init__(self, trial: TrialIndex, source: Source, start: str) -> None:
+    def __init__(self, trial: RaftModel, source: Source, start: str) -> None:
         self.trial = trial
         self.harness: Trial = trial.evidence.harness
         self.source = source
@@ -166,7 +166,7 @@ class ServiceIndex:
         return [best[2]] if best and best[0] >= 0.5 else []
 
 
-class ServiceTrial(TrialIndex):
+class ServiceModel(RaftModel):
     """The model that the detectors of lab 3 get: a trial of Rafts, with the operations of their service."""
 
     serves_the_test = False

@@ -32,8 +32,8 @@ __tracebackhide__ = True
 
 
 @dataclass(eq=False)
-class WorldTrial(TrialRun):
-    """A trial in a simulated world."""
+class WorldRun(TrialRun):
+    """Runs a trial in a simulated world."""
 
     virtual: ClassVar[bool] = True
 

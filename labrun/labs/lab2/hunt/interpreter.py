@@ -1,6 +1,6 @@
 """Turn the steps of a scenario into lines of a lab test, and execute them.
 
-`ScenarioRun` chooses a step's servers in the running cluster, and executes lines of Python which are later printed
+`RaftInterpreter` chooses a step's servers in the running cluster, and executes lines of Python which are later printed
 unchanged. A step that is impossible at its time, such as a restart without a crashed server, has no lines.
 
 A step whose kind begins with `await_` sleeps until the cluster is in a state (waits.py), or until a limit
@@ -49,8 +49,11 @@ class _Poll(NamedTuple):
         return f"for _ in range({self.number}):  # wait until {self.state}\n    {_sleep(POLL)}"
 
 
-class ScenarioRun:
-    """One run of a scenario. With `wait_for_calls`, it pauses before the last check until all Calls have returned."""
+class RaftInterpreter:
+    """Executes a scenario once. Each kind of step is a method that yields its lines.
+
+    With `wait_for_calls`, it pauses before the last check until all Calls have returned.
+    """
 
     _cfg: Config
 

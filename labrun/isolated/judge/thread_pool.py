@@ -9,7 +9,7 @@ from labsim.scheduler.core import Scheduler
 from labsim.scheduler.simulated_thread import SimThread
 
 
-class Workers:
+class ThreadPool:
     """Begins jobs in the order in which they arrive. A job may wait, because one thread always stays free."""
 
     def __init__(self, scheduler: Scheduler) -> None:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from labrun.hunt.steps import Scenario, Step
 from labrun.labs.lab2.hunt.habits import Habits
-from labrun.labs.lab2.hunt.scenario import message_fault, stall_line
+from labrun.labs.lab2.hunt.interpreter import message_fault, stall_line
 from labrun.watchers.rule_check import RuleCheck
 from shardkv.config import GIDS, Config
 
@@ -43,8 +43,8 @@ def config_of(scenario: Scenario) -> Mapping[str, int]:
     return {} if limit is None else {"maxraftstate": limit}
 
 
-class ShardRun:
-    """One run of a scenario. Each kind of step is a method that yields its lines."""
+class ShardInterpreter:
+    """Executes a scenario once. Each kind of step is a method that yields its lines."""
 
     def __init__(self, scenario: Scenario, habits: Habits, rules: RuleCheck) -> None:
         self.scenario = scenario

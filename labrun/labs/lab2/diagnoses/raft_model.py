@@ -16,14 +16,14 @@ from labrun.labs.lab2.variables.behaviour import observe
 from labwatch import journal as j
 from labwatch.findings.builders import message_built
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_trial import ExaminedTrial
+from labwatch.findings.examined_model import ExaminedModel
 from labwatch.findings.fact import Fact
 from labwatch.source import Line
 from labwatch.source.code import Variable
 
 
-class TrialIndex(History, ExaminedTrial[RaftCall, RaftServer]):
-    """A trial of Rafts."""
+class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
+    """The model of a finished trial of Rafts."""
 
     serves_the_test = True  # whether the harness reads applyCh, and not a service of the student
 

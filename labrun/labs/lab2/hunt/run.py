@@ -6,9 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from labrun.hunt.plan import Outcome, ScenarioTrial
+from labrun.hunt.plan import Outcome, ScenarioRun
 from labrun.labs.lab2.hunt.habits import Habits
-from labrun.labs.lab2.hunt.scenario import ScenarioRun
+from labrun.labs.lab2.hunt.interpreter import RaftInterpreter
 from labrun.labs.lab2.hunt.situations import Situations
 from labrun.labs.lab2.model.message_fields import Vocabulary
 from labrun.trials.trial_run import LabTest
@@ -19,12 +19,12 @@ __tracebackhide__ = True
 
 
 @dataclass(eq=False, kw_only=True)
-class RaftScenarioTrial(ScenarioTrial):
-    """A scenario on a cluster of Rafts."""
+class RaftScenarioRun(ScenarioRun):
+    """Runs a scenario on a cluster of Rafts."""
 
     habits: Habits
-    new_run: Callable[..., ScenarioRun]
-    scenario_run: ScenarioRun | None = field(default=None, init=False)
+    new_interpreter: Callable[..., RaftInterpreter]
+    interpreter: RaftInterpreter | None = field(default=None, init=False)
     situations: Situations = field(init=False)
 
     def __post_init__(self) -> None:
@@ -39,14 +39,14 @@ class RaftScenarioTrial(ScenarioTrial):
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Any]], object]:
         assert self.rules is not None
-        self.scenario_run = self.new_run(
+        self.interpreter = self.new_interpreter(
             self.scenario, self.habits, self.rules, self.situations, wait_for_calls=self.wait_for_calls
         )
-        return self.scenario_run.run
+        return self.interpreter.run
 
     def outcome(self) -> Outcome:
         outcome = Outcome(self.scenario, self.seed, self.wait_for_calls, situations=list(self.situations.seen))
-        if run := self.scenario_run:
+        if run := self.interpreter:
             outcome.scenario = replace(self.scenario, steps=tuple(run.steps))
             outcome.lines, outcome.steps, outcome.timed_steps = run.lines, run.step_lines, tuple(run.timed_steps)
             outcome.has_missed_a_state, outcome.has_reached_check = run.has_missed_a_state, run.checking
