@@ -96,7 +96,7 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labwatch.server_roles": "labrun.labs.lab2.model.server_roles",
     "labwatch.service_index": "labrun.labs.lab3.service_model",
     "labwatch.service_places": "labrun.labs.lab3.places",
-    "labwatch.step_log": "labwatch.views.step_log",
+    "labwatch.step_log": "labwatch.views.trial_log",
     "labwatch.text_timeline": "labwatch.views.text_timeline",
     "labwatch.trial_index": "labrun.labs.lab2.diagnoses.raft_model",
     "labrun.busy_loops": "labrun.watchers.busy_loops",

@@ -14,11 +14,11 @@ import threading
 from collections.abc import Callable
 from typing import Self
 
-from labrpc.harness.observer import CheckStep, Observer
+from labrpc.harness.observer import CheckProgress, Observer
 
 __tracebackhide__ = True
 
-Report = Callable[[int, CheckStep, str], None]
+Report = Callable[[int, CheckProgress, str], None]
 
 
 class Checks:
@@ -30,7 +30,7 @@ class Checks:
         self._test = threading.get_ident()
         self._latest = Check(None, 0, "", "ended")  # of the test's own thread
 
-    def begin(self, name: str, success: CheckStep = "passed") -> Check:
+    def begin(self, name: str, success: CheckProgress = "passed") -> Check:
         """Return a check, in any thread. `success` is its last step if it does not fail."""
         check = Check(self._report, next(self._numbers), name, success)
         if threading.get_ident() == self._test:
@@ -47,7 +47,7 @@ class Checks:
 class Check:
     """One call of a method such as checkOneLeader."""
 
-    def __init__(self, report: Report | None, number: int, name: str, success: CheckStep) -> None:
+    def __init__(self, report: Report | None, number: int, name: str, success: CheckProgress) -> None:
         self._report = report
         self._number = number
         self._name = name
@@ -73,6 +73,6 @@ class Check:
         """Report that an attempt has ended without success."""
         self._tell("retry", reason)
 
-    def _tell(self, step: CheckStep, text: str) -> None:
+    def _tell(self, step: CheckProgress, text: str) -> None:
         if self._report is not None:
             self._report(self._number, step, text)

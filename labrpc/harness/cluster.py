@@ -29,7 +29,7 @@ from labrpc.harness.stacks.leaks import Crashed, end_threads, end_waits, wait_fo
 from labrpc.harness.stacks.thread_report import describe_deadlock, describe_hang
 from labrpc.harness.stacks.threads import Stacks, describe_exception, innermost_line, server_at
 from labrpc.harness.trial import TIME_LIMIT as TIME_LIMIT
-from labrpc.harness.trial import BaseTrial, Figures, Stalls, Step, StepKind
+from labrpc.harness.trial import BaseTrial, Figures, LogLine, LogLineKind, Stalls
 from labrpc.harness.without_kill import Crasher, threads_of
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -280,13 +280,13 @@ class Cluster:
 
     # --- the log, and failures in other threads ---
 
-    def _note(self, event: str, kind: StepKind = "", server: int | None = None) -> None:
+    def _note(self, event: str, kind: LogLineKind = "", server: int | None = None) -> None:
         """Add a line to the log, and show it to the observer."""
         self._log(event, kind, server)
         self._observer.noted(event)
 
-    def _log(self, event: str, kind: StepKind, server: int | None = None) -> None:
-        self._trial.events.append(Step(self.seconds(), event, kind, server))
+    def _log(self, event: str, kind: LogLineKind, server: int | None = None) -> None:
+        self._trial.events.append(LogLine(self.seconds(), event, kind, server))
 
     def _report(self, failure: BaseException, *, background: bool) -> None:
         """Inform the observer of a failure, once."""

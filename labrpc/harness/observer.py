@@ -9,7 +9,7 @@ import labrpc
 
 __tracebackhide__ = True
 
-CheckStep = Literal["began", "retry", "passed", "failed", "ended"]
+CheckProgress = Literal["began", "retry", "passed", "failed", "ended"]
 
 
 class Observer(labrpc.Observer, Protocol):
@@ -68,7 +68,7 @@ class Observer(labrpc.Observer, Protocol):
     def noted(self, event: str) -> None:
         """The harness added a line to the trial's log: a method of Config that the test called, or a check's result."""
 
-    def checked(self, check: int, step: CheckStep, text: str) -> None:
+    def checked(self, check: int, step: CheckProgress, text: str) -> None:
         """A check of the test took a step (labrpc.harness.check_events). `check` counts the checks of a trial, from 1.
 
         `text` is the check's name at "began", the reason for another attempt at "retry", and otherwise its result.

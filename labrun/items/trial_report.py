@@ -30,7 +30,7 @@ from labrun.trials.trial_run import RaceFound, TrialRun
 from labrun.version import digest_of
 from labrun.watchers.rule_check import PaperBroken
 from labwatch import Broken, Journal
-from labwatch.views.step_log import shorten_log
+from labwatch.views.trial_log import shorten_log
 
 if TYPE_CHECKING:  # the views are imported where they are needed, because passing trials do without them
     from labwatch.views.narrator import Narrator

@@ -6,7 +6,7 @@ import math
 from typing import Any
 
 from labwatch.findings.fact import Fact
-from labwatch.findings.state_index import MAX_STEP, StateIndex
+from labwatch.findings.state_index import MAX_TRANSITION_TIME, StateIndex
 from labwatch.state.recording import Owner
 
 
@@ -16,7 +16,7 @@ def in_same_pass(fact: Fact, anchor: Fact, state: StateIndex[Any]) -> Fact | Non
         return fact
     if fact.owner != anchor.owner:
         return None
-    line, is_near = fact.stack[0], abs(fact.time - anchor.time) <= MAX_STEP
+    line, is_near = fact.stack[0], abs(fact.time - anchor.time) <= MAX_TRANSITION_TIME
     if math.inf in (fact.position, anchor.position) or not isinstance(fact.owner, Owner):
         return fact if is_near else None
     comes_first = line.number < anchor.stack[0].number
@@ -27,7 +27,7 @@ def in_same_pass(fact: Fact, anchor: Fact, state: StateIndex[Any]) -> Fact | Non
         return fact if fact.time == anchor.time else None
 
     of_line = (change for change in state.changes[fact.owner] if change.origin.line == line)
-    near = [change for change in of_line if abs(change.time - anchor.time) <= MAX_STEP]
+    near = [change for change in of_line if abs(change.time - anchor.time) <= MAX_TRANSITION_TIME]
     on_its_side = [change for change in near if (state.position[change] < anchor.position) == comes_first]
     if not on_its_side:
         return None

@@ -21,7 +21,7 @@ from labwatch import journal as j
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, HINT, Finding
-from labwatch.findings.state_index import MAX_STEP, StateIndex
+from labwatch.findings.state_index import MAX_TRANSITION_TIME, StateIndex
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Decision, Origin, Owner
 from labwatch.state.values import ABSENT, path_text, value_text
@@ -136,9 +136,9 @@ class _Stall:
         """
         origin, start = self._origin, self._state.start_of(self._origin)
         own = self._decided(origin.ident, 0, origin.time)
-        last = [decision for decision in own if decision.time >= own[-1].time - MAX_STEP]
+        last = [decision for decision in own if decision.time >= own[-1].time - MAX_TRANSITION_TIME]
         if start is not None:
-            return last or self._decided(start.ident, start.time - MAX_STEP, start.time)
+            return last or self._decided(start.ident, start.time - MAX_TRANSITION_TIME, start.time)
         places = {line.function: line.number for line in origin.stack}
         return last if any(decision.line.number < places.get(decision.line.function, 0) for decision in last) else []
 
@@ -171,7 +171,7 @@ class _Stall:
         code = self._state.code
         used = {variable[0] for decision in self._before for variable in code.variables_read(decision.line)}
         used |= {variable[0] for line in self._origin.stack for variable in code.variables_in_function(line)}
-        after = self._decided(self._origin.ident, self.end, self.end + MAX_STEP)
+        after = self._decided(self._origin.ident, self.end, self.end + MAX_TRANSITION_TIME)
         used -= {variable[0] for decision in after for variable in code.variables_read(decision.line)}
         return [variable for variable in self.changes if variable[0] in used]
 

@@ -24,14 +24,14 @@ from labwatch.state.recording import Change, Decision, Origin, Owner, Recording,
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text, values_at
 from labwatch.trial_model import Call, CallType, TrialModel
 
-MAX_STEP = 0.005  # s between two changes of a Step without a lock
+MAX_TRANSITION_TIME = 0.005  # s between two changes of a Transition without a lock
 MAX_VALUES = 4  # operands and fields that are shown with a decision
 MAX_WRITERS = 3  # lines that are listed for a field which has never changed
 SKIPS_ITSELF = re.compile(r"\w+ [!=]= _?me")  # the condition in each loop over the peers, which explains nothing
 
 
 @dataclass(eq=False)
-class Step(Generic[CallType]):
+class Transition(Generic[CallType]):
     """The changes that one thread has made in one owner in a critical section, or without a lock and a pause."""
 
     owner: Owner
@@ -59,7 +59,8 @@ def concerns(change: Change, *variables: Variable) -> bool:
 class StateIndex(Generic[CallType]):
     """A recording and the journal of the same run. A position is an index into the recording's changes.
 
-    If the evidence is that of a group, the index has only the changes, decisions and steps of the group's servers.
+    If the evidence is that of a group, the index has only the changes, decisions and transitions of the group's
+    servers.
     """
 
     def __init__(self, recording: Recording, trial: TrialModel[CallType, Any], evidence: Evidence) -> None:
@@ -99,32 +100,36 @@ class StateIndex(Generic[CallType]):
         return dict.fromkeys(change.variable for change in self.recording.changes)
 
     @functools.cached_property
-    def steps(self) -> list[Step[CallType]]:
-        """The steps of all servers, in order, without those that make a server."""
-        steps: list[Step[CallType]] = []
-        last: dict[tuple[Owner, int], Step[CallType]] = {}  # by thread
+    def transitions(self) -> list[Transition[CallType]]:
+        """The transitions of all servers, in order, without those that make a server."""
+        transitions: list[Transition[CallType]] = []
+        last: dict[tuple[Owner, int], Transition[CallType]] = {}  # by thread
         for change in self.in_order:
             if change.owner.part != "server" or change.is_initial:
                 continue
-            step, calls = last.get(key := (change.owner, change.origin.ident)), self.calls_at(change.origin)
-            if step is None or (step.handling, step.answered) != calls or not self._continues(step, change):
-                steps.append(step := Step(change.owner, *calls))
-                last[key] = step
-            step.changes.append(change)
-        return steps
+            transition, calls = last.get(key := (change.owner, change.origin.ident)), self.calls_at(change.origin)
+            if (
+                transition is None
+                or (transition.handling, transition.answered) != calls
+                or not self._continues(transition, change)
+            ):
+                transitions.append(transition := Transition(change.owner, *calls))
+                last[key] = transition
+            transition.changes.append(change)
+        return transitions
 
     @functools.cached_property
-    def step_of(self) -> dict[Change, Step[CallType]]:
-        return {change: step for step in self.steps for change in step.changes}
+    def transition_of(self) -> dict[Change, Transition[CallType]]:
+        return {change: transition for transition in self.transitions for change in transition.changes}
 
-    def _continues(self, step: Step[CallType], change: Change) -> bool:
-        before, section = step.changes[-1], self.recording.sections.get(change)
+    def _continues(self, transition: Transition[CallType], change: Change) -> bool:
+        before, section = transition.changes[-1], self.recording.sections.get(change)
         if section != self.recording.sections.get(before):
             return False
-        return section is not None or change.time - before.time < MAX_STEP
+        return section is not None or change.time - before.time < MAX_TRANSITION_TIME
 
     def calls_at(self, origin: Origin) -> tuple[CallType | None, CallType | None]:
-        """Return a Step's `handling` and `answered`."""
+        """Return a Transition's `handling` and `answered`."""
         events = self._rpc_events[origin.ident]
         before = bisect_right(events, origin.event, key=lambda event: event.number)
         event = events[before - 1] if before else None
@@ -234,7 +239,9 @@ class StateIndex(Generic[CallType]):
     def answer(self, event: j.OfServer, function: str) -> Iterator[Fact]:
         """How a function has answered the harness just before an event: the `return`, and the condition before it."""
         owner, position = self.owner_of(event), self.position_at(event.time)
-        recent = (d for d in self.decisions[owner] if event.time - MAX_STEP <= d.time and d.event < event.number)
+        recent = (
+            d for d in self.decisions[owner] if event.time - MAX_TRANSITION_TIME <= d.time and d.event < event.number
+        )
         last = {decision.line.location: decision for decision in recent}
         for line in self.code.returns(function):
             guards = [(last[at.location], needed) for at, needed in self.code.guards(line) if at.location in last]
@@ -314,7 +321,7 @@ class StateIndex(Generic[CallType]):
         """The decisions that have just let a thread get to its line, or to one of the callers; the last one first."""
         guards = {(at.location, needed) for line in origin.stack for at, needed in self.code.guards(line)}
         decisions = self.decisions[owner]
-        first = bisect_right(decisions, origin.time - MAX_STEP, key=lambda decision: decision.time)
+        first = bisect_right(decisions, origin.time - MAX_TRANSITION_TIME, key=lambda decision: decision.time)
         last = bisect_right(decisions, position, key=lambda decision: decision.changes)
         own = (d for d in reversed(decisions[first:last]) if d.ident == origin.ident and d.time <= origin.time)
         return [decision for decision in own if (decision.line.location, decision.outcome) in guards]
@@ -322,7 +329,9 @@ class StateIndex(Generic[CallType]):
     def decision_in_helper(self, owner: Owner, line: Line, time: float) -> Decision | None:
         """The last decision in the functions that a line has called at a time, if its condition reads fields."""
         helpers, decisions = self.code.helpers(line), self.decisions[owner]
-        first, last = (bisect_right(decisions, t, key=lambda decision: decision.time) for t in (time - MAX_STEP, time))
+        first, last = (
+            bisect_right(decisions, t, key=lambda decision: decision.time) for t in (time - MAX_TRANSITION_TIME, time)
+        )
         found = next((d for d in reversed(decisions[first:last]) if d.line.function in helpers), None)
         return found if found and self.code.variables_read(found.line) else None
 
@@ -346,12 +355,14 @@ class StateIndex(Generic[CallType]):
         """A field's last change up to a time, the decision behind it, and the newest change that went into that."""
         yield self.last_fact(change, until)
         if decision := self.decision_behind(change):
-            handled = self.step_of[change].handling if change in self.step_of else None
+            handled = self.transition_of[change].handling if change in self.transition_of else None
             yield from islice(self.with_inputs(decision, f"got {quote_request(handled)}; " if handled else ""), 2)
 
     def changes_in_handler(self, call: Call) -> list[Change]:
         """The changes of a request's handler, also those that the handler has left to another thread."""
-        own = [change for step in self.steps if step.handling is call for change in step.changes]
+        own = [
+            change for transition in self.transitions if transition.handling is call for change in transition.changes
+        ]
         if own or call.began is None or not (delegates := self._delegates(call)):
             return own
         during = (c for c in self.changes[self.owner_of(call.began)] if _is_during(call, c.origin.event))

@@ -1,4 +1,4 @@
-"""The values that a variable of one owner had in a recording, and the steps that changed them."""
+"""The values that a variable of one owner had in a recording, and the transitions that changed them."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from itertools import groupby
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from labwatch import journal as j
-from labwatch.findings.state_index import StateIndex, Step, concerns
+from labwatch.findings.state_index import StateIndex, Transition, concerns
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Owner, fields_after
 from labwatch.state.values import Object, Value
@@ -18,9 +18,9 @@ T = TypeVar("T")
 
 
 class Edit(NamedTuple, Generic[T]):
-    """The effect of one step on a variable."""
+    """The effect of one transition on a variable."""
 
-    step: Step[Any]
+    transition: Transition[Any]
     changes: Sequence[Change]
     before: T
     after: T
@@ -98,11 +98,11 @@ class Track(Generic[T]):
 
     @functools.cached_property
     def edits(self) -> list[Edit[T]]:
-        """The steps that left another value than they found."""
+        """The transitions that left another value than they found."""
         edits = []
-        for step, of_step in groupby(self.changes, self._state.step_of.__getitem__):
-            changes = list(of_step)
-            edits.append(Edit(step, changes, self.before(changes[0]), self.after(changes[-1])))
+        for transition, of_transition in groupby(self.changes, self._state.transition_of.__getitem__):
+            changes = list(of_transition)
+            edits.append(Edit(transition, changes, self.before(changes[0]), self.after(changes[-1])))
         return [edit for edit in edits if edit.before != edit.after]
 
 

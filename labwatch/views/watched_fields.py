@@ -20,7 +20,7 @@ from labwatch.state.values import ABSENT, Key, Path, Value, parts_of
 
 MAX_SUGGESTIONS = 3
 
-Steps = tuple[str, ...]  # the parts of a dotted name
+NameParts = tuple[str, ...]  # the parts of a dotted name
 
 
 class Watch:
@@ -33,8 +33,8 @@ class Watch:
         wanted = [(name, tuple(name.split("."))) for name in self._unknown]
         for change in recording.changes:
             found: dict[Path, Change] = {}  # two names may match the same change
-            for name, steps in wanted:
-                for part in _parts_named(change, steps):
+            for name, name_parts in wanted:
+                for part in _parts_named(change, name_parts):
                     self._unknown.pop(name, None)
                     found.setdefault(part.path, part)
             self.changes += found.values()
@@ -73,13 +73,13 @@ class Watch:
         return found
 
 
-def _parts_named(change: Change, steps: Steps) -> Iterator[Change]:
+def _parts_named(change: Change, name_parts: NameParts) -> Iterator[Change]:
     """Yield a change that lies in the named field, or else the changes that it causes in that field."""
-    if steps[0] != change.field:
+    if name_parts[0] != change.field:
         return
-    rest: Steps | None = steps
-    for step in change.path:
-        rest = _after(rest, step)
+    rest: NameParts | None = name_parts
+    for key in change.path:
+        rest = _after(rest, key)
     if rest is None:
         return
     if not rest:
@@ -89,35 +89,35 @@ def _parts_named(change: Change, steps: Steps) -> Iterator[Change]:
         yield replace(change, path=path, old=old, new=new, start=None)
 
 
-def _after(steps: Steps | None, step: str | Key) -> Steps | None:
-    """Return the steps of a name that remain after one step of a path, or None if the path leads elsewhere."""
-    if not steps:
-        return steps
-    if isinstance(step, Key):
-        return steps[1:] if step.value == steps[0] else steps
-    return steps[1:] if step == steps[0] else None
+def _after(name_parts: NameParts | None, key: str | Key) -> NameParts | None:
+    """Return the parts of a name that remain after one key of a path, or None if the path leads elsewhere."""
+    if not name_parts:
+        return name_parts
+    if isinstance(key, Key):
+        return name_parts[1:] if key.value == name_parts[0] else name_parts
+    return name_parts[1:] if key == name_parts[0] else None
 
 
 def _differences(
-    path: Path, old: Value, new: Value, steps: Steps, start: int = 0
+    path: Path, old: Value, new: Value, name_parts: NameParts, start: int = 0
 ) -> Iterator[tuple[Path, Value, Value]]:
-    """Yield the places inside two values to which `steps` lead, if the values differ there."""
-    if not steps:
+    """Yield the places inside two values to which `name_parts` lead, if the values differ there."""
+    if not name_parts:
         if old != new:
             yield path, old, new
         return
     before, after = parts_of(old, start), parts_of(new, start)
-    for step in before | after:
-        if (rest := _after(steps, step)) is not None:
-            yield from _differences((*path, step), before.get(step, ABSENT), after.get(step, ABSENT), rest)
+    for key in before | after:
+        if (rest := _after(name_parts, key)) is not None:
+            yield from _differences((*path, key), before.get(key, ABSENT), after.get(key, ABSENT), rest)
 
 
-def _names_in(steps: Steps, value: Value) -> Iterator[Steps]:
+def _names_in(name_parts: NameParts, value: Value) -> Iterator[NameParts]:
     """Yield the name of a value, and those of the attributes inside it. One item stands for all of its container."""
-    yield steps
-    for step, part in parts_of(value[:1] if isinstance(value, tuple) else value).items():
-        yield from _names_in(steps if isinstance(step, Key) else (*steps, step), part)
-        if isinstance(step, Key):
+    yield name_parts
+    for key, part in parts_of(value[:1] if isinstance(value, tuple) else value).items():
+        yield from _names_in(name_parts if isinstance(key, Key) else (*name_parts, key), part)
+        if isinstance(key, Key):
             break
 
 

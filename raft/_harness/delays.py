@@ -88,7 +88,7 @@ class _Held:
 class Delays:
     """The held messages and the slow services of a cluster.
 
-    `note` is called with a line for the trial's log, and perhaps its StepKind. `seed` decides the random delays.
+    `note` is called with a line for the trial's log, and perhaps its LogLineKind. `seed` decides the random delays.
     """
 
     def __init__(self, net: labrpc.Network, routes: Routes, note: Callable[..., None], seed: str = "") -> None:

@@ -12,7 +12,7 @@ import labgob
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.observer import NoObserver
 from labrpc.harness.stacks.leaks import LeakWarning
-from labrpc.harness.trial import BaseTrial, Step, StepKind
+from labrpc.harness.trial import BaseTrial, LogLine, LogLineKind
 from labrun.isolated.protocol import frames as wire
 from labrun.watchers.busy_loops import BusyLoop
 from labsim.race.report import Race
@@ -101,8 +101,8 @@ class Reports:
         except Warning as e:  # -W error
             self.fail(LabFailure(f"{type(e).__name__}: {e}", f"{file}:{frame.line}"))
 
-    def _note(self, event: str, kind: StepKind = "") -> None:
-        self._trial.events.append(Step(self._now() - self._began, event, kind))
+    def _note(self, event: str, kind: LogLineKind = "") -> None:
+        self._trial.events.append(LogLine(self._now() - self._began, event, kind))
 
     # --- may also be called by the scheduler ---
 

@@ -52,7 +52,7 @@ FOLDERS = {
         "model",
         "variables",
         "places narrator",
-        "steps",
+        "invariants",
         "rules diagnoses hunt isolated",
         "tools",
     ],

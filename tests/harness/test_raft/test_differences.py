@@ -1,9 +1,9 @@
-"""Tests of raft._harness.differences and labwatch.views.step_log, which let a failure fit on a screen."""
+"""Tests of raft._harness.differences and labwatch.views.trial_log, which let a failure fit on a screen."""
 
 from __future__ import annotations
 
-from labrpc.harness.trial import Step
-from labwatch.views.step_log import MAX_STEPS, shorten_log
+from labrpc.harness.trial import LogLine
+from labwatch.views.trial_log import MAX_STEPS, shorten_log
 from raft._harness.differences import around_difference, around_index, describe_commands
 
 
@@ -23,8 +23,8 @@ def test_texts_are_shown_around_their_first_difference() -> None:
     assert around_difference("ab", "ac") == ("ab", "ac")
 
 
-def log(*steps: tuple) -> list[Step]:
-    return [Step(*step) for step in steps]
+def log(*steps: tuple) -> list[LogLine]:
+    return [LogLine(*step) for step in steps]
 
 
 def test_short_log_loses_only_the_setup_and_the_failure() -> None:

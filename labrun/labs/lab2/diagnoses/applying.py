@@ -9,11 +9,10 @@ from dataclasses import replace
 
 from labrpc.harness.wording import joined, short_repr, time_of
 from labrun.labs.lab2.diagnoses.common import (
-    REACTION_TIME,
     are_equal,
 )
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
-from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
+from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall, RaftServer
 from labwatch import journal as j
 from labwatch.findings.finding import WRONG_STEP, Finding, detects
 

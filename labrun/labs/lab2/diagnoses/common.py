@@ -12,7 +12,6 @@ from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.source import Line
 
-REACTION_TIME = 0.3  # s that a server may need to act on a message
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election
 
 

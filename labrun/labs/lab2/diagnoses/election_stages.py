@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labrpc.harness.wording import counted, named_servers, time_of
-from labrun.labs.lab2.diagnoses.common import REACTION_TIME, answered_at, never_accepting, unsent
+from labrun.labs.lab2.diagnoses.common import answered_at, never_accepting, unsent
 from labrun.labs.lab2.diagnoses.last_phase import LAST_PHASE, LastPhase
 from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
-from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labwatch import journal as j
 from labwatch.detectors.waits import with_waiting_thread
 from labwatch.findings.finding import STAGE, Finding, detects

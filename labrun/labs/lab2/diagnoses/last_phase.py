@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import functools
 
-from labrun.labs.lab2.diagnoses.common import REACTION_TIME
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
-from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labwatch import journal as j
 from labwatch.state.recording import Owner
 

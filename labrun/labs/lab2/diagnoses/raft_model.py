@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from typing import cast
 
 from labrun.labs.lab2.apply_messages import puts_in
+from labrun.labs.lab2.invariants.confirmation import Reading
 from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.places import Places
-from labrun.labs.lab2.steps.confirmation import Reading
 from labrun.labs.lab2.variables import Name, Variables, find_variables
 from labrun.labs.lab2.variables.behaviour import observe
 from labwatch import journal as j

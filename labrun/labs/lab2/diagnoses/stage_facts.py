@@ -8,9 +8,8 @@ from itertools import islice
 from typing import Concatenate, ParamSpec
 
 from labrun.labs.lab2.apply_messages import puts_in
-from labrun.labs.lab2.diagnoses.common import REACTION_TIME
 from labrun.labs.lab2.diagnoses.last_phase import LAST_PHASE, LastPhase
-from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
 from labwatch.findings.builders import message_built, request_built
@@ -19,7 +18,7 @@ from labwatch.findings.state_index import StateIndex, concerns, is_constant, quo
 from labwatch.state.recording import Owner
 from labwatch.state.values import Key, value_text
 
-INSTANT = 0.001  # s by which a period ends before a step, so that it leaves out all changes of that step
+INSTANT = 0.001  # s by which a period ends before a transition, so that it leaves out all changes of that transition
 ROUND_TIME = 0.01  # s after a heartbeat's arrival in which the leader may still send to its other peers
 
 P = ParamSpec("P")
@@ -118,14 +117,14 @@ class StageFacts:
         others = {line.function for line in state.code.writers(term)} if term else set()
         others -= {line.function for line in self._trial.places.after_call("vote")[:1]}
         yield from islice(state.unchanged(winner, self._variables["role"], since, until, self._handlers | others), 3)
-        steps = [step for step in state.steps if step.answered in requests]
-        if not steps:
+        transitions = [transition for transition in state.transitions if transition.answered in requests]
+        if not transitions:
             return
-        count = steps[-1].changes[0]
+        count = transitions[-1].changes[0]
         own = (decision for decision in state.decisions[winner] if decision.ident == count.origin.ident)
         if test := next((decision for decision in own if decision.changes > state.position[count]), None):
             yield state.decided(test)
-        yield from state.facts(steps[-1].changes)
+        yield from state.facts(transitions[-1].changes)
 
     def _last_activity(self, owner: Owner) -> float:
         decisions = self._state.decisions[owner]
@@ -173,9 +172,9 @@ class StageFacts:
         log = self._variables["log"]
         peer = follower.server - self._trial.numbers.start  # within its group
         moves = []  # of the follower's nextIndex
-        for step in state.steps:
-            if step.owner == leader and step.changes[0].time <= state.end:
-                moves += [change for change in step.of(next_index) if _may_concern(change.path, peer)]
+        for transition in state.transitions:
+            if transition.owner == leader and transition.changes[0].time <= state.end:
+                moves += [change for change in transition.of(next_index) if _may_concern(change.path, peer)]
 
         if moves:
             yield state.fact(moves[-1])
@@ -259,4 +258,4 @@ def _should_change_log(call: RaftCall) -> bool:
 
 
 def _may_concern(path: tuple[object, ...], peer: int) -> bool:
-    return Key(peer) in path or not any(isinstance(step, Key) for step in path)
+    return Key(peer) in path or not any(isinstance(transition, Key) for transition in path)

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 from labrpc.harness.stacks.source_files import name_of
 from labrpc.harness.wording import joined, time_of
-from labrun.labs.lab2.diagnoses.common import REACTION_TIME, by_link
+from labrun.labs.lab2.diagnoses.common import by_link
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
-from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labwatch.detectors.locks import SLOW_HANDLER, line_of, slow_requests
 from labwatch.detectors.waits import LONG, has_stalled, lasts, wait_fact

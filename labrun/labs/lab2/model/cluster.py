@@ -18,6 +18,10 @@ from labrun.labs.lab2.model.message_fields import METHODS, Message, Method, Voca
 from labwatch import journal as j
 from labwatch.trial_model import Call, Server, TrialModel
 
+# The seconds in which a server must act on a message, such as a newer term or an acknowledgement. The value is a guess.
+# Rules depend on it, so a change alters points.
+REACTION_TIME = 0.3
+
 NO_MESSAGE = Message()
 PAPER_KINDS = frozenset(METHODS.values())  # the kinds of messages in the paper
 

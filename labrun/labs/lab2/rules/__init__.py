@@ -51,10 +51,9 @@ Each message ends with the rule's place in the paper. "Figure 2, RequestVote, ru
 receiver of RequestVote.
 """
 
-from labrun.labs.lab2.model.cluster import PAPER_KINDS
+from labrun.labs.lab2.model.cluster import PAPER_KINDS, REACTION_TIME
 from labrun.labs.lab2.model.message_fields import UNUSED_FIELDS
 from labrun.labs.lab2.rules.monitor import Monitor
-from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labrun.labs.lab2.rules.table import RULES
 from labrun.labs.lab2.rules.traffic import MAX_HEARTBEATS
 from labwatch.findings.finding import Broken

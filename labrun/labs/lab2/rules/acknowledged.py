@@ -11,11 +11,10 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import ClusterModel, RaftCall
+from labrun.labs.lab2.model.cluster import REACTION_TIME, ClusterModel, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
 from labrun.labs.lab2.rules.logs import Logs
-from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j
 
 RULE = "loses acknowledged entries"

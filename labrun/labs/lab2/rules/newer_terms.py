@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from labrun.labs.lab2.model.cluster import REACTION_TIME
 from labwatch import journal as j
 
-REACTION_TIME = 0.3  # s in which a leader must react to a newer term or an acknowledgement
 MAX_ROUND = 0.02  # s, the longest time between the first and the last Call of one round
 MAX_CALL_GAP = 0.005  # s from the end of a Call to the start of the next one in a loop or a busy thread pool
 MAX_REPLY_TIME = 0.1  # s after the request. Some Rafts ignore later replies.

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import defaultdict
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import ClusterModel, RaftCall
+from labrun.labs.lab2.model.cluster import REACTION_TIME, ClusterModel, RaftCall
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
-from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME, REACTION_TIME, NewerTerm, NewerTerms
+from labrun.labs.lab2.rules.newer_terms import MAX_REPLY_TIME, NewerTerm, NewerTerms
 from labwatch import journal as j
 from labwatch.findings.finding import STRICT
 

@@ -6,10 +6,9 @@ from collections import defaultdict, deque
 from typing import Any
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import Leader
+from labrun.labs.lab2.model.cluster import REACTION_TIME, Leader
 from labrun.labs.lab2.model.message_fields import Message
 from labrun.labs.lab2.rules.findings import Findings
-from labrun.labs.lab2.rules.newer_terms import REACTION_TIME
 from labwatch import journal as j
 
 MAX_HEARTBEATS = 14  # to one peer in a second. The lab allows about ten.

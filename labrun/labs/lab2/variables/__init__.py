@@ -15,7 +15,8 @@ stands for two variables; the order of USUAL_NAMES decides which variable choose
 
 Invariant: the result of `find_variables` only explains a failure, and never causes one. A wrong guess makes facts,
 diagnoses and the picture less helpful. The invariants of --inspect choose their fields by stricter means
-(labrun.labs.lab2.steps.confirmation). They do share `names` and `log_layout`, so a change there can change a finding.
+(labrun.labs.lab2.invariants.confirmation). They do share `names` and `log_layout`, so a change there can change a
+finding.
 
 Limits: a variable whose field has an unusual name stays unknown unless the source or a recorded change shows it. The
 candidate's votes are known only by their name.

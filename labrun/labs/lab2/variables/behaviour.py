@@ -13,7 +13,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.variables import Behaviour, Name
 from labrun.labs.lab2.variables.log_layout import find_log
-from labwatch.findings.state_index import StateIndex, Step, is_opaque
+from labwatch.findings.state_index import StateIndex, Transition, is_opaque
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change
 from labwatch.state.values import PRESENT, Key, Object, Opaque
@@ -22,29 +22,31 @@ from labwatch.state.values import PRESENT, Key, Object, Opaque
 def observe(state: StateIndex[RaftCall], history: History) -> Behaviour:
     scores: dict[Name, Counter[Variable]] = defaultdict(Counter)
     putting = {(put.origin.ident, put.index) for put in puts_in(state.recording)}
-    for step in state.steps:
-        for change in step.changes:
-            for name, fits in _evidence(step, change, history):
+    for transition in state.transitions:
+        for change in transition.changes:
+            for name, fits in _evidence(transition, change, history):
                 scores[name][change.variable] += 1 if fits else -1
             if type(change.new) is int and len(change.path) == len(change.variable):
                 scores["applied"][change.variable] += 1 if (change.origin.ident, change.new) in putting else -1
     if log := find_log(state.in_order, history.accepted, min(state.events, default=0)):
-        scores["log"] = Counter([tuple(step for step in log.path if isinstance(step, str))])  # its entries have terms
+        scores["log"] = Counter(
+            [tuple(transition for transition in log.path if isinstance(transition, str))]
+        )  # its entries have terms
 
     recorded = (change.variable for change in state.in_order if change.owner.part == "server")
     return Behaviour(list(dict.fromkeys(recorded)), scores)
 
 
-def _evidence(step: Step[RaftCall], change: Change, history: History) -> Iterator[tuple[Name, bool]]:
+def _evidence(transition: Transition[RaftCall], change: Change, history: History) -> Iterator[tuple[Name, bool]]:
     """Yield the variables that a change says something about, each with whether it fits."""
-    request = step.handling
-    answered = step.answered
+    request = transition.handling
+    answered = transition.answered
     new = change.new
 
     grows = change.start is not None and len(new) > len(change.old)
     if grows or isinstance(new, Object):
         receives_entries = request and request.entries
-        if step.is_in("Start") or receives_entries:
+        if transition.is_in("Start") or receives_entries:
             yield "log", True
 
     is_label = isinstance(new, str | Opaque | Object) and not is_opaque(new) and new is not PRESENT
@@ -56,19 +58,21 @@ def _evidence(step: Step[RaftCall], change: Change, history: History) -> Iterato
         yield "timer", True
 
     if type(new) is int:
-        yield from _evidence_of_number(step, change, history)
+        yield from _evidence_of_number(transition, change, history)
 
 
-def _evidence_of_number(step: Step[RaftCall], change: Change, history: History) -> Iterator[tuple[Name, bool]]:
+def _evidence_of_number(
+    transition: Transition[RaftCall], change: Change, history: History
+) -> Iterator[tuple[Name, bool]]:
     """Compare a field's new integer with the value that each of the paper's variables would get in this step."""
-    request = step.handling
-    answered = step.answered
+    request = transition.handling
+    answered = transition.answered
     new = change.new
     first = history.numbers.start  # the number of the group's first server
 
-    if step.is_in("Snapshot"):
+    if transition.is_in("Snapshot"):
         yield "base", type(change.old) is int and new > change.old
-    is_election_term = (step.owner.server, step.owner.incarnation, new) in history.elections
+    is_election_term = (transition.owner.server, transition.owner.incarnation, new) in history.elections
     if is_election_term and not request and change.old == new - 1:
         yield "term", True
     if request:

@@ -15,7 +15,7 @@ from labrpc.harness.wording import counted
 from labrun.labs.lab2.apply_messages import Put, receipts_in
 from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch.findings.finding import Finding
-from labwatch.findings.state_index import MAX_STEP, StateIndex
+from labwatch.findings.state_index import MAX_TRANSITION_TIME, StateIndex
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Owner, fields_after
 from labwatch.state.values import Key, Object, Path, Value, parts_of, path_text, value_text, values_at
@@ -126,7 +126,7 @@ def _is_empty(value: Value) -> bool:
 def _describe_loss(
     service: ServiceIndex, state: StateIndex[Any], restored: _Checkpoint, variable: Variable, loss: str
 ) -> Finding:
-    changes = state.between(restored.owner, [variable], restored.time, restored.time + MAX_STEP)
+    changes = state.between(restored.owner, [variable], restored.time, restored.time + MAX_TRANSITION_TIME)
     assignments = [change for change in changes if len(change.path) <= len(variable)]
     return Finding(
         f"server {restored.owner.server} {restored.restored} the snapshot of index {restored.log_index} at "

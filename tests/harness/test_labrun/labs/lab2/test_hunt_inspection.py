@@ -120,6 +120,6 @@ def test_commit_is_not_judged_by_replies_that_the_lab_cannot_read(tmp_path):
 
 
 def test_scenario_whose_inspection_breaks_does_not_look_clean(monkeypatch, tmp_path):
-    monkeypatch.setattr("labrun.labs.lab2.steps.INVARIANTS", [lambda server: 1 / 0])
+    monkeypatch.setattr("labrun.labs.lab2.invariants.INVARIANTS", [lambda server: 1 / 0])
     (found,) = symptoms(write_raft(tmp_path, REFERENCE), "2B", patterns.minority, seeds=1)
     assert found.startswith("not checked: the servers' steps, because of an internal error")

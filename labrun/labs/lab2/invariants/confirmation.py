@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from labrpc.harness.wording import joined
+from labrun.labs.lab2.invariants import agreement
+from labrun.labs.lab2.invariants.agreement import Comparison, Tracks, agrees
+from labrun.labs.lab2.invariants.instances import Instance
+from labrun.labs.lab2.invariants.log_indices import log_tracks
+from labrun.labs.lab2.invariants.named_fields import RecordedFields
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.model.message_fields import AS_IN_THE_PAPER, Numbering
-from labrun.labs.lab2.steps import agreement
-from labrun.labs.lab2.steps.agreement import Comparison, Tracks, agrees
-from labrun.labs.lab2.steps.instances import Instance
-from labrun.labs.lab2.steps.log_indices import log_tracks
-from labrun.labs.lab2.steps.named_fields import RecordedFields
 from labrun.labs.lab2.variables import Variables
 from labrun.labs.lab2.variables.names import BEST_NAMES, USUAL_NAMES, Name, as_written, has_best_name
 from labwatch.findings.state_index import StateIndex

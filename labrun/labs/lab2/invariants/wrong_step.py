@@ -1,4 +1,4 @@
-"""Make the finding of a step that breaks an invariant."""
+"""Make the finding of a transition that breaks an invariant."""
 
 from __future__ import annotations
 
@@ -28,13 +28,14 @@ def wrong_step(
 ) -> Finding:
     """Return the finding of a wrong change, or of the lack of a change.
 
-    `event` is the last one before the step, or the one that shows that the step was wrong. The finding blames the line
-    of `change`, or else that of `decision`, or else `line`. `context` is worth showing with the step.
+    `event` is the last one before the transition, or the one that shows that the transition was wrong. The finding
+    blames the line of `change`, or else that of `decision`, or else `line`. `context` is worth showing with the
+    transition.
     """
     stack = change.origin.stack if change else ()
     stack = stack or tuple(filter(None, [decision.line if decision else line]))
     server = j.name_of(event.server) if isinstance(event, j.OfServer) else None
-    step = change or decision or Fact(event.time, server, kind, stack)
+    transition = change or decision or Fact(event.time, server, kind, stack)
     named = [each for each in stack if not each.function.startswith("<")] or stack  # such as <listcomp>
     return Finding(
         observation,
@@ -44,10 +45,10 @@ def wrong_step(
         certainty=certainty,
         has_effect=has_effect,
         events=[event],
-        servers=[step.owner.server] if isinstance(step, Change | Decision) else (),
-        times=[step.time],
+        servers=[transition.owner.server] if isinstance(transition, Change | Decision) else (),
+        times=[transition.time],
         blamed=named[0] if named else None,
         lines=lines,
         places=[*named[:2], *places],
-        recorded=[step, *(each for each in context if each and each is not step)],
+        recorded=[transition, *(each for each in context if each and each is not transition)],
     )

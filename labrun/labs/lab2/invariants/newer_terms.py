@@ -5,17 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Exchange, Instance
+from labrun.labs.lab2.invariants.wrong_step import wrong_step
+from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
-from labrun.labs.lab2.steps.instances import SETTLING_TIME, Exchange, Instance
-from labrun.labs.lab2.steps.wrong_step import wrong_step
 from labwatch import journal as j
 from labwatch.findings.finding import STRICT, Finding
 from labwatch.state.recording import Change, Decision
 
 LEADS_ON = "leads on in a newer term"
 
-REACTION_TIME = 0.3  # s after which a server that has not adopted a term has ignored it for good
 MIN_LEASE = 1.5  # s for which any server may ignore candidates, however short its election timeout is
 
 
@@ -30,13 +29,13 @@ def leader_steps_down(server: Instance) -> Iterator[Finding]:
         if adopted is None or has_asked or not _has_learned(server, term, adopted):
             continue
         said = f"{server} learned of term {term} at {adopted.time:.3f} s, and at {time_of(sent)} acted as its leader"
-        step = server.state.step_of[adopted]
+        transition = server.state.transition_of[adopted]
         office = server.role.last_change(sent)
         if server.roles and office and office.time > adopted.time and office.new == server.roles.leader:
             said += f", after it had become leader at {office.time:.3f} s"
             question = "does it check its term and its role in the critical section in which it becomes leader?"
             yield wrong_step(LEADS_ON, said, question, event=sent, change=office, context=[adopted])
-        elif server.roles and server.role.after(step.changes[-1]) != server.role.before(step.changes[0]):
+        elif server.roles and server.role.after(transition.changes[-1]) != server.role.before(transition.changes[0]):
             question = "does it check its role before each request, under the lock?"
             context = [adopted, server.role.last_change(sent)]
             yield wrong_step(LEADS_ON, said, question, event=sent, line=server.line_of(sent), context=context)
@@ -144,13 +143,17 @@ def _is_current(server: Instance, call: RaftCall, arrival: j.Delivered) -> bool:
 
 def _reaction_to(server: Instance, call: RaftCall) -> Change | None:
     """The change with which the sender of a request has given up its role, or gone back in the log."""
-    for step in server.steps:
-        if step.answered is call and call.delivered and step.changes[0].time < call.delivered.time + SETTLING_TIME / 2:
-            for change in step.of(server.variables["next"]):
+    for transition in server.transitions:
+        if (
+            transition.answered is call
+            and call.delivered
+            and transition.changes[0].time < call.delivered.time + SETTLING_TIME / 2
+        ):
+            for change in transition.of(server.variables["next"]):
                 if type(change.old) is int and type(change.new) is int and change.new < change.old:
                     return change
             for edit in server.role.edits:
-                if edit.step is step and server.roles and edit.after not in server.roles:
+                if edit.transition is transition and server.roles and edit.after not in server.roles:
                     return edit.change
     return None
 

@@ -6,9 +6,9 @@ import math
 from collections.abc import Iterator
 
 from labrpc.harness.wording import time_of
+from labrun.labs.lab2.invariants.instances import Instance
+from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labrun.labs.lab2.model.cluster import RaftCall
-from labrun.labs.lab2.steps.instances import Instance
-from labrun.labs.lab2.steps.wrong_step import wrong_step
 from labwatch import journal as j
 from labwatch.findings.finding import Finding
 from labwatch.findings.track import Edit, by_key
@@ -27,7 +27,7 @@ def match_is_acknowledged(server: Instance) -> Iterator[Finding]:
         if peer != server.me and server.term.at(sent) == term and term in server.campaigns:
             yield from _check_start(server, peer, term, sent)
     for edit in server.match.edits:
-        last, event = edit.step.changes[-1], server.event_before(edit.change)
+        last, event = edit.transition.changes[-1], server.event_before(edit.change)
         term = server.term.after(last)
         if term not in server.campaigns or (server.roles and server.role.after(last) != server.roles.leader):
             continue
@@ -70,7 +70,7 @@ def _has_reset(server: Instance) -> bool:
     usual_changes = [server.match.made]
     for instance in server.others:
         for update in instance.match.changes:
-            call = state.step_of[update].answered
+            call = state.transition_of[update].answered
             if call and call.kind != "vote":  # a vote may make a leader, which then resets matchIndex
                 usual_changes.append(update)
 
@@ -83,13 +83,15 @@ def _has_reset(server: Instance) -> bool:
 
 
 def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> Iterator[Finding]:
-    index = by_key(edit.after)[peer]  # without a lock, a step may begin in an earlier term, so its last change counts
+    index = by_key(edit.after)[
+        peer
+    ]  # without a lock, a transition may begin in an earlier term, so its last change counts
     change = next(c for c in reversed(edit.changes) if by_key(server.match.before(c)).get(peer) != index)
     event = server.event_before(change)
     known = may_know_of(server, peer, term, event)
     if type(index) is not int or index <= known:
         return
-    call, is_committed = edit.step.answered, index <= _committed(server, event)
+    call, is_committed = edit.transition.answered, index <= _committed(server, event)
     question = "is it computed from the request, after a success?"
     if call and call.term < term:
         question = f"the reply belongs to a request of term {call.term}; are such replies dropped?"

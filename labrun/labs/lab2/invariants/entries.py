@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labrpc.harness.wording import counted
+from labrun.labs.lab2.invariants.instances import Instance, Log
+from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labrun.labs.lab2.model.cluster import RaftCall
-from labrun.labs.lab2.steps.instances import Instance, Log
-from labrun.labs.lab2.steps.wrong_step import wrong_step
 from labwatch.findings.finding import Finding
 from labwatch.findings.track import Edit
 from labwatch.state.recording import Change
@@ -30,9 +30,9 @@ def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> 
     """The log has become longer than any request or command explains."""
     if new.last <= old.last or len(new.items) <= 1:  # a snapshot may end after the log
         return None
-    requests = [call for call in server.requests_in(edit.step) if call.kind == "append"]
+    requests = [call for call in server.requests_in(edit.transition) if call.kind == "append"]
     change, event = _removal(edit), server.event_before(edit.changes[0])
-    if edit.step.handling and requests and requests[0].previous is not None and new.last > requests[0].last:
+    if edit.transition.handling and requests and requests[0].previous is not None and new.last > requests[0].last:
         if _may_have_kept_a_request(server, edit.change, new):
             return None
         return wrong_step(
@@ -43,7 +43,7 @@ def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> 
             event=event,
             change=edit.change,
         )
-    may_get_entries = requests or any(call.is_unreadable for call in server.requests_in(edit.step))
+    may_get_entries = requests or any(call.is_unreadable for call in server.requests_in(edit.transition))
     has_same_end = old.items and new.items[-1] == old.items[-1]
     if new.first > old.first and has_same_end and not may_get_entries and not any(map(_adds, edit.changes)):
         return wrong_step(
@@ -95,7 +95,7 @@ def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Findi
 
 def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
     """Figure 13, rules 6 and 7: the entries after a snapshot stay only if the log has the snapshot's last entry."""
-    for call in server.requests_in(edit.step) if new.first > old.first else ():
+    for call in server.requests_in(edit.transition) if new.first > old.first else ():
         index, term = call.args.lastincludedindex, call.args.lastincludedterm
         if not (index and term and old.first < index <= old.last and index <= new.first <= index + 1):
             continue
@@ -141,12 +141,12 @@ def leader_with_log(server: Instance, own: int, change: Change) -> tuple[Instanc
     if len(leaders) != 1:
         return None, None
     leader = leaders[0]
-    ends = (edit.step.changes[0] for edit in leader.term.edits if edit.after > newest)
+    ends = (edit.transition.changes[0] for edit in leader.term.edits if edit.after > newest)
     return leader, leader.log.before(min(change, next(ends, change), key=server.state.position.__getitem__))
 
 
 def _removal(edit: Edit[Log | None]) -> Change:
-    """The change of a step that cuts the end of the list, or else takes items out of it, or else the first one."""
+    """A transition's change that cuts the end of the list, or else takes items out of it, or else its first one."""
     removals = [change for change in edit.changes if change.start is not None and change.old]
     at_end = [change for change in removals if change.start == change.length - len(change.new)]
     return (at_end or removals or edit.changes)[0]

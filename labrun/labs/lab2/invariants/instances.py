@@ -15,7 +15,7 @@ from labrun.labs.lab2.model.message_fields import AS_IN_THE_PAPER
 from labrun.labs.lab2.places import Places
 from labrun.labs.lab2.variables import Variables
 from labwatch import journal as j
-from labwatch.findings.state_index import MAX_STEP, StateIndex, Step
+from labwatch.findings.state_index import MAX_TRANSITION_TIME, StateIndex, Transition
 from labwatch.findings.track import Track
 from labwatch.source import Line
 from labwatch.state.recording import Change, Owner
@@ -23,7 +23,7 @@ from labwatch.state.values import Key, Value, parts_of
 
 T = TypeVar("T")
 
-SETTLING_TIME = 0.05  # s in which another critical section or thread may complete a step, for example by saving
+SETTLING_TIME = 0.05  # s in which another critical section or thread may complete a transition, for example by saving
 
 
 class Exchange(NamedTuple):
@@ -127,8 +127,8 @@ class Instance:
         return Places(self.state.source.pieces[0], self.variables, self.history)
 
     @functools.cached_property
-    def steps(self) -> list[Step[RaftCall]]:
-        return [step for step in self.state.steps if step.owner == self.owner]
+    def transitions(self) -> list[Transition[RaftCall]]:
+        return [transition for transition in self.state.transitions if transition.owner == self.owner]
 
     @functools.cached_property
     def sent_to(self) -> dict[tuple[int, int], list[RaftCall]]:
@@ -169,11 +169,11 @@ class Instance:
         before = self.owner._replace(incarnation=self.owner.incarnation - 1)
         return next((other for other in self.others if other.owner == before), None)
 
-    def requests_in(self, step: Step[RaftCall]) -> list[RaftCall]:
-        """The requests that a step may have worked on. A handler may pass its request to another thread."""
-        if step.handling:
-            return [step.handling]
-        first, last = step.changes[0].origin.event, step.changes[-1].origin.event
+    def requests_in(self, transition: Transition[RaftCall]) -> list[RaftCall]:
+        """The requests that a transition may have worked on. A handler may pass its request to another thread."""
+        if transition.handling:
+            return [transition.handling]
+        first, last = transition.changes[0].origin.event, transition.changes[-1].origin.event
         start = bisect_left(self.handled, first + 1, key=lambda exchange: exchange.ended.number)
         return [call for call, began, _ in self.handled[start:] if began.number <= last]
 
@@ -190,15 +190,17 @@ class Instance:
         saves = (saved.number for saved in self.saves if saved.number > change.origin.event)
         next_save, value = next(saves, math.inf), track.after(change)
         for later in track.changes[bisect_right(track.changes, position[change], key=position.__getitem__) :]:
-            is_at_once = later.time < change.time + MAX_STEP and later.origin.event < next_save
+            is_at_once = later.time < change.time + MAX_TRANSITION_TIME and later.origin.event < next_save
             if later.origin.ident != change.origin.ident or not is_at_once:
                 break
             value = track.after(later)
         return value
 
     def terms_at(self, change: Change) -> list[int]:
-        """The terms to which a change may belong, because a step may adopt a term in its last statement."""
-        return sorted({self.term.before(change), self.completed(self.term, self.state.step_of[change].changes[-1])})
+        """The terms to which a change may belong, because a transition may adopt a term in its last statement."""
+        return sorted(
+            {self.term.before(change), self.completed(self.term, self.state.transition_of[change].changes[-1])}
+        )
 
     def event_before(self, change: Change) -> j.Event:
         return self.state.events[change.origin.event]

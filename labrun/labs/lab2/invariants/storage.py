@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Log
-from labrun.labs.lab2.steps.match_index import acknowledged_by
-from labrun.labs.lab2.steps.wrong_step import wrong_step
+from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance, Log
+from labrun.labs.lab2.invariants.match_index import acknowledged_by
+from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labwatch import journal as j
 from labwatch.findings.finding import Certainty, Finding
-from labwatch.findings.state_index import MAX_STEP
+from labwatch.findings.state_index import MAX_TRANSITION_TIME
 from labwatch.findings.track import Track
 from labwatch.state.recording import Change
 
@@ -95,7 +95,7 @@ def term_is_saved(server: Instance) -> Iterator[Finding]:
         call, _, ended = exchange
         change = _unsaved_term(server, call.term, ended)
         relies = exchange.is_accepted and (call.asks_for_vote or bool(call.entries))
-        if change and (relies or server.state.step_of[change].handling is call):
+        if change and (relies or server.state.transition_of[change].handling is call):
             act = f"answered {call.sent.method_name} in term {call.term}"
             yield _unsaved("term not saved", server, act, ended, change, "proved" if relies else "warning")
 
@@ -136,7 +136,7 @@ def _saves_after(server: Instance, event: j.Event, seconds: float) -> bool:
 
 
 def _adding(server: Instance, index: int, log: Log, event: j.Event) -> Change | None:
-    """The last change before an event that gave the log an entry. Within a step, the indices may be in disorder."""
+    """The last change before an event that gave the log an entry. Indices may be in disorder within a transition."""
     for edit in reversed(server.log.edits):
         if edit.before and edit.before.has(index, log):
             continue
@@ -169,7 +169,7 @@ def _follows_a_save(server: Instance, change: Change) -> bool:
     if saved is None:
         return False
     is_own = server.state.recording.origins[saved.number].ident == change.origin.ident
-    return is_own and change.time <= saved.time + MAX_STEP
+    return is_own and change.time <= saved.time + MAX_TRANSITION_TIME
 
 
 def _event_after(change: Change) -> j.Event:

@@ -10,8 +10,8 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
+from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance, Log
 from labrun.labs.lab2.model.cluster import RaftCall
-from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Log
 from labrun.labs.lab2.variables.log_layout import find_log
 from labrun.labs.lab2.variables.names import is_name_of_index
 from labwatch.findings.state_index import concerns
@@ -46,7 +46,7 @@ class Growth(NamedTuple):
 
     instance: Instance
     call: RaftCall
-    change: Change  # the last one of the step
+    change: Change  # the last one of the transition
     log: Value  # afterwards
 
 
@@ -105,10 +105,10 @@ def _items(log: Value) -> Sequence[Value] | None:
 def _growths(instance: Instance, log: Track[Any]) -> list[Growth]:
     found = {}
     for edit in log.edits:
-        calls = [call for call in instance.requests_in(edit.step) if call.entries]
+        calls = [call for call in instance.requests_in(edit.transition) if call.entries]
         grows = len(_items(edit.after) or ()) > len(_items(edit.before) or ())
         if grows and len(calls) == 1 and calls[0].reply.success and calls[0].previous is not None:
-            found[calls[0]] = Growth(instance, calls[0], edit.step.changes[-1], edit.after)
+            found[calls[0]] = Growth(instance, calls[0], edit.transition.changes[-1], edit.after)
     return list(found.values())
 
 
@@ -127,7 +127,7 @@ def _passes_entries_on(instance: Instance, log: Track[Any]) -> bool:
     for edit in log.edits:
         old, new = _items(edit.before) or (), _items(edit.after) or ()
         is_suffix = 0 < len(new) < len(old) and old[-len(new) :] == new
-        if is_suffix and edit.change.time < until and not instance.requests_in(edit.step):
+        if is_suffix and edit.change.time < until and not instance.requests_in(edit.transition):
             return True
     return False
 
@@ -166,10 +166,10 @@ def _numbering_of_trimmed_logs(
 
 
 def _moves(numbering: Numbering, instance: Instance, log: Track[Any]) -> int:
-    """Count the steps after which a log still has its last entry, but at another index."""
+    """Count the transitions after which a log still has its last entry, but at another index."""
     offset, count = Track[Any](instance.state, instance.owner, [numbering.offset]), 0
-    for step in {edit.step for edit in (*log.edits, *offset.edits)}:
-        first, last = step.changes[0], step.changes[-1]
+    for transition in {edit.transition for edit in (*log.edits, *offset.edits)}:
+        first, last = transition.changes[0], transition.changes[-1]
         before, after = log.before(first), log.after(last)
         old, new = _items(before) or (), _items(after) or ()
         growth = (numbering.last(after, offset.after(last)) or 0) - (numbering.last(before, offset.before(first)) or 0)
@@ -182,9 +182,10 @@ def _keeps_end(numbering: Numbering, instance: Instance, log: Track[Any]) -> boo
     """Whether the last index stays the same whenever a server trims its log for its own snapshot."""
     offset = Track[Any](instance.state, instance.owner, [numbering.offset])
     return all(
-        numbering.last(before, offset.before(step.changes[0])) == numbering.last(after, offset.after(step.changes[-1]))
-        for step, _, before, after in log.edits
-        if len(_items(after) or ()) < len(_items(before) or ()) and not instance.requests_in(step)
+        numbering.last(before, offset.before(transition.changes[0]))
+        == numbering.last(after, offset.after(transition.changes[-1]))
+        for transition, _, before, after in log.edits
+        if len(_items(after) or ()) < len(_items(before) or ()) and not instance.requests_in(transition)
     )
 
 

@@ -6,8 +6,8 @@ import itertools
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
-from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Roles
-from labrun.labs.lab2.steps.match_index import acknowledged_in
+from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance, Roles
+from labrun.labs.lab2.invariants.match_index import acknowledged_in
 from labwatch.findings.track import Track, by_key
 from labwatch.state.values import Value
 

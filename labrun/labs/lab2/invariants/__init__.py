@@ -1,4 +1,6 @@
-"""The invariants of Figure 2, checked on the recorded fields of the Rafts. A step is a critical section.
+"""The invariants of Figure 2, checked on the recorded fields of the Rafts.
+
+A *transition* has the changes of one critical section. The manual calls one that breaks an invariant a *wrong step*.
 
     confirmation       trusts a field if it has a usual name (`named_fields`), and if the messages agree with it
                        (`agreement`, `log_indices`)
@@ -6,17 +8,26 @@
     the other modules  an invariant is a function that yields the wrong steps of one Instance
 
 An invariant is silent if it needs a field that is not confirmed. It must never accuse a correct Raft, so it judges
-the state that a step leaves behind or that a message relies on, and no state in between. If the messages allow several
-fields to be the term, the vote or the log, a step must be wrong for each of them.
+the state that a transition leaves behind or that a message relies on, and no state in between. If the messages allow
+several fields to be the term, the vote or the log, a transition must be wrong for each of them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from labrun.labs.lab2.steps import commit_index, entries, match_index, newer_terms, next_index, restarts, storage, terms
-from labrun.labs.lab2.steps.confirmation import Reading
-from labrun.labs.lab2.steps.instances import Instance
+from labrun.labs.lab2.invariants import (
+    commit_index,
+    entries,
+    match_index,
+    newer_terms,
+    next_index,
+    restarts,
+    storage,
+    terms,
+)
+from labrun.labs.lab2.invariants.confirmation import Reading
+from labrun.labs.lab2.invariants.instances import Instance
 from labwatch.findings.finding import Finding
 from labwatch.state.recording import Change
 
@@ -37,7 +48,7 @@ INVARIANTS: list[Invariant] = [
     entries.index_keeps_its_entry,
     commit_index.commit_has_a_reason,
 ]
-"""If one step breaks several invariants, the first of them describes it."""
+"""If one transition breaks several invariants, the first of them describes it."""
 
 OF_SAVED_STATE: list[Invariant] = [
     storage.vote_is_saved,
@@ -69,6 +80,6 @@ def _check(invariants: list[Invariant], reading: Reading) -> list[Finding]:
             change = wrong.recorded[0] if isinstance(wrong.recorded[0], Change) else None
             if change and change.time > state.end:
                 continue  # the servers run on after a failure in the background, but instances lack those messages
-            step = state.step_of.get(change) if change else None
-            found.setdefault(step or id(wrong), wrong)
+            transition = state.transition_of.get(change) if change else None
+            found.setdefault(transition or id(wrong), wrong)
     return sorted(found.values(), key=lambda wrong: wrong.events[0].number)

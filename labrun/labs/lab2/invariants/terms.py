@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labrpc.harness.wording import time_of
+from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance
+from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labrun.labs.lab2.model.cluster import RaftCall
-from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance
-from labrun.labs.lab2.steps.wrong_step import wrong_step
 from labwatch import journal as j
 from labwatch.findings.finding import STRICT, Finding
-from labwatch.findings.state_index import MAX_STEP, Step, concerns
+from labwatch.findings.state_index import MAX_TRANSITION_TIME, Transition, concerns
 from labwatch.state.recording import Change
 from labwatch.state.values import PRESENT, Value
 
@@ -42,8 +42,8 @@ def vote_is_constant(server: Instance) -> Iterator[Finding]:
     """
     own = [other for other in server.others if other.me == server.me]
     for edit in server.vote.edits:
-        term, event = server.term.before(edit.step.changes[0]), server.event_before(edit.change)
-        if term != server.completed(server.term, edit.step.changes[-1]):
+        term, event = server.term.before(edit.transition.changes[0]), server.event_before(edit.change)
+        if term != server.completed(server.term, edit.transition.changes[-1]):
             continue
         votes: list[tuple[int, j.Event]] = []
         votes += [(call.sent.server, ended) for each in own for call, _, ended in each.grants if call.term == term]
@@ -67,10 +67,10 @@ def older_request_changes_nothing(server: Instance) -> Iterator[Finding]:
     """Figures 2 and 13, rule 1 of each RPC: "Reply false if term < currentTerm"."""
     tracks = (server.term, server.log, server.vote, server.role, server.commit)
     for edit in (edit for track in tracks for edit in track.edits):
-        call = edit.step.handling
+        call = edit.transition.handling
         if call and call.began and call.kind != "other" and 0 < call.term < (term := server.term.at(call.began)):
             # Even an old leader's snapshot has only committed entries.
-            is_safe = call.kind == "install" and server.term.after(edit.step.changes[-1]) >= term
+            is_safe = call.kind == "install" and server.term.after(edit.transition.changes[-1]) >= term
             remark = f" (Figure 13, rule 1; {STRICT})" if is_safe else ""
             yield wrong_step(
                 "obeys an older term",
@@ -85,14 +85,16 @@ def older_request_changes_nothing(server: Instance) -> Iterator[Finding]:
 
 def older_vote_does_not_count(server: Instance) -> Iterator[Finding]:
     """Section 5.2: a candidate needs votes "for the same term"."""
-    for step in server.steps:
-        call, first = step.answered, step.changes[0]
+    for transition in server.transitions:
+        call, first = transition.answered, transition.changes[0]
         if not (call and call.delivered and call.kind == "vote" and call.yes and server.roles):
             continue
         term = server.term.before(first)
-        is_reaction = first.time < call.delivered.time + SETTLING_TIME and term == server.term.after(step.changes[-1])
+        is_reaction = first.time < call.delivered.time + SETTLING_TIME and term == server.term.after(
+            transition.changes[-1]
+        )
         is_candidate = server.role.before(first) == server.roles.candidate
-        if call.term < term and is_reaction and is_candidate and (change := _counting_in(server, step)):
+        if call.term < term and is_reaction and is_candidate and (change := _counting_in(server, transition)):
             yield wrong_step(
                 "counts an older vote",
                 f"{server} was a candidate in term {term}, and at {first.time:.3f} s counted a vote for term "
@@ -104,15 +106,15 @@ def older_vote_does_not_count(server: Instance) -> Iterator[Finding]:
             )
 
 
-def _counting_in(server: Instance, step: Step[RaftCall]) -> Change | None:
-    """The change with which a step adds a vote to those of the current election, or else makes its server leader."""
+def _counting_in(server: Instance, transition: Transition[RaftCall]) -> Change | None:
+    """The change with which a transition counts a vote in the current election, or else makes its server leader."""
     votes = server.variables["votes"]
-    if any(edit.step.of(votes) for edit in server.term.edits):  # elections reset the field
-        for change in step.of(votes):
+    if any(edit.transition.of(votes) for edit in server.term.edits):  # elections reset the field
+        for change in transition.of(votes):
             is_counter = change.path == votes and type(change.new) is int and change.old == change.new - 1
             if is_counter or (change.path[:-1] == votes and change.new is PRESENT):
                 return change
-    roles = (change for change in step.changes if concerns(change, server.variables["role"]))
+    roles = (change for change in transition.changes if concerns(change, server.variables["role"]))
     return next((change for change in roles if server.roles and change.new == server.roles.leader), None)
 
 
@@ -131,7 +133,11 @@ def voter_is_no_candidate(server: Instance) -> Iterator[Finding]:
             continue
         if server.history.may_have_won(call.sent.server, call.term, ended):
             continue
-        recounts = any(step.of(server.variables["votes"]) for step in server.steps if call in server.requests_in(step))
+        recounts = any(
+            transition.of(server.variables["votes"])
+            for transition in server.transitions
+            if call in server.requests_in(transition)
+        )
         stays = server.term.at(ended) == call.term and server.role.at(ended) == server.roles.candidate
         if stays and not recounts:
             yield wrong_step(
@@ -163,7 +169,7 @@ def candidate_yields(server: Instance) -> Iterator[Finding]:
         is_seen = call.reply.success or call.reply.term == call.term
         has_changed = any(began.time <= change.time <= later for change in server.role.changes)
         is_candidate = server.role.at(ended) == server.roles.candidate and not has_changed
-        if is_seen and is_candidate and server.term.at_time(ended.time + MAX_STEP) == call.term:
+        if is_seen and is_candidate and server.term.at_time(ended.time + MAX_TRANSITION_TIME) == call.term:
             role, decisions = server.variables["role"], server.state.decisions_in_handler(call)
             yield wrong_step(
                 "stays a candidate",

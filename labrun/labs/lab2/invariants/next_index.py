@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labrun.labs.lab2.steps.instances import Instance
-from labrun.labs.lab2.steps.named_fields import RecordedFields
-from labrun.labs.lab2.steps.wrong_step import wrong_step
+from labrun.labs.lab2.invariants.instances import Instance
+from labrun.labs.lab2.invariants.named_fields import RecordedFields
+from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import concerns
 from labwatch.findings.track import Track, by_key
@@ -50,7 +50,7 @@ def _only_replies_change(server: Instance, field: Variable) -> bool:
     explained: set[tuple[str, int]] = set()
     for change in state.in_order:
         if concerns(change, field):
-            call = state.step_of[change].answered if change in state.step_of else None
+            call = state.transition_of[change].answered if change in state.transition_of else None
             if not (change.is_initial or (call and call.kind in ("append", "install"))):
                 return False
             explained.update(line.location for line in change.origin.stack[:1])

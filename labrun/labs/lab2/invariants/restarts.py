@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from typing import TypeVar
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.steps.instances import SETTLING_TIME, Instance, Log
-from labrun.labs.lab2.steps.wrong_step import wrong_step
+from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance, Log
+from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
-from labwatch.findings.state_index import MAX_STEP
+from labwatch.findings.state_index import MAX_TRANSITION_TIME
 from labwatch.findings.track import Track
 from labwatch.source import Line
 from labwatch.source.code import Variable
@@ -46,7 +46,7 @@ def _check_log(server: Instance, old: Instance, saved: j.Saved) -> Iterator[Find
         return
     is_short = at_crash.has(log.last, log) and not any(each.has(log.last, log) for each in logs)
     longest = max(log.last, at_save.last, at_crash.last)
-    is_long = saved.time + MAX_STEP < old.crash and all(each.last > longest for each in logs)
+    is_long = saved.time + MAX_TRANSITION_TIME < old.crash and all(each.last > longest for each in logs)
     if is_short or is_long:
         after, before = f"with a log up to index {logs[0].last}", f"had one up to index {log.last}"
         if logs[0].last == log.last:
@@ -124,7 +124,7 @@ def _forgotten(
             lines = [readers[0], *reason.lines]
             question = f"Make does not reach {readers[0]}, which reads the saved state, because {reason}"
     elif made and made.old is ABSENT:  # no line has replaced the constructor's value
-        idle = next(state.unchanged(server.owner, made.variable, start.time, start.time + MAX_STEP), None)
+        idle = next(state.unchanged(server.owner, made.variable, start.time, start.time + MAX_TRANSITION_TIME), None)
         writers = {writer.location for writer in state.code.writers(made.variable)}
         if idle and idle.stack and idle.stack[0].location in writers:
             change, line = None, idle.stack[0]
@@ -151,9 +151,9 @@ def _copy_behind(old: Instance, field: Variable, saved: j.Saved) -> Change | Non
     for variable in variables:
         if variable in old.variables.values():
             continue
-        # A variable counts as a copy if it changes only in steps that also change the field.
-        changing_steps = (step for step in old.steps if step.of(variable))
-        if all(step.of(field) for step in changing_steps):
+        # A variable counts as a copy if it changes only in transitions that also change the field.
+        changing_transitions = (transition for transition in old.transitions if transition.of(variable))
+        if all(transition.of(field) for transition in changing_transitions):
             copies.append(variable)
     changes = old.state.last_changes(old.owner, copies, saved.time)
     return next((change for change in changes if not change.is_initial), None)
@@ -187,6 +187,6 @@ def _saved(old: Instance, track: Track[T], saved: j.Saved) -> T:
 
 def _restored(server: Instance, track: Track[T]) -> list[T]:
     """The value when Make returns, and those that the server's own threads assign soon afterwards."""
-    until, step_of = _start(server).time + SETTLING_TIME, server.state.step_of
-    soon = (change for change in track.changes if change.time < until and not step_of[change].handling)
+    until, transition_of = _start(server).time + SETTLING_TIME, server.state.transition_of
+    soon = (change for change in track.changes if change.time < until and not transition_of[change].handling)
     return [track.first, *map(track.after, soon)]

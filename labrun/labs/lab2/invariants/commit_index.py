@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labrun.labs.lab2.steps.entries import leader_with_log
-from labrun.labs.lab2.steps.instances import Instance
-from labrun.labs.lab2.steps.match_index import may_know_of
-from labrun.labs.lab2.steps.wrong_step import wrong_step
+from labrun.labs.lab2.invariants.entries import leader_with_log
+from labrun.labs.lab2.invariants.instances import Instance
+from labrun.labs.lab2.invariants.match_index import may_know_of
+from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labwatch.findings.finding import Finding
 from labwatch.findings.track import by_key
 from labwatch.state.recording import Change
@@ -52,7 +52,7 @@ def _highest_known_commit(server: Instance, change: Change) -> int:
             indices.append(cluster_commit if is_unclear else 0)
 
     # With three servers, a follower and its leader are a majority, so a handler may commit its request's entries
-    request = server.state.step_of[change].handling
+    request = server.state.transition_of[change].handling
     if request and server.history.n <= 3:
         indices.append(request.last)
 
