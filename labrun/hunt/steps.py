@@ -3,11 +3,12 @@
 A step is generated without knowing the state of the cluster: "disconnect the second connected server". Servers are
 counted from the leader on, as the messages show it. So `target` 0 is the leader if the step can use it.
 
-Steps that belong together name servers by their roles instead. The step `cast` assigns the roles: the leader gets role
-0, and the others get 1, 2 and so on, in the order of their earlier roles. The roles stay when the leader changes. A set
-of roles is a number with one bit for each.
+Steps that belong together name servers by their roles instead. The step `assign_roles` assigns the roles: the leader
+gets role 0, and the others get 1, 2 and so on, in the order of their earlier roles. The roles stay when the leader
+changes. A set of roles is a number with one bit for each.
 
-pytest's cache keeps a step as a list of its fields. So new fields go to the end, and no kind may change its meaning.
+pytest's cache keeps a step as a list of its fields. So new fields go to the end, and no stored kind may change its
+meaning (`Plan.stored_kinds`).
 """
 
 from __future__ import annotations
@@ -72,7 +73,7 @@ class Scenario:
     @functools.cached_property
     def is_dense(self) -> bool:
         """Whether it has steps that only `Plan.intensify` adds."""
-        return any(step.kind.startswith(("drop_", "delay_", "flow")) for step in self.steps)
+        return any(step.kind.startswith(("drop_", "delay_", "start_random_commands")) for step in self.steps)
 
     @property
     def fixed_name(self) -> str:

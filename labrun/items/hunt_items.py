@@ -83,7 +83,7 @@ class UserHunt(HuntRunner):
         if found and not found.outcome.reported_rules:
             self._remember(replace(self.save(found.outcome, found.number), is_shrunk=True))
         elif warned and warned.number:
-            self._remember(to_saved(warned.outcome, self.hunt.seed, 0))
+            self._remember(to_saved(warned.outcome, self.hunt.target.plan, self.hunt.seed, 0))
         return found
 
     def _try_known_failures(self) -> bool:
@@ -157,7 +157,7 @@ class UserHunt(HuntRunner):
 
     def report_symptoms(self, outcome: Outcome, number: int) -> None:
         if number and self.explained.findings and not outcome.kind:
-            self._remember(to_saved(outcome, self.hunt.seed, 0))
+            self._remember(to_saved(outcome, self.hunt.target.plan, self.hunt.seed, 0))
 
     def _remember(self, saved: SavedScenario) -> None:
         failure = KnownFailure(self._solution.name, self.node.test, self.settings.way, saved, self.settings.of_pytest)
@@ -219,7 +219,7 @@ class CheckHunt(HuntRunner):
         saved = replace(super().save(outcome, number), is_listed=True)
         if (number and not outcome.scenario.fixed_name) or saved == self.origin:
             return saved
-        content = digest(to_saved(outcome, 0, 0))
+        content = digest(to_saved(outcome, self.hunt.target.plan, 0, 0))
         return replace(saved, hunt_seed=int(content, 16) % MAX_SEED, number=1)
 
     def report_symptoms(self, outcome: Outcome, number: int) -> None:

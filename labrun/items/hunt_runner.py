@@ -26,7 +26,7 @@ from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Target
-from labrun.hunt.plan import Outcome, ScenarioRun, situation_of
+from labrun.hunt.plan import Outcome, Plan, ScenarioRun, situation_of
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario, Step
 from labrun.items.identities import TRIAL
@@ -190,7 +190,7 @@ class HuntRunner(ItemRunner):
         """Run the scenarios, and return the first failure."""
 
     def try_saved(self, saved: SavedScenario) -> Outcome:
-        self.hunt.try_scenario(from_saved(saved, self.node.part), saved.seed)
+        self.hunt.try_scenario(from_saved(saved, self.hunt.target.plan), saved.seed)
         self._progress(self.hunt)
         assert self.hunt.last is not None
         return self.hunt.last
@@ -198,8 +198,8 @@ class HuntRunner(ItemRunner):
     def save(self, outcome: Outcome, number: int) -> SavedScenario:
         """Return the stored form of a scenario. `number` is 0 for a known failure, which keeps its command."""
         if not number and self.origin and self.origin.number:
-            return to_saved(outcome, self.origin.hunt_seed, self.origin.number)
-        return to_saved(outcome, self.hunt.seed, number or 1)
+            return to_saved(outcome, self.hunt.target.plan, self.origin.hunt_seed, self.origin.number)
+        return to_saved(outcome, self.hunt.target.plan, self.hunt.seed, number or 1)
 
     def keep_failure(self, outcome: Outcome, number: int) -> None:
         """Keep a failure safe before it is recorded or shrunk."""
@@ -281,12 +281,12 @@ class HuntRunner(ItemRunner):
         return record
 
 
-def to_saved(outcome: Outcome, hunt_seed: int, number: int) -> SavedScenario:
+def to_saved(outcome: Outcome, plan: Plan, hunt_seed: int, number: int) -> SavedScenario:
     """Return the scenario of an outcome in the form that the store of known failures keeps."""
     scenario = outcome.scenario
     return SavedScenario(
         scenario.servers,
-        scenario.steps,
+        tuple(step._replace(kind=plan.stored_kinds.get(step.kind, step.kind)) for step in scenario.steps),
         outcome.seed,
         scenario.checks_duties,
         hunt_seed,
@@ -295,5 +295,7 @@ def to_saved(outcome: Outcome, hunt_seed: int, number: int) -> SavedScenario:
     )
 
 
-def from_saved(saved: SavedScenario, part: str) -> Scenario:
-    return Scenario(part, saved.servers, tuple(Step(*step) for step in saved.steps), saved.checks_duties)
+def from_saved(saved: SavedScenario, plan: Plan) -> Scenario:
+    kinds = {stored: kind for kind, stored in plan.stored_kinds.items()}
+    steps = tuple(Step(kinds.get(stored, stored), *fields) for stored, *fields in saved.steps)
+    return Scenario(plan.part, saved.servers, steps, saved.checks_duties)

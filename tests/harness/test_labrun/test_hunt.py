@@ -14,14 +14,17 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
+from labrun.catalog import LABS
 from labrun.command_line.options import Amount
 from labrun.hunt import search
 from labrun.hunt.execute import Target, execute
-from labrun.hunt.plan import Outcome, Pattern
+from labrun.hunt.plan import Outcome, Pattern, hunts_of
 from labrun.hunt.rounds import Rounds
 from labrun.hunt.search import Hunt
 from labrun.hunt.shrink import smaller
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Scenario, Step
+from labrun.items.hunt_runner import from_saved, to_saved
+from labrun.known_failures.store import SavedScenario
 from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.patterns import busy_service
 from labrun.labs.lab2.hunt.plan import RaftPlan
@@ -332,7 +335,9 @@ WAITS = """
 def test_correct_raft_passes_although_its_calls_hang(tmp_path: Path) -> None:
     """This Raft starts no election before all Calls of the last one have ended, which can take 7 s."""
     (tmp_path / "raft.py").write_text(changed(PLAIN, methods=WAITS))
-    scenario = Scenario("2A", 3, (Step("cut"), Step("cut"), Step("cut", pause=1000)))  # so that all are candidates
+    scenario = Scenario(
+        "2A", 3, (Step("disconnect"), Step("disconnect"), Step("disconnect", pause=1000))
+    )  # so that all are candidates
     waits = target("2A", tmp_path / "raft.py")
     outcomes = [execute(waits, scenario, seed) for seed in range(20)]
     assert {outcome.kind for outcome in outcomes} == {None}
@@ -346,13 +351,18 @@ def test_scenarios_contain_only_steps_of_their_part(part: str) -> None:
     drawn += [plan(part).from_pattern(Random(0), pattern) for pattern in [*plan(part).patterns, *plan(part).boundaries]]
     kinds = {step.kind for scenario in drawn for step in scenario.steps}
     assert ("hold_service" in kinds, "await_applied" in kinds) == (part == "2D", part != "2A")
-    assert ("crash" in kinds, "burst" in kinds) == (part in ("2C", "2D"), part != "2A")
+    assert ("crash" in kinds, "start_commands" in kinds) == (part in ("2C", "2D"), part != "2A")
     assert {scenario.servers for scenario in drawn} == {3, 4, 5, 7}
     assert max(len(scenario.steps) for scenario in drawn) <= 81
 
 
 def test_roles_stay_when_the_leader_changes() -> None:
-    steps = (Step("wait", pause=1000), Step("cast"), Step("cut", pause=2000), Step("join", roles=LEADER))
+    steps = (
+        Step("wait", pause=1000),
+        Step("assign_roles"),
+        Step("disconnect", pause=2000),
+        Step("connect", roles=LEADER),
+    )
     outcome = execute(target("2A"), Scenario("2A", 3, steps), 1)
     assert outcome.lines[3] == outcome.lines[1].replace("disconnect", "connect")
     assert outcome.scenario.steps == steps
@@ -360,9 +370,9 @@ def test_roles_stay_when_the_leader_changes() -> None:
 
 @pytest.mark.slow
 def test_second_cast_gives_the_deposed_leader_the_next_role() -> None:
-    first = (Step("wait", pause=1000), Step("cast"), Step("cut", pause=2000), Step("cast"))
+    first = (Step("wait", pause=1000), Step("assign_roles"), Step("disconnect", pause=2000), Step("assign_roles"))
     for seed in range(5):
-        steps = (*first, Step("join", roles=OTHER), Step("join", roles=FOLLOWER, pause=1))
+        steps = (*first, Step("connect", roles=OTHER), Step("connect", roles=FOLLOWER, pause=1))
         lines = execute(target("2A"), Scenario("2A", 3, steps), seed).lines
         assert lines[3:5] == [lines[1].replace("disconnect", "connect"), "cfg.sleep(0.001)"]
 
@@ -386,7 +396,7 @@ def test_scenario_of_an_earlier_hunt_does_not_change_the_next_ones() -> None:
 
 def test_scenario_ends_its_delays_and_notes_its_situations() -> None:
     hold = Step("hold_requests", pause=200, roles=LEADER, receivers=FOLLOWER)
-    steps = (Step("wait", pause=1000), Step("cast"), hold, Step("bounce", roles=FOLLOWER))
+    steps = (Step("wait", pause=1000), Step("assign_roles"), hold, Step("crash_and_restart", roles=FOLLOWER))
     outcome = execute(target("2C"), Scenario("2C", 3, steps), 1)
     assert outcome.lines[-3:-1] == ["cfg.delays.stop_holding()", "cfg.delays.release()"]
     assert Arrival("append", is_reply=False, age=0, at_leader=False, after_restart=True) in outcome.situations
@@ -399,7 +409,7 @@ def test_clients_of_lab_3_get_their_time_after_held_messages() -> None:
 
 
 def test_scenario_frees_its_rules_and_its_world() -> None:
-    trial = target("2A").trial(Scenario("2A", 3, (Step("wait", pause=1000), Step("cut", pause=200))), 1, None)
+    trial = target("2A").trial(Scenario("2A", 3, (Step("wait", pause=1000), Step("disconnect", pause=200))), 1, None)
     trial.run()
     assert trial.rules is not None
     monitor = weakref.ref(trial.rules.monitor)
@@ -430,7 +440,7 @@ def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: py
 
 
 def test_commands_of_a_scenario_are_unique_and_limited() -> None:
-    scenario = Scenario("2B", 3, (Step("wait", pause=1000), *[Step("burst_everywhere", commands=4)] * 20))
+    scenario = Scenario("2B", 3, (Step("wait", pause=1000), *[Step("start_everywhere", commands=4)] * 20))
     lines = [line for line in execute(target("2B"), scenario, 1).lines if "Start" in line]
     ranges = [line.partition("range(")[2].partition(")")[0].split(", ") for line in lines if "range(" in line]
     commands = [x for first, end in ranges for x in range(int(first), int(end))]
@@ -445,3 +455,13 @@ def test_shrunk_scenarios_are_smaller() -> None:
     assert scenario not in tried
     assert len(tried) == len(set(tried))
     assert all(len(other.steps) <= len(scenario.steps) and other.servers <= scenario.servers for other in tried)
+
+
+@pytest.mark.parametrize(
+    ("part", "stored", "kind"), [("2A", "join", "connect"), ("4B", "join", "join"), ("4B", "heal", "connect_all")]
+)
+def test_cache_keeps_the_released_words_for_steps(part: str, stored: str, kind: str) -> None:
+    (plan,) = [hunts_of(lab)[part] for lab in LABS if part in hunts_of(lab)]
+    scenario = from_saved(SavedScenario(3, ((stored, 0, 1, 1000),), 1), plan)
+    assert scenario.steps == (Step(kind, pause=1000),)
+    assert to_saved(Outcome(scenario, 1, False), plan, 0, 0).steps[0][0] == stored

@@ -19,7 +19,7 @@ from support.paths import SOLUTIONS
 from tools.dense_scenarios import findings_of
 from tools.traps.finding import target_for
 
-LEADER_STAYS_CUT_OFF = (Step("await_leader", beats=2), Step("cut", beats=2), Step("check_majority"))
+LEADER_STAYS_CUT_OFF = (Step("await_leader", beats=2), Step("disconnect", beats=2), Step("check_majority"))
 SERVICES = {"3A": "kvraft", "3B": "kvraft", "4A": "shardctrler", "4B": "shardkv"}
 
 
@@ -36,7 +36,11 @@ def dense_scenarios(part: str, count: int) -> list[Scenario]:
 def test_dense_scenarios_contain_only_steps_of_their_part(part):
     kinds = {step.kind for scenario in dense_scenarios(part, 50) for step in scenario.steps}
     assert {"drop_requests", "delay_replies", "check_majority"} <= kinds
-    assert ("flow" in kinds, "bounce" in kinds, "snapshot_every" in kinds) == (part > "2A", part > "2B", part > "2C")
+    assert ("start_random_commands" in kinds, "crash_and_restart" in kinds, "snapshot_every" in kinds) == (
+        part > "2A",
+        part > "2B",
+        part > "2C",
+    )
 
 
 def test_each_service_has_its_own_snapshot_interval():
@@ -48,13 +52,18 @@ def test_each_service_has_its_own_snapshot_interval():
 def test_kinds_of_messages_have_the_solutions_own_names(tmp_path: Path):
     renamed = changed(PLAIN, {"AppendEntries": "Replicate", "RequestVote": "Canvass", "Entries": "Load"})
     activity = Activity()
-    scenario = Scenario("2B", 3, (Step("flow", at=200), Step("await_leader", timeouts=1)))
+    scenario = Scenario("2B", 3, (Step("start_random_commands", at=200), Step("await_leader", timeouts=1)))
     execute(target_for("2B", write_raft(tmp_path, renamed)), scenario, 1, activity=activity)
     assert activity.kinds_of_messages() == ["Canvass", "Replicate", "Replicate with Load", "Replicate without Load"]
 
 
 def test_commands_flow_to_a_leader_that_is_cut_off_and_to_its_successor():
-    steps = (Step("flow", at=50), Step("await_leader"), Step("cut"), Step("await_election", timeouts=1))
+    steps = (
+        Step("start_random_commands", at=50),
+        Step("await_leader"),
+        Step("disconnect"),
+        Step("await_election", timeouts=1),
+    )
     trial = reference("2B").trial(Scenario("2B", 3, steps), 1, None, keep_journal=True)
     trial.run()
     accepted = [e for e in trial.journal.events if getattr(e, "leads", False) and getattr(e, "command", 0) >= 1000]
@@ -71,7 +80,14 @@ def test_majority_must_commit_while_a_server_stays_cut_off(tmp_path: Path):
 
 
 def test_only_a_minority_stays_down(tmp_path: Path):
-    steps = (Step("await_leader"), Step("crash"), Step("cut"), Step("cut"), Step("cut"), Step("check_majority"))
+    steps = (
+        Step("await_leader"),
+        Step("crash"),
+        Step("disconnect"),
+        Step("disconnect"),
+        Step("disconnect"),
+        Step("check_majority"),
+    )
     outcome = execute(target_for("2C", write_raft(tmp_path, REFERENCE)), Scenario("2C", 5, steps), 1)
     assert (outcome.message, outcome.lines[-1]) == ("", "cfg.one(100, 5, True)")
     assert "cfg.one(99, 3, True)" in outcome.lines
@@ -88,7 +104,7 @@ def test_clerks_must_get_their_answers_while_their_leader_stays_cut_off():
 def test_correct_service_answers_while_a_leader_stays_cut_off(part):
     steps = LEADER_STAYS_CUT_OFF
     if part == "4B":
-        steps = (*first_steps(1, -1), Step("cut_leader", roles=1, pause=100), Step("check_majority", roles=1))
+        steps = (*first_steps(1, -1), Step("partition_leader", roles=1, pause=100), Step("check_majority", roles=1))
     outcome = execute(reference(part), Scenario(part, 3, steps), 1)
     assert (outcome.message, "cfg.check_answers()" in outcome.lines) == ("", True)
 

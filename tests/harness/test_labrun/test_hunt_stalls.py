@@ -31,7 +31,7 @@ TWO_SECTIONS = {
 SECOND_CHECK = f'{MARK}\n            if self.state != "leader":\n                return -1, 0, False\n'
 SECOND_SECTION = Step("stall", method="Raft.Start", code="with self.mu:", at=2, length=2)
 NEW_LEADER = (
-    Step("flow", at=50),
+    Step("start_random_commands", at=50),
     Step("await_leader", beats=2),
     Step("drop_requests", roles=LEADER, receivers=all_but(LEADER)),
     Step("await_election", timeouts=1),
@@ -152,8 +152,8 @@ JOINS_ITS_APPLIER = """
 def test_stalls_do_not_add_up_to_a_call_that_hangs(tmp_path):
     """After its restart, a server puts the whole log on applyCh in one batch, and Kill waits for that."""
     stall = Step("stall", method="Raft.applier", code="self.applyCh.put(message)", length=2.5)
-    restart = Step("bounce", roles=LEADER, timeouts=2)
-    steps = (Step("flow", at=20), Step("await_leader", timeouts=3), stall, restart, restart)
+    restart = Step("crash_and_restart", roles=LEADER, timeouts=2)
+    steps = (Step("start_random_commands", at=20), Step("await_leader", timeouts=3), stall, restart, restart)
     outcome = execute(target(tmp_path, changed(PLAIN, methods=JOINS_ITS_APPLIER)), Scenario("2C", 3, steps), 1)
     assert outcome.message == ""
 

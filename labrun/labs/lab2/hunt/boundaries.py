@@ -55,22 +55,22 @@ def _agree(at: int) -> Iterator[Step]:
 def _diverge(agreed: int, end: int) -> Iterator[Step]:
     """Give FOLLOWER entries after `agreed` and up to `end` that no other server has. It is disconnected afterwards."""
     yield from _agree(agreed)
-    yield from (Step("cut", roles=LEADER), fill(end, LEADER), NEW_LEADER, Step("cast"))
+    yield from (Step("disconnect", roles=LEADER), fill(end, LEADER), NEW_LEADER, Step("assign_roles"))
 
 
 def _use_follower(rng: Random) -> Iterator[Step]:
     """Make the follower show what it has kept: it restarts, asks for votes, gets the held messages, or leads."""
-    yield Step("look")  # finds a deadlock, which a restart would end
+    yield Step("get_state")  # finds a deadlock, which a restart would end
     asks_for_votes = (requests(EVERY_ROLE, FOLLOWER), NO_ELECTION, timed_out(FOLLOWER))
     yield from maybe(rng, *asks_for_votes)
     restart = rng.choice(["first", "last", "never"])  # it shows mistakes in the saved state, and hides others
     if restart == "first":
-        yield from (Step("bounce", roles=FOLLOWER), *maybe(rng, *asks_for_votes))
+        yield from (Step("crash_and_restart", roles=FOLLOWER), *maybe(rng, *asks_for_votes))
     yield from (Step("stop_holding"), Step(rng.choice(["release", "lose"]), beats=2))
     if rng.random() < 0.25:
         yield from (Step("await_leader"), stored(FOLLOWER), *elect(FOLLOWER), *lose_held())
     if restart == "last":
-        yield Step("bounce", roles=FOLLOWER)
+        yield Step("crash_and_restart", roles=FOLLOWER)
 
 
 def log_end(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
@@ -79,10 +79,15 @@ def log_end(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
     last = max(index, end) + rng.choice(TAILS)
     if boundary.conflicts:
         yield from _diverge(agreed, end)
-        yield from (fill(last), applied(LEADER), NO_ELECTION, NO_ENTRIES, Step("join_all"), *deliver_snapshot(index))
+        yield from (fill(last), applied(LEADER), NO_ELECTION, NO_ENTRIES, Step("connect_all"), *deliver_snapshot(index))
     else:
         if index > FIRST_SNAPSHOT:  # the two snapshots get different terms
-            yield from (*_agree(FIRST_SNAPSHOT), Step("bounce"), Step("await_election"), Step("cast"))
+            yield from (
+                *_agree(FIRST_SNAPSHOT),
+                Step("crash_and_restart"),
+                Step("await_election"),
+                Step("assign_roles"),
+            )
         yield from (*_agree(agreed), *needless_snapshot(index, end, last))
     yield from _use_follower(rng)
 
@@ -93,15 +98,21 @@ def prev_log_index(rng: Random, index: int, boundary: Boundary) -> Iterator[Step
     if boundary.conflicts:
         yield from _diverge(index, index + rng.randint(1, 4))
         if prev > index:  # the next leader begins at the end of its own log
-            yield from (fill(prev), applied(EVERY_ROLE), Step("bounce", roles=LEADER), NEW_LEADER, Step("cast"))
-        yield from (fill(prev + rng.randint(1, 3)), Step("join_all", beats=3))
+            yield from (
+                fill(prev),
+                applied(EVERY_ROLE),
+                Step("crash_and_restart", roles=LEADER),
+                NEW_LEADER,
+                Step("assign_roles"),
+            )
+        yield from (fill(prev + rng.randint(1, 3)), Step("connect_all", beats=3))
     else:
         yield from _agree(prev)
         last = max(index, prev) + rng.choice(TAILS)
         if rng.random() < 0.5:
             yield from (NO_ELECTION, NO_ENTRIES, beats(1.1), fill(last), beats(1.1), Step("stop_holding"))
             yield from (applied(FOLLOWER), fill(last + rng.choice(TAILS)), applied(FOLLOWER))
-            yield from (*maybe(rng, Step("bounce", roles=FOLLOWER)), Step("release", roles=LEADER, beats=1))
+            yield from (*maybe(rng, Step("crash_and_restart", roles=FOLLOWER)), Step("release", roles=LEADER, beats=1))
         else:  # the leader makes its snapshot late, and repeats the entries
             yield from (Step("hold_service", roles=LEADER, at=index), replies(FOLLOWER), fill(last))
             yield from (applied(FOLLOWER), Step("stop_holding", beats=1.5))
@@ -121,9 +132,11 @@ def next_index(rng: Random, index: int, boundary: Boundary) -> Iterator[Step]:
     if boundary.is_installed:
         yield from (Step("restart", roles=FIFTH), applied(FIFTH), *elect(FIFTH), *lose_held())
     elif rng.random() < 0.6:
-        yield from (Step("bounce", roles=rng.choice([LEADER, all_but(FOLLOWER)])), NEW_LEADER)
-        yield from maybe(rng, Step("burst"), applied(EVERY_ROLE))  # the log ends in a later term than the snapshot
-    yield from (Step("restart", roles=FOLLOWER), Step("join_all"), stored(FOLLOWER), beats(2))
+        yield from (Step("crash_and_restart", roles=rng.choice([LEADER, all_but(FOLLOWER)])), NEW_LEADER)
+        yield from maybe(
+            rng, Step("start_commands"), applied(EVERY_ROLE)
+        )  # the log ends in a later term than the snapshot
+    yield from (Step("restart", roles=FOLLOWER), Step("connect_all"), stored(FOLLOWER), beats(2))
     yield from _use_follower(rng)
 
 

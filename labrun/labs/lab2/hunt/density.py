@@ -87,12 +87,12 @@ class DenseSteps:
             yield Step("snapshot_every", roles=role, at=self._rng.choice(INTERVALS))
         if self._has_stalls:
             yield from self._activity.random_stalls(self._rng)
-        yield Step("flow", at=self._rng.choice(COMMAND_INTERVALS))
+        yield Step("start_random_commands", at=self._rng.choice(COMMAND_INTERVALS))
         yield Step("await_leader")
 
     def _lasting_fault(self) -> Iterator[Step]:
-        yield from (Step("stop_holding"), Step("join_all"), Step("await_leader", beats=2))
-        yield Step(self._rng.choice(["cut", "cut", "crash"]), self._rng.choice([0, 0, 1]), beats=2)
+        yield from (Step("stop_holding"), Step("connect_all"), Step("await_leader", beats=2))
+        yield Step(self._rng.choice(["disconnect", "disconnect", "crash"]), self._rng.choice([0, 0, 1]), beats=2)
         yield Step("check_majority")
 
     def _someone(self) -> int:
@@ -131,7 +131,7 @@ class DenseSteps:
         yield from disturb(self._rng, [self._rng.choice([("requests", client, server), ("replies", server, client)])])
 
     def _mend(self) -> Iterator[Step]:
-        yield from (Step("stop_holding"), Step("join_all"), Step("restart"))
+        yield from (Step("stop_holding"), Step("connect_all"), Step("restart"))
 
     def _depose_leader(self) -> Iterator[Step]:
         """End the earlier faults, and keep the leader's requests from its followers until one of them leads."""
@@ -142,10 +142,12 @@ class DenseSteps:
         yield Step("await_election", length=2)
 
     def _restart(self) -> Iterator[Step]:
-        yield Step("bounce", 0 if self._rng.random() < LEADER_SHARE else self._rng.randrange(len(self._roles)))
+        yield Step(
+            "crash_and_restart", 0 if self._rng.random() < LEADER_SHARE else self._rng.randrange(len(self._roles))
+        )
 
     def _slow_service(self) -> Iterator[Step]:
-        yield Step("slow", self._rng.randrange(len(self._roles)))
+        yield Step("slow_services", self._rng.randrange(len(self._roles)))
 
     def _change_stalls(self) -> Iterator[Step]:
         if self._has_stalls:

@@ -12,7 +12,7 @@ from labrun.labs.lab2.hunt.phrases import NEW_LEADER, maybe, replies, requests, 
 Extension = Callable[[Random, Sequence[Step]], list[Step]]
 
 METHODS = ("RequestVote", "AppendEntries", "InstallSnapshot")
-REPAIRS = ("join", "join_all", "restart", "calm", "stop_holding", "release", "lose")
+REPAIRS = ("connect", "connect_all", "restart", "set_reliable", "stop_holding", "release", "lose")
 
 
 def long_pause(rng: Random) -> Step:
@@ -27,22 +27,35 @@ def longer_fault(rng: Random, steps: Sequence[Step], repairs: Sequence[str] = RE
 
 def earlier_leader(rng: Random, steps: Sequence[Step]) -> list[Step]:
     """One of the followers has led before."""
-    return [Step("await_leader", beats=1.5), Step("cut"), NEW_LEADER, Step("join_all", beats=2), *steps]
+    return [Step("await_leader", beats=1.5), Step("disconnect"), NEW_LEADER, Step("connect_all", beats=2), *steps]
 
 
 def later_leader(rng: Random, steps: Sequence[Step]) -> list[Step]:
     """The leader is cut off right after the held messages have arrived, before it can repair their harm."""
     if steps and steps[-1].kind == "release":
         steps = steps[:-1]
-    change = Step("release", pause=5), Step("join_all"), Step("cut"), NEW_LEADER
-    return [*steps, Step("stop_holding"), *change, Step("burst", commands=rng.randint(1, 2), beats=1.25)]
+    change = Step("release", pause=5), Step("connect_all"), Step("disconnect"), NEW_LEADER
+    return [*steps, Step("stop_holding"), *change, Step("start_commands", commands=rng.randint(1, 2), beats=1.25)]
 
 
 def one_kind_of_request(rng: Random, steps: Sequence[Step]) -> list[Step]:
     """A follower gets requests of only one method. If its replies are held, the leader keeps repeating them."""
-    calm = Step("stop_holding"), Step("release"), Step("join_all"), Step("await_leader", beats=3), Step("cast")
+    repair = (
+        Step("stop_holding"),
+        Step("release"),
+        Step("connect_all"),
+        Step("await_leader", beats=3),
+        Step("assign_roles"),
+    )
     holds = [requests(EVERY_ROLE, FOLLOWER, method) for method in rng.sample(METHODS, len(METHODS) - 1)]
-    return [*steps, *calm, *holds, *maybe(rng, replies(FOLLOWER)), Step("burst", commands=SNAPSHOT), timeouts(2.5)]
+    return [
+        *steps,
+        *repair,
+        *holds,
+        *maybe(rng, replies(FOLLOWER)),
+        Step("start_commands", commands=SNAPSHOT),
+        timeouts(2.5),
+    ]
 
 
 EXTENSIONS: list[Extension] = [longer_fault, earlier_leader, later_leader, one_kind_of_request]

@@ -66,7 +66,7 @@ SLOWEST = Habits(beat=0.25, timeout=MAX_TIMEOUT / 2)
 """The habits with which the probe runs, so that its waits are long enough for any solution."""
 
 
-WITH_A_COMMAND = (Step("burst"), Step("await_applied", roles=LEADER))
+WITH_A_COMMAND = (Step("start_commands"), Step("await_applied", roles=LEADER))
 WITH_A_SNAPSHOT = (
     Step("crash", roles=FOLLOWER),
     Step("fill", at=9),
@@ -78,7 +78,7 @@ WITH_A_SNAPSHOT = (
 
 def probe_for(part: str, requests: Sequence[Step]) -> Scenario:
     """Return a scenario in which the solution sends the part's `requests`, and each follower times out."""
-    steps = [Step("await_leader"), Step("cast"), Step("look"), *requests]
+    steps = [Step("await_leader"), Step("assign_roles"), Step("get_state"), *requests]
     steps += [Step("wait", beats=6), Step("hold_requests", roles=EVERY_ROLE, receivers=EVERY_ROLE)]
     steps += [*[Step("await_timeout", roles=all_but(LEADER))] * 2, Step("stop_holding"), Step("lose")]
     return Scenario(part, PROBE_SERVERS, tuple(steps))

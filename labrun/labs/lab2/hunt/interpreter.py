@@ -91,7 +91,7 @@ class RaftInterpreter:
         self._faults: set[str] = set()  # the methods of the harness that have made the network worse
         self._commands = 0
         self._long_log = 0  # how many of the commands belong to a long log
-        self._cast = list(range(scenario.servers))  # by role: the server
+        self._server_of_role = list(range(scenario.servers))
         self._is_holding = self._has_held = False  # whether new messages are held, and whether some may be waiting
         self._has_slow_services = self._has_stalls = self._do_commands_flow = False
         self._ended_calls: set[int] = set()  # the numbers of the leader's Calls whose messages a wait has lost
@@ -170,9 +170,9 @@ class RaftInterpreter:
         """Yield the lines of a step and of its pause, and keep the step if it has an effect."""
         lines = self._await(step) if step.awaits_a_state else getattr(self, step.kind)(step)
         first = list(itertools.islice(lines, 1))
-        if first or step.has_pause or step.kind == "cast":
+        if first or step.has_pause or step.kind == "assign_roles":
             self.steps.append(step)
-            if step.kind == "cast" or (first and not step.awaits_a_state):
+            if step.kind == "assign_roles" or (first and not step.awaits_a_state):
                 self.timed_steps.append(step.with_pause_of(WAIT))
         for line in itertools.chain(first, lines, self._pause(step)):
             self.step_lines += not isinstance(line, _Poll) or line.number == 1
@@ -203,7 +203,7 @@ class RaftInterpreter:
         for number, call in self._view.known.open_calls.items():
             if call.leader and call.sent.server == self._view.leader and number not in self._ended_calls:
                 self._ended_calls.add(number)
-                role = self._cast.index(call.sent.to if call.ended else call.sent.server)
+                role = self._server_of_role.index(call.sent.to if call.ended else call.sent.server)
                 method = "InstallSnapshot" if snapshot_index(call) else "AppendEntries"
                 losses.append(Step("lose", roles=1 << role, method=method))
         return list(dict.fromkeys(losses))
@@ -225,7 +225,7 @@ class RaftInterpreter:
             self._do_commands_flow = False
             yield "cfg.random_commands.stop()"
         yield from self.stop_stalls(step)
-        yield from self.calm(step)
+        yield from self.set_reliable(step)
         restarted, self._crashed = self._crashed - but, self._crashed & but
         yield from _each(restarted, "cfg.start1({0})\ncfg.connect({0})")
         yield from self._connect_all(but)
@@ -251,7 +251,7 @@ class RaftInterpreter:
         return sorted(among, key=lambda i: (i != self._view.leader, i))
 
     def _servers(self, roles: int) -> list[int]:
-        return sorted(server for role, server in enumerate(self._cast) if roles >> role & 1)
+        return sorted(server for role, server in enumerate(self._server_of_role) if roles >> role & 1)
 
     def _choose(self, step: Step, among: set[int]) -> list[int]:
         """Return those of the servers that have the step's roles, or else the one that its `target` means."""
@@ -259,30 +259,30 @@ class RaftInterpreter:
             return [i for i in self._servers(step.roles) if i in among]
         return [self._order(among)[step.target % len(among)]] if among else []
 
-    def cast(self, step: Step) -> Iterator[str]:
+    def assign_roles(self, step: Step) -> Iterator[str]:
         """Assign the roles."""
-        self._cast.sort(key=lambda i: i != self._view.leader)
+        self._server_of_role.sort(key=lambda i: i != self._view.leader)
         yield from ()
 
     def wait(self, step: Step) -> Iterator[str]:
         """Do nothing: a step has a pause after it."""
         yield from ()
 
-    def look(self, step: Step) -> Iterator[str]:
+    def get_state(self, step: Step) -> Iterator[str]:
         """Call GetState of all servers, because the paper's rules check the answers."""
         yield from _each(self._live, "cfg.GetState({})")
 
-    def cut(self, step: Step) -> Iterator[str]:
+    def disconnect(self, step: Step) -> Iterator[str]:
         for i in self._choose(step, self._live - self._disconnected):
             self._disconnected.add(i)
             yield f"cfg.disconnect({i})"
 
-    def join(self, step: Step) -> Iterator[str]:
+    def connect(self, step: Step) -> Iterator[str]:
         for i in self._choose(step, self._disconnected):
             self._disconnected.discard(i)
             yield f"cfg.connect({i})"
 
-    def join_all(self, step: Step) -> Iterator[str]:
+    def connect_all(self, step: Step) -> Iterator[str]:
         yield from self._connect_all()
 
     def _connect_all(self, but: Set[int] = frozenset()) -> Iterator[str]:
@@ -302,10 +302,10 @@ class RaftInterpreter:
             self._partitioned = True
             yield f"cfg.partition({one}, {other})"
 
-    def lossy(self, step: Step) -> Iterator[str]:
+    def set_unreliable(self, step: Step) -> Iterator[str]:
         yield from self._worsen("setunreliable")
 
-    def reorder(self, step: Step) -> Iterator[str]:
+    def set_long_reordering(self, step: Step) -> Iterator[str]:
         yield from self._worsen("setlongreordering")
 
     def _worsen(self, method: str) -> Iterator[str]:
@@ -313,7 +313,7 @@ class RaftInterpreter:
             self._faults.add(method)
             yield f"cfg.{method}(True)"
 
-    def calm(self, step: Step) -> Iterator[str]:
+    def set_reliable(self, step: Step) -> Iterator[str]:
         for method in sorted(self._faults, reverse=True):
             self._faults.remove(method)
             yield f"cfg.{method}(False)"
@@ -334,7 +334,7 @@ class RaftInterpreter:
 
     def drop_requests(self, step: Step) -> Iterator[str]:
         """Lose messages, or delay them if the step has a length. The roles are those of this moment."""
-        yield from self.cast(step)
+        yield from self.assign_roles(step)
         senders, receivers = self._servers(step.roles), self._servers(step.receivers)
         if senders and receivers and len({*senders, *receivers}) > 1:
             self._is_holding = True
@@ -381,15 +381,15 @@ class RaftInterpreter:
                 self._held_services.pop(i, None)
             yield f"cfg.delays.{how}({senders if step.roles else ''})"
 
-    def slow(self, step: Step) -> Iterator[str]:
+    def slow_services(self, step: Step) -> Iterator[str]:
         self._has_slow_services = True
-        yield f"cfg.delays.slow_services({self._choose(step, set(self._cast))})"
+        yield f"cfg.delays.slow_services({self._choose(step, set(self._server_of_role))})"
 
     def snapshot_every(self, step: Step) -> Iterator[str]:
         """Let services make their snapshots at the multiples of the step's index."""
         yield f"cfg.delays.snapshot_every({self._servers(step.roles)}, {step.at})"
 
-    def flow(self, step: Step) -> Iterator[str]:
+    def start_random_commands(self, step: Step) -> Iterator[str]:
         """Let commands flow to each server that thinks that it leads. `at` has their interval in ms."""
         self._do_commands_flow = True
         yield f"cfg.random_commands.start({step.at / 1000:g})"
@@ -401,7 +401,7 @@ class RaftInterpreter:
             self._max_commands += step.commands
             yield from self._start(f"cfg.rafts[{i}].Start({{}})\ncfg.sleep(0.002)", step.commands)
 
-    def burst(self, step: Step) -> Iterator[str]:
+    def start_commands(self, step: Step) -> Iterator[str]:
         """Send commands to one server."""
         for i in self._choose(step, self._live):
             yield from self._start(f"cfg.rafts[{i}].Start({{}})", step.commands)
@@ -411,13 +411,13 @@ class RaftInterpreter:
         for i in self._choose(step, self._live):
             yield from self._start(f"cfg.rafts[{i}].Start({{}})", step.at - len(self._view.servers[i].log))
 
-    def burst_everywhere(self, step: Step) -> Iterator[str]:
+    def start_everywhere(self, step: Step) -> Iterator[str]:
         """Send commands to each server. Only the leader accepts them."""
         most = (self._max_commands - self._commands) // max(1, len(self._live))
         for i in sorted(self._live):
             yield from self._start(f"cfg.rafts[{i}].Start({{}})", min(step.commands, most))
 
-    def trickle(self, step: Step) -> Iterator[str]:
+    def start_spaced(self, step: Step) -> Iterator[str]:
         """Send twice as many commands to one server, so close together that their messages overtake each other."""
         for i in self._choose(step, self._live):
             yield from self._start(f"cfg.rafts[{i}].Start({{}})\ncfg.sleep(0.01)", 2 * step.commands)
@@ -443,7 +443,7 @@ class RaftInterpreter:
             self._crashed.discard(i)
             yield f"cfg.start1({i})\ncfg.connect({i})"
 
-    def bounce(self, step: Step) -> Iterator[str]:
+    def crash_and_restart(self, step: Step) -> Iterator[str]:
         """Crash and restart a server without a pause."""
         for i in self._choose(step, self._live):
             self._disconnected.discard(i)

@@ -52,7 +52,7 @@ PLANS = {
         RaftPlan(
             part="2D",
             config={"snapshot": True},
-            kinds=FAULTS + COMMANDS + CRASHES + ("slow",),
+            kinds=FAULTS + COMMANDS + CRASHES + ("slow_services",),
             max_burst=12,  # the services make a snapshot after every ten commands
             max_commands=45,
             probe_steps=habits.WITH_A_SNAPSHOT,

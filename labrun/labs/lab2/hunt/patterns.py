@@ -44,7 +44,7 @@ IDLE = Step("wait", pause=4000, beats=10)  # long enough for the warning of a fo
 
 def late_votes(rng: Random) -> Iterator[Step]:
     """Votes arrive when their candidate is in a later term."""
-    yield from (replies(EVERY_ROLE, method="RequestVote"), Step("cut"), timeouts(1.5))
+    yield from (replies(EVERY_ROLE, method="RequestVote"), Step("disconnect"), timeouts(1.5))
     yield from (requests(EVERY_ROLE), timed_out(FOLLOWER | OTHER))
     yield Step("release", roles=rng.choice([FOLLOWER, OTHER]), beats=1)
 
@@ -53,10 +53,10 @@ def rival_candidates(rng: Random) -> Iterator[Step]:
     """The requests of two candidates arrive one after another."""
     first, second = rng.sample([FOLLOWER, OTHER], 2)
     yield from (requests(EVERY_ROLE), timed_out(first | second))
-    yield from maybe(rng, Step("bounce", roles=rng.choice([LEADER, LEADER, all_but(first)])))
+    yield from maybe(rng, Step("crash_and_restart", roles=rng.choice([LEADER, LEADER, all_but(first)])))
     yield Step("release", roles=first, pause=10)
     if rng.random() < 0.9:
-        yield Step("bounce", roles=all_but(second))
+        yield Step("crash_and_restart", roles=all_but(second))
     yield Step("release", roles=second, pause=10)
 
 
@@ -65,11 +65,16 @@ def forgotten_vote(rng: Random) -> Iterator[Step]:
     voter, winner, rival = LEADER, *rng.sample([FOLLOWER, OTHER], 2)
     yield from (requests(EVERY_ROLE), timed_out(winner | rival))
     yield Step("release", roles=winner, pause=10)
-    yield from (Step("crash", roles=voter), Step("stop_holding"), Step("bounce", roles=winner), Step("await_election"))
+    yield from (
+        Step("crash", roles=voter),
+        Step("stop_holding"),
+        Step("crash_and_restart", roles=winner),
+        Step("await_election"),
+    )
     yield from (
         replies(voter),
         Step("restart", roles=voter, beats=1.5),
-        Step("bounce", roles=voter),
+        Step("crash_and_restart", roles=voter),
         Step("stop_holding"),
     )
     yield Step("release", roles=rival, pause=10)
@@ -82,27 +87,29 @@ def silent_winner(rng: Random) -> Iterator[Step]:
 
 def old_leader(rng: Random) -> Iterator[Step]:
     """The requests of a leader arrive after the next election, perhaps at servers that have restarted."""
-    yield from maybe(rng, Step("cut", roles=FOLLOWER), Step("burst", commands=SNAPSHOT), applied(LEADER))
+    yield from maybe(
+        rng, Step("disconnect", roles=FOLLOWER), Step("start_commands", commands=SNAPSHOT), applied(LEADER)
+    )
     yield requests(LEADER)
     other_is_alone = maybe(rng, requests(EVERY_ROLE, OTHER, "RequestVote"), requests(OTHER))
-    yield from (*other_is_alone, Step("join_all"), Step("burst", commands=rng.randint(1, 3)))
+    yield from (*other_is_alone, Step("connect_all"), Step("start_commands", commands=rng.randint(1, 3)))
     yield from (timed_out(OTHER), timeouts(0.6)) if other_is_alone else (NEW_LEADER,)
-    yield Step("burst", commands=rng.choice([0, 1, SNAPSHOT]), beats=rng.choice([1, 5]))
+    yield Step("start_commands", commands=rng.choice([0, 1, SNAPSHOT]), beats=rng.choice([1, 5]))
     yield Step("stop_holding", beats=rng.choice([0, 4]))
-    yield from maybe(rng, Step("bounce", roles=rng.choice([FOLLOWER, OTHER, EVERY_ROLE])))
+    yield from maybe(rng, Step("crash_and_restart", roles=rng.choice([FOLLOWER, OTHER, EVERY_ROLE])))
     yield Step("release", roles=LEADER, pause=50)
-    yield Step("look", beats=2.5)
+    yield Step("get_state", beats=2.5)
 
 
 def next_leader(rng: Random) -> Iterator[Step]:
     """A follower catches up, becomes the leader, and then gets the entries or snapshots that were held for it."""
     yield requests(LEADER, FOLLOWER)
-    yield from (Step("burst", commands=rng.choice([1, SNAPSHOT, SNAPSHOT])), applied(LEADER), beats(1.2))
+    yield from (Step("start_commands", commands=rng.choice([1, SNAPSHOT, SNAPSHOT])), applied(LEADER), beats(1.2))
     yield from (Step("stop_holding"), stored(FOLLOWER), beats(1))
     yield from (requests(LEADER, method="AppendEntries"), requests(OTHER), Step("await_leader", roles=FOLLOWER))
     yield Step("stop_holding", pause=400, beats=2)
     yield Step("release", roles=LEADER, pause=50)
-    yield Step("look")
+    yield Step("get_state")
 
 
 def outdated_leader(rng: Random) -> Iterator[Step]:
@@ -112,7 +119,7 @@ def outdated_leader(rng: Random) -> Iterator[Step]:
 
 def outdated_snapshots(rng: Random) -> Iterator[Step]:
     """A server that is many terms ahead gets the snapshots of a leader, whose followers do not know these terms."""
-    yield from (requests(LEADER, FOLLOWER), Step("burst", commands=SNAPSHOT), *catch_snapshot(FIRST_SNAPSHOT))
+    yield from (requests(LEADER, FOLLOWER), Step("start_commands", commands=SNAPSHOT), *catch_snapshot(FIRST_SNAPSHOT))
     yield from _outdated_requests(rng)
 
 
@@ -122,7 +129,7 @@ def _outdated_requests(rng: Random) -> Iterator[Step]:
     yield from (*hold_only(NO_ELECTION), Step("lose", roles=FOLLOWER))
     if rng.random() < 0.85:
         yield replies(FOLLOWER)
-    yield from (Step("release", roles=LEADER), SILENCE, Step("look"))
+    yield from (Step("release", roles=LEADER), SILENCE, Step("get_state"))
 
 
 def outdated_candidates(rng: Random) -> Iterator[Step]:
@@ -130,24 +137,24 @@ def outdated_candidates(rng: Random) -> Iterator[Step]:
     yield from (requests(FOLLOWER), requests(EVERY_ROLE, FOLLOWER), timeouts(8))  # it must stay ahead until the end
     yield from (*hold_only(requests(FOLLOWER)), Step("lose"))
     yield from (replies(FOLLOWER), requests(LEADER), requests(EVERY_ROLE, all_but(FOLLOWER)))
-    yield Step("bounce", roles=LEADER, timeouts=1.1)
+    yield Step("crash_and_restart", roles=LEADER, timeouts=1.1)
     yield from (Step("lose"), SILENCE)  # the follower's last Calls end when the candidates have begun
 
 
 def server_far_behind(rng: Random) -> Iterator[Step]:
     """A restarted server can learn the newer terms only from replies."""
-    yield from (requests(EVERY_ROLE), timeouts(3), Step("bounce", roles=LEADER))
+    yield from (requests(EVERY_ROLE), timeouts(3), Step("crash_and_restart", roles=LEADER))
     yield from hold_only(requests(all_but(LEADER)))
     yield from (timed_out(LEADER), timeouts(1.2))
 
 
 def idle_leader(rng: Random) -> Iterator[Step]:
     """A follower that has missed entries returns to a leader that gets no more commands."""
-    yield from maybe(rng, Step("burst"), applied(EVERY_ROLE))
-    yield from (Step("cut", roles=FOLLOWER), Step("burst", commands=rng.randint(1, 3)), applied(LEADER))
+    yield from maybe(rng, Step("start_commands"), applied(EVERY_ROLE))
+    yield from (Step("disconnect", roles=FOLLOWER), Step("start_commands", commands=rng.randint(1, 3)), applied(LEADER))
     yield from (requests(LEADER), requests(FOLLOWER), Step("await_election"))  # a new leader knows no follower's log
     yield from lose_held()
-    yield from (Step("join_all"), IDLE)
+    yield from (Step("connect_all"), IDLE)
 
 
 def lagging_follower(rng: Random) -> Iterator[Step]:
@@ -160,31 +167,31 @@ def lagging_follower(rng: Random) -> Iterator[Step]:
         replies(FOLLOWER, method="AppendEntries"),
     ]
     yield from maybe(rng, requests(FOLLOWER))  # so that it deposes no leader
-    yield from maybe(rng, Step("burst", commands=rng.randint(1, SNAPSHOT), beats=1.25))
+    yield from maybe(rng, Step("start_commands", commands=rng.randint(1, SNAPSHOT), beats=1.25))
     for _ in range(rng.randint(1, 3)):
         yield from rng.sample(holds, rng.randint(1, 2))
-        yield Step("burst", commands=rng.choice([2, SNAPSHOT, SNAPSHOT]))
+        yield Step("start_commands", commands=rng.choice([2, SNAPSHOT, SNAPSHOT]))
         yield rng.choice([beats(0.25), beats(1.25), beats(2.5), timeouts(1.25)])
         yield Step("stop_holding", beats=rng.choice([0, 1.25, 2.5]))
     yield Step(rng.choice(["release", "release", "lose"]), beats=1)
-    yield from maybe(rng, Step("bounce", roles=FOLLOWER, beats=1))
+    yield from maybe(rng, Step("crash_and_restart", roles=FOLLOWER, beats=1))
 
 
 def two_snapshots(rng: Random) -> Iterator[Step]:
     """Two snapshots and the entries before them reach a follower in any order."""
     for index in (FIRST_SNAPSHOT, SECOND_SNAPSHOT):
-        yield from (requests(LEADER, FOLLOWER), Step("burst", commands=SNAPSHOT), *catch_snapshot(index))
-    yield from (NO_ENTRIES, *maybe(rng, Step("slow", roles=FOLLOWER)))
+        yield from (requests(LEADER, FOLLOWER), Step("start_commands", commands=SNAPSHOT), *catch_snapshot(index))
+    yield from (NO_ENTRIES, *maybe(rng, Step("slow_services", roles=FOLLOWER)))
     yield Step("release", roles=LEADER, beats=1.25)
 
 
 def older_snapshot(rng: Random) -> Iterator[Step]:
     """A follower that has a snapshot gets an older one, and restarts."""
-    yield from (requests(LEADER, FOLLOWER), Step("burst", commands=SNAPSHOT), *catch_snapshot(FIRST_SNAPSHOT))
+    yield from (requests(LEADER, FOLLOWER), Step("start_commands", commands=SNAPSHOT), *catch_snapshot(FIRST_SNAPSHOT))
     yield from maybe(rng, Step("stop_holding"), applied(FOLLOWER))  # then it makes the second snapshot itself
-    yield from (Step("burst", commands=SNAPSHOT), applied(LEADER), Step("stop_holding"), applied(FOLLOWER))
-    yield from (requests(LEADER, FOLLOWER), Step("release", roles=LEADER, beats=1), Step("look"))
-    yield Step("bounce", roles=FOLLOWER)
+    yield from (Step("start_commands", commands=SNAPSHOT), applied(LEADER), Step("stop_holding"), applied(FOLLOWER))
+    yield from (requests(LEADER, FOLLOWER), Step("release", roles=LEADER, beats=1), Step("get_state"))
+    yield Step("crash_and_restart", roles=FOLLOWER)
 
 
 def late_acknowledgement(rng: Random) -> Iterator[Step]:
@@ -199,21 +206,31 @@ def late_entries(rng: Random) -> Iterator[Step]:
     """A follower catches up, and then gets an old snapshot, and later entries with an old LeaderCommit."""
     end = SNAPSHOT + rng.randint(1, 3)
     yield from (requests(LEADER, FOLLOWER), replies(OTHER), fill(SNAPSHOT), stored(OTHER))
-    yield from (Step("cut", roles=OTHER), fill(end), Step("await_sent", roles=FOLLOWER, at=end))
+    yield from (Step("disconnect", roles=OTHER), fill(end), Step("await_sent", roles=FOLLOWER, at=end))
     yield from (Step("release", roles=OTHER), *catch_snapshot(FIRST_SNAPSHOT))  # only the first burst is committed
     yield from (Step("stop_holding"), applied(FOLLOWER, FIRST_SNAPSHOT), Step("release", roles=LEADER, beats=1.25))
 
 
 def only_a_snapshot(rng: Random) -> Iterator[Step]:
     """A follower catches up by a snapshot that no entry follows, after its first copy was lost."""
-    yield from (requests(LEADER, FOLLOWER), Step("burst", commands=FIRST_SNAPSHOT), applied(LEADER), beats(1.1))
+    yield from (
+        requests(LEADER, FOLLOWER),
+        Step("start_commands", commands=FIRST_SNAPSHOT),
+        applied(LEADER),
+        beats(1.1),
+    )
     yield from lose_held()
     yield Step("await_snapshot", roles=FOLLOWER, pause=1500, beats=3)
 
 
 def refused_snapshot(rng: Random) -> Iterator[Step]:
     """A follower refuses a snapshot of an older term, and the refusal arrives when its sender leads again."""
-    yield from (requests(LEADER, FOLLOWER), requests(FOLLOWER), Step("burst", commands=SNAPSHOT), applied(LEADER))
+    yield from (
+        requests(LEADER, FOLLOWER),
+        requests(FOLLOWER),
+        Step("start_commands", commands=SNAPSHOT),
+        applied(LEADER),
+    )
     yield from lose_held()
     yield from (requests(LEADER, FOLLOWER, "InstallSnapshot"), beats(2))
     yield from (requests(OTHER), replies(FOLLOWER), requests(LEADER, FOLLOWER), timed_out(FOLLOWER))
@@ -226,33 +243,33 @@ def refused_snapshot(rng: Random) -> Iterator[Step]:
 
 def busy_service(rng: Random) -> Iterator[Step]:
     """A snapshot arrives while the follower's slow service works through older entries."""
-    yield Step("slow", roles=FOLLOWER)
+    yield Step("slow_services", roles=FOLLOWER)
     yield from (
-        Step("burst", commands=rng.choice([FIRST_SNAPSHOT, SNAPSHOT, 17])),
+        Step("start_commands", commands=rng.choice([FIRST_SNAPSHOT, SNAPSHOT, 17])),
         applied(FOLLOWER, rng.randint(1, 3)),
     )
-    yield from (NO_ENTRIES, Step("burst", commands=SNAPSHOT), *deliver_snapshot(SECOND_SNAPSHOT))
+    yield from (NO_ENTRIES, Step("start_commands", commands=SNAPSHOT), *deliver_snapshot(SECOND_SNAPSHOT))
     yield from maybe(rng, Step("stop_holding"))
     yield Step("await_applied", roles=FOLLOWER, at=SECOND_SNAPSHOT, pause=100)
-    yield from (Step("look"), Step("bounce", roles=FOLLOWER))
+    yield from (Step("get_state"), Step("crash_and_restart", roles=FOLLOWER))
 
 
 def conflicting_log(rng: Random) -> Iterator[Step]:
     """A deposed leader with a long log returns, gets only some kinds of messages, and times out first."""
-    yield Step("cut", roles=LEADER)
-    yield from (Step("burst", roles=LEADER, commands=rng.choice([3, 15, 15])), NEW_LEADER)
-    yield from (Step("burst", commands=rng.choice([2, SNAPSHOT, SNAPSHOT])), applied(all_but(LEADER)))
+    yield Step("disconnect", roles=LEADER)
+    yield from (Step("start_commands", roles=LEADER, commands=rng.choice([3, 15, 15])), NEW_LEADER)
+    yield from (Step("start_commands", commands=rng.choice([2, SNAPSHOT, SNAPSHOT])), applied(all_but(LEADER)))
     yield rng.choice([requests(EVERY_ROLE, LEADER, "AppendEntries"), replies(LEADER)])
-    yield from (requests(LEADER), Step("join_all"), rng.choice([beats(2.5), timeouts(1.5), timeouts(1.5)]))
+    yield from (requests(LEADER), Step("connect_all"), rng.choice([beats(2.5), timeouts(1.5), timeouts(1.5)]))
     yield Step("stop_holding")
-    yield from maybe(rng, Step("cut"), NEW_LEADER)
+    yield from maybe(rng, Step("disconnect"), NEW_LEADER)
 
 
 def snapshot_over_conflict(rng: Random) -> Iterator[Step]:
     """A deposed leader with a long log refuses entries, gets only a snapshot, and times out."""
     yield from (requests(LEADER), requests(EVERY_ROLE, LEADER))
-    yield from (Step("burst", roles=LEADER, commands=15), NEW_LEADER)
-    yield from (Step("burst", commands=SNAPSHOT), applied(all_but(LEADER)))
+    yield from (Step("start_commands", roles=LEADER, commands=15), NEW_LEADER)
+    yield from (Step("start_commands", commands=SNAPSHOT), applied(all_but(LEADER)))
     yield from lose_held()
     yield from (requests(LEADER), replies(LEADER), beats(1.25))
     yield from hold_only(requests(LEADER), requests(EVERY_ROLE, LEADER, "AppendEntries"))
@@ -269,7 +286,10 @@ def snapshot_after_conflict(rng: Random) -> Iterator[Step]:
     """A leader gets a refusal when a snapshot has replaced the entries in conflict."""
     between = rng.randint(1, 3)
     yield from _late_refusal(before=0, between=between)
-    yield from (Step("burst", commands=rng.choice([10, 20]) - between), applied(all_but(LEADER), FIRST_SNAPSHOT))
+    yield from (
+        Step("start_commands", commands=rng.choice([10, 20]) - between),
+        applied(all_but(LEADER), FIRST_SNAPSHOT),
+    )
 
 
 def _late_refusal(before: int, between: int) -> Iterator[Step]:
@@ -277,28 +297,34 @@ def _late_refusal(before: int, between: int) -> Iterator[Step]:
 
     The first leader commits `before` commands, and the second one `between`.
     """
-    yield from (Step("burst", commands=before), applied(EVERY_ROLE), Step("cut", roles=LEADER))
-    yield from (Step("burst", roles=LEADER, commands=15), NEW_LEADER)
-    yield from (Step("burst", commands=between), applied(all_but(LEADER)))
-    yield from (Step("bounce"), NEW_LEADER)  # the next leader begins at the end of its own log
-    yield from (replies(LEADER), requests(LEADER), Step("join_all", beats=1.25))
+    yield from (Step("start_commands", commands=before), applied(EVERY_ROLE), Step("disconnect", roles=LEADER))
+    yield from (Step("start_commands", roles=LEADER, commands=15), NEW_LEADER)
+    yield from (Step("start_commands", commands=between), applied(all_but(LEADER)))
+    yield from (Step("crash_and_restart"), NEW_LEADER)  # the next leader begins at the end of its own log
+    yield from (replies(LEADER), requests(LEADER), Step("connect_all", beats=1.25))
 
 
 def forgotten_term(rng: Random) -> Iterator[Step]:
     """A server learns a term without voting in it, restarts, and then gets the requests of older terms."""
-    yield from (requests(EVERY_ROLE), Step("burst", timeouts=rng.choice([2, 3])), timed_out(FOLLOWER))
+    yield from (requests(EVERY_ROLE), Step("start_commands", timeouts=rng.choice([2, 3])), timed_out(FOLLOWER))
     yield Step("release", roles=FOLLOWER, pause=10)
-    yield Step("bounce", roles=LEADER)
+    yield Step("crash_and_restart", roles=LEADER)
     yield Step("release", roles=OTHER, pause=10)
 
 
 def two_lost_leaders(rng: Random) -> Iterator[Step]:
     """Two leaders in a row append entries that reach nobody, and then the first one returns (Figure 8)."""
-    yield from (Step("burst", commands=rng.choice([0, SNAPSHOT])), applied(EVERY_ROLE), Step("cut", roles=LEADER))
-    yield from (Step("burst", roles=LEADER, commands=rng.randint(1, 4)), NEW_LEADER, Step("cut"))
-    yield from (Step("burst", commands=rng.randint(1, 5)), Step("join", roles=LEADER), NEW_LEADER, beats(2))
-    yield from maybe(rng, Step("cut", roles=LEADER), Step("join", roles=all_but(LEADER)), NEW_LEADER, beats(2))
-    yield from maybe(rng, Step("burst_everywhere", beats=1.25))
+    yield from (
+        Step("start_commands", commands=rng.choice([0, SNAPSHOT])),
+        applied(EVERY_ROLE),
+        Step("disconnect", roles=LEADER),
+    )
+    yield from (Step("start_commands", roles=LEADER, commands=rng.randint(1, 4)), NEW_LEADER, Step("disconnect"))
+    yield from (Step("start_commands", commands=rng.randint(1, 5)), Step("connect", roles=LEADER), NEW_LEADER, beats(2))
+    yield from maybe(
+        rng, Step("disconnect", roles=LEADER), Step("connect", roles=all_but(LEADER)), NEW_LEADER, beats(2)
+    )
+    yield from maybe(rng, Step("start_everywhere", beats=1.25))
 
 
 def figure_8(rng: Random) -> Iterator[Step]:
@@ -306,34 +332,34 @@ def figure_8(rng: Random) -> Iterator[Step]:
     for commands in (rng.randint(2, 4), 1):
         # The leader reaches nobody and hears no successor. So it gets ahead in terms, and wins once it is heard.
         yield from (requests(LEADER), requests(EVERY_ROLE, LEADER, "AppendEntries"))
-        yield from (Step("burst", roles=LEADER, commands=commands), Step("await_election"), timeouts(1.75))
+        yield from (Step("start_commands", roles=LEADER, commands=commands), Step("await_election"), timeouts(1.75))
         yield from lose_held()
-        yield Step("cast")
+        yield Step("assign_roles")
     yield from (requests(EVERY_ROLE, FOLLOWER, "AppendEntries"), timeouts(1.5))
     yield from maybe(rng, Step("stop_holding", beats=2.5))
-    yield Step("burst_everywhere", beats=1.25)
+    yield Step("start_everywhere", beats=1.25)
 
 
 def minority(rng: Random) -> Iterator[Step]:
     """A leader commits an entry, and then reaches only one follower, which has not heard of this."""
     yield from maybe(rng, requests(LEADER, FOLLOWER))
-    yield from (Step("burst"), rng.choice([Step("wait", pause=3), applied(LEADER), beats(1.25)]))
-    yield from (Step("partition", roles=LEADER | FOLLOWER), Step("burst", commands=2))
+    yield from (Step("start_commands"), rng.choice([Step("wait", pause=3), applied(LEADER), beats(1.25)]))
+    yield from (Step("partition", roles=LEADER | FOLLOWER), Step("start_commands", commands=2))
     yield Step("stop_holding", timeouts=1.5)
-    yield Step("burst", commands=2, beats=2.5)
+    yield Step("start_commands", commands=2, beats=2.5)
 
 
 def returning_leader(rng: Random) -> Iterator[Step]:
     """A leader loses entries that one follower has acknowledged, and then leads again, with a shorter log."""
     yield Step("partition", roles=LEADER | FOLLOWER)
-    yield from (Step("burst", commands=rng.randint(2, 4)), stored(FOLLOWER), Step("stop_holding"))
-    yield from (Step("cut", roles=FOLLOWER), NEW_LEADER, Step("burst"))
+    yield from (Step("start_commands", commands=rng.randint(2, 4)), stored(FOLLOWER), Step("stop_holding"))
+    yield from (Step("disconnect", roles=FOLLOWER), NEW_LEADER, Step("start_commands"))
     yield from (Step("partition", roles=FOLLOWER), stored(all_but(FOLLOWER)))
     yield from (*elect(LEADER), beats(1))
     yield Step("partition", roles=LEADER | OTHER)
-    yield Step("burst", roles=LEADER, beats=1.25)
+    yield Step("start_commands", roles=LEADER, beats=1.25)
     yield Step("release", roles=FOLLOWER, beats=2.5)
-    yield Step("burst", roles=LEADER, beats=1.25)
+    yield Step("start_commands", roles=LEADER, beats=1.25)
 
 
 def late_success(rng: Random) -> Iterator[Step]:

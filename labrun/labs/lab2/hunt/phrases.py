@@ -103,9 +103,9 @@ def deliver_snapshot(index: int) -> Iterator[Step]:
 def snapshot_behind_entries(index: int, end: int, last: int) -> Iterator[Step]:
     """Hold uncommitted entries up to `end` for the follower, and then a snapshot. The log grows up to `last`."""
     yield from (requests(LEADER, FOLLOWER), replies(OTHER), fill(end), Step("await_sent", roles=FOLLOWER, at=end))
-    yield Step("cut", roles=FOLLOWER)  # so that no held request says that the entries are committed
+    yield Step("disconnect", roles=FOLLOWER)  # so that no held request says that the entries are committed
     yield from (Step("stop_holding"), Step("release", roles=OTHER), fill(last), applied(LEADER, index))
-    yield from (Step("join", roles=FOLLOWER), *catch_snapshot(index))
+    yield from (Step("connect", roles=FOLLOWER), *catch_snapshot(index))
 
 
 def needless_snapshot(index: int, end: int, last: int) -> Iterator[Step]:

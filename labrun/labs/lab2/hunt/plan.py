@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from random import Random
 from typing import Any, ClassVar
@@ -32,7 +32,7 @@ PAUSES = (
     *(Step("wait", timeouts=timeouts) for timeouts in (0.4, 0.75, 1.25)),
 )
 FIRST_STEPS = (WAIT, Step("wait", timeouts=0.4), Step("wait", timeouts=0.75), *[Step("await_leader", beats=2)] * 3)
-LOOK_SHARE = 0.3  # in this share of the scenarios, a `look` follows each pause of more than a heartbeat
+GET_STATE_SHARE = 0.3  # in this share of the scenarios, a `get_state` follows each pause of more than a heartbeat
 MEAN_STEPS, MAX_STEPS = 8, 60
 MAX_DENSE_SERVERS = 5  # a dense scenario with seven would take as long as several with three
 METHODS = ("", "", "", "RequestVote", "AppendEntries", "InstallSnapshot")  # of held messages
@@ -40,32 +40,59 @@ WAIT_BEATS = 1.5  # replace a wait for entries in a part whose scenarios send no
 
 FAULTS = (
     "wait",
-    "cut",
-    "join",
-    "join_all",
+    "disconnect",
+    "connect",
+    "connect_all",
     "partition",
-    "look",
-    "lossy",
-    "reorder",
-    "calm",
+    "get_state",
+    "set_unreliable",
+    "set_long_reordering",
+    "set_reliable",
     "await_leader",
-    "cast",
+    "assign_roles",
     "hold_requests",
     "hold_replies",
     "stop_holding",
     "release",
     "lose",
 )
-COMMANDS = ("burst", "burst_everywhere", "trickle")
-CRASHES = ("crash", "restart", "bounce")
+COMMANDS = ("start_commands", "start_everywhere", "start_spaced")
+CRASHES = ("crash", "restart", "crash_and_restart")
 
 
-_NEEDS = {"fill": "burst", "await_entry": "burst", "await_applied": "burst", "await_snapshot": "slow"}
-_NEEDS |= {"hold_service": "slow", "await_election": "await_leader", "await_timeout": "await_leader"}
-_NEEDS |= {"await_sent": "slow", "long_log": "burst", "snapshot_every": "slow", "flow": "burst"}
+_NEEDS = {
+    "fill": "start_commands",
+    "await_entry": "start_commands",
+    "await_applied": "start_commands",
+    "await_snapshot": "slow_services",
+}
+_NEEDS |= {"hold_service": "slow_services", "await_election": "await_leader", "await_timeout": "await_leader"}
+_NEEDS |= {
+    "await_sent": "slow_services",
+    "long_log": "start_commands",
+    "snapshot_every": "slow_services",
+    "start_random_commands": "start_commands",
+}
 _NEEDS |= dict.fromkeys(("drop_requests", "drop_replies", "delay_requests", "delay_replies"), "hold_requests")
 _NEEDS |= dict.fromkeys(("stall", "stop_stalls", "check_majority"), "wait")
 """The kinds of steps that only patterns and dense scenarios have. A part has each of them if it has the other kind."""
+
+STORED_KINDS = {
+    "disconnect": "cut",
+    "connect": "join",
+    "connect_all": "join_all",
+    "get_state": "look",
+    "assign_roles": "cast",
+    "crash_and_restart": "bounce",
+    "set_unreliable": "lossy",
+    "set_long_reordering": "reorder",
+    "set_reliable": "calm",
+    "start_commands": "burst",
+    "start_everywhere": "burst_everywhere",
+    "start_spaced": "trickle",
+    "start_random_commands": "flow",
+    "slow_services": "slow",
+}
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -73,6 +100,7 @@ class RaftPlan(Plan):
     """How to hunt in a part whose servers are Rafts."""
 
     interpreter_class: ClassVar[type[RaftInterpreter]] = RaftInterpreter
+    stored_kinds: ClassVar[Mapping[str, str]] = STORED_KINDS
     dense_length: ClassVar[float] = 20  # election timeouts
     client_roles: ClassVar[tuple[int, ...]] = ()
 
@@ -85,11 +113,11 @@ class RaftPlan(Plan):
         kinds = [kind for kind in self.kinds if rng.random() < 0.5] or list(self.kinds)
         count = min(int(rng.expovariate(1 / MEAN_STEPS)) + 1, MAX_STEPS)
         steps = [rng.choice(FIRST_STEPS)]
-        looks = rng.random() < LOOK_SHARE
+        gets_states = rng.random() < GET_STATE_SHARE
         for _ in range(count):
             steps.append(self._random_step(rng, rng.choice(kinds)))
-            if looks and (steps[-1].beats > 1 or steps[-1].timeouts):
-                steps.append(Step("look"))
+            if gets_states and (steps[-1].beats > 1 or steps[-1].timeouts):
+                steps.append(Step("get_state"))
         return Scenario(self.part, rng.choice(SERVERS), tuple(steps))
 
     def _random_step(self, rng: Random, kind: str) -> Step:
@@ -104,7 +132,7 @@ class RaftPlan(Plan):
 
     def _steps_of(self, rng: Random, pattern: Pattern) -> Iterator[Step]:
         return self._possible(
-            [Step("await_leader", beats=rng.choice([1.5, 3.2, 4])), Step("cast"), *pattern.steps(rng)]
+            [Step("await_leader", beats=rng.choice([1.5, 3.2, 4])), Step("assign_roles"), *pattern.steps(rng)]
         )
 
     def _possible(self, steps: Iterable[Step]) -> Iterator[Step]:
@@ -139,10 +167,10 @@ class RaftPlan(Plan):
         return replace(scenario, servers=servers, steps=tuple(self._possible(steps)))
 
     def simpler(self, step: Step) -> Iterator[Step]:
-        if step.kind in ("burst_everywhere", "trickle"):
-            yield step._replace(kind="burst")
+        if step.kind in ("start_everywhere", "start_spaced"):
+            yield step._replace(kind="start_commands")
         if step.kind == "partition" and not step.roles:
-            yield step._replace(kind="cut", target=0)
+            yield step._replace(kind="disconnect", target=0)
         if step.kind == "long_log" and step.commands > 1:
             yield step._replace(commands=step.commands // 2)
 

@@ -32,26 +32,26 @@ def _long_log(rng: Random) -> Iterator[Step]:
 def conflict_after_long_log(rng: Random) -> Iterator[Step]:
     """A deposed leader returns with a conflict that follows hundreds of entries of the same term."""
     yield from _long_log(rng)
-    yield from (Step("cut", roles=LEADER), Step("burst", roles=LEADER), NEW_LEADER)
-    yield from (Step("burst", commands=rng.randint(1, 3)), applied(EVERY_ROLE))
-    yield from (Step("cut"), replies(LEADER, method="AppendEntries"), Step("join", roles=LEADER))
+    yield from (Step("disconnect", roles=LEADER), Step("start_commands", roles=LEADER), NEW_LEADER)
+    yield from (Step("start_commands", commands=rng.randint(1, 3)), applied(EVERY_ROLE))
+    yield from (Step("disconnect"), replies(LEADER, method="AppendEntries"), Step("connect", roles=LEADER))
     yield Step("await_election", beats=0.5)  # the third leader begins after the conflict, so it has to back up
     yield Step("release", beats=1.5)  # the next reply is held, so the server has time to apply the first batch
 
 
 def long_absence(rng: Random) -> Iterator[Step]:
     """A follower that has missed hundreds of entries is needed for the majority."""
-    yield Step("cut", roles=FOLLOWER)
+    yield Step("disconnect", roles=FOLLOWER)
     yield from _long_log(rng)
-    yield from (Step("cut", roles=OTHER), Step("join", roles=FOLLOWER, beats=2))
-    yield from (Step("await_leader"), Step("burst", beats=2))
+    yield from (Step("disconnect", roles=OTHER), Step("connect", roles=FOLLOWER, beats=2))
+    yield from (Step("await_leader"), Step("start_commands", beats=2))
 
 
 def newer_snapshot(rng: Random) -> Iterator[Step]:
     """A leader without a snapshot repeats entries that its follower has replaced by a snapshot."""
     interval = rng.randint(2, 5)
     yield from (_snapshot_every(NEVER, LEADER), _snapshot_every(interval, FOLLOWER))
-    yield from maybe(rng, Step("burst"), applied(EVERY_ROLE))
+    yield from maybe(rng, Step("start_commands"), applied(EVERY_ROLE))
     yield from (NO_ELECTION, replies(FOLLOWER), fill(interval + rng.randint(0, 2)))
     yield from (applied(FOLLOWER, interval), *lose_held(), beats(2))
 

@@ -13,7 +13,7 @@ from labrun.labs.lab4.hunt.interpreter import EVERY_GROUP, GROUPS
 from labrun.labs.lab4.hunt.patterns import ELECTION, RELEASE, STOP
 
 CHANGES = ("join", "leave", "move")
-REPAIRS = ("start", "heal", "calm", "stop_holding", "release", "lose")
+REPAIRS = ("start", "connect_all", "set_reliable", "stop_holding", "release", "lose")
 
 
 def _first_transfer(steps: Sequence[Step]) -> tuple[int, list[int]]:
@@ -34,12 +34,12 @@ def long_outage(rng: Random, steps: Sequence[Step]) -> list[Step]:
 
 def earlier_leaders(rng: Random, steps: Sequence[Step]) -> list[Step]:
     place, _ = _first_transfer(steps)
-    change = Step("cut_leader", roles=EVERY_GROUP), ELECTION, Step("heal", roles=EVERY_GROUP)
+    change = Step("partition_leader", roles=EVERY_GROUP), ELECTION, Step("connect_all", roles=EVERY_GROUP)
     return [*steps[:place], *change, *steps[place:]]
 
 
 def later_leaders(rng: Random, steps: Sequence[Step]) -> list[Step]:
-    return [*steps, STOP, RELEASE._replace(pause=5), Step("cut_leader", roles=EVERY_GROUP), ELECTION]
+    return [*steps, STOP, RELEASE._replace(pause=5), Step("partition_leader", roles=EVERY_GROUP), ELECTION]
 
 
 def one_kind_of_message(rng: Random, steps: Sequence[Step]) -> list[Step]:

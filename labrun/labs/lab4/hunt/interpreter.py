@@ -95,7 +95,14 @@ class ShardInterpreter:
     def _repair(self, parties: int = EVERY_GROUP | CONTROLLER) -> Iterator[str]:
         """End the faults of the network and of some parties."""
         step = Step("wait", roles=parties)
-        for repair in (self.stop_stalls, self.calm, self.start, self.heal, self.stop_holding, self.release):
+        for repair in (
+            self.stop_stalls,
+            self.set_reliable,
+            self.start,
+            self.connect_all,
+            self.stop_holding,
+            self.release,
+        ):
             yield from repair(step)
         if not self._joined:
             self._joined.add(0)
@@ -145,17 +152,17 @@ class ShardInterpreter:
 
     # --- clients ---
 
-    def clients(self, step: Step) -> Iterator[str]:
+    def start_clients(self, step: Step) -> Iterator[str]:
         if self._joined and not self._do_clients_work:
             self._do_clients_work = True
             yield "cfg.random_clients.start()"
 
-    def quiet(self, step: Step) -> Iterator[str]:
+    def pause_clients(self, step: Step) -> Iterator[str]:
         if self._do_clients_work:
             self._do_clients_work = False
             yield "cfg.random_clients.pause()"
 
-    def until_answered(self, step: Step) -> Iterator[str]:
+    def wait_for_answers(self, step: Step) -> Iterator[str]:
         if self._do_clients_work and self._time_left > 0:
             self._time_left -= 1000 * MAX_WAIT
             yield f"cfg.random_clients.wait_for_answers({MAX_WAIT})"
@@ -189,13 +196,13 @@ class ShardInterpreter:
     def restart_leader(self, step: Step) -> Iterator[str]:
         yield from (f"{party}.restart_leader()" for party in self._running(step))
 
-    def cut_leader(self, step: Step) -> Iterator[str]:
+    def partition_leader(self, step: Step) -> Iterator[str]:
         """Cut a leader off from its followers. Clients and other groups still reach it."""
         for party in self._running(step):
             self._split.add(party)
             yield f"{party}.partition(*{party}.make_partition())"
 
-    def heal(self, step: Step) -> Iterator[str]:
+    def connect_all(self, step: Step) -> Iterator[str]:
         for party in _parties(step.roles):
             if party in self._split:
                 self._split.remove(party)
@@ -216,12 +223,12 @@ class ShardInterpreter:
 
     # --- the network ---
 
-    def lossy(self, step: Step) -> Iterator[str]:
+    def set_unreliable(self, step: Step) -> Iterator[str]:
         if not self._is_lossy:
             self._is_lossy = True
             yield "cfg.setunreliable(True)"
 
-    def calm(self, step: Step) -> Iterator[str]:
+    def set_reliable(self, step: Step) -> Iterator[str]:
         if self._is_lossy:
             self._is_lossy = False
             yield "cfg.setunreliable(False)"
@@ -243,7 +250,7 @@ class ShardInterpreter:
 
     drop_replies = delay_requests = delay_replies = drop_requests
 
-    def until_held(self, step: Step) -> Iterator[str]:
+    def wait_until_held(self, step: Step) -> Iterator[str]:
         if self._is_holding and self._time_left > 0:
             self._time_left -= 1000 * MAX_WAIT
             yield f"cfg.delays.wait_until_held({MAX_WAIT})"

@@ -1,4 +1,4 @@
-"""Random scenarios for part 4B, and the trial that runs a scenario."""
+"""Random scenarios for part 4B, and the run of a scenario."""
 
 from __future__ import annotations
 
@@ -41,26 +41,38 @@ FAULTS = (
     "start",
     "restart",
     "restart_leader",
-    "cut_leader",
-    "heal",
-    "lossy",
-    "calm",
+    "partition_leader",
+    "connect_all",
+    "set_unreliable",
+    "set_reliable",
     "hold_requests",
     "hold_replies",
-    "until_held",
+    "wait_until_held",
     "stop_holding",
     "release",
     "lose",
-    "quiet",
-    "clients",
+    "pause_clients",
+    "start_clients",
 )
-_FAULTS_OF_CONTROLLER = ("restart", "restart_leader", "cut_leader", "heal")
+_FAULTS_OF_CONTROLLER = ("restart", "restart_leader", "partition_leader", "connect_all")
+
+STORED_KINDS = {
+    "partition_leader": "cut_leader",
+    "connect_all": "heal",
+    "set_unreliable": "lossy",
+    "set_reliable": "calm",
+    "start_clients": "clients",
+    "pause_clients": "quiet",
+    "wait_for_answers": "until_answered",
+    "wait_until_held": "until_held",
+}
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class ShardPlan(ServicePlan):
     """How to hunt in part 4B. It varies scenarios and probes the Raft as lab 3 does."""
 
+    stored_kinds = STORED_KINDS
     ungraded_share = Fraction(1, 5)  # the other patterns attack the service, too
 
     def generate(self, rng: Random) -> Scenario:
@@ -97,9 +109,14 @@ class ShardPlan(ServicePlan):
                 steps += _disturb_parties(rng, activity)
                 steps.append(self._random_step(rng, rng.choice([*CHANGES, "stop_holding"])))
         if rng.random() < LASTING_SHARE:
-            fault = self._random_step(rng, rng.choice(["cut_leader", "cut_leader", "crash_one"]))
+            fault = self._random_step(rng, rng.choice(["partition_leader", "partition_leader", "crash_one"]))
             fault = fault._replace(roles=rng.choice(GROUPS), pause=250)  # of one group, and never of the controller
-            steps += [Step("clients"), fault, self._random_step(rng, "move"), Step("check_majority", roles=fault.roles)]
+            steps += [
+                Step("start_clients"),
+                fault,
+                self._random_step(rng, "move"),
+                Step("check_majority", roles=fault.roles),
+            ]
         return replace(scenario, steps=tuple(steps))
 
     def simpler(self, step: Step) -> Iterator[Step]:

@@ -26,12 +26,17 @@ from support.paths import SOLUTIONS
 from support.solutions import solutions
 
 REFERENCE = REPOSITORY / "raft/raft.py"
-BEGINNING = (Step("await_leader", beats=2), Step("cast"))
-DEPOSED = (*BEGINNING, Step("cut", roles=LEADER), NEW_LEADER, Step("join_all", beats=3))
-RESTARTED = (*BEGINNING, Step("burst"), applied(EVERY_ROLE), Step("bounce", roles=FOLLOWER, beats=3))
+BEGINNING = (Step("await_leader", beats=2), Step("assign_roles"))
+DEPOSED = (*BEGINNING, Step("disconnect", roles=LEADER), NEW_LEADER, Step("connect_all", beats=3))
+RESTARTED = (
+    *BEGINNING,
+    Step("start_commands"),
+    applied(EVERY_ROLE),
+    Step("crash_and_restart", roles=FOLLOWER, beats=3),
+)
 BUSY = (
-    *(*BEGINNING, Step("hold_service", roles=FOLLOWER, at=1), Step("burst", commands=2), beats(2)),
-    *(Step("burst"), beats(2)),
+    *(*BEGINNING, Step("hold_service", roles=FOLLOWER, at=1), Step("start_commands", commands=2), beats(2)),
+    *(Step("start_commands"), beats(2)),
 )
 
 
@@ -60,7 +65,7 @@ def test_duties_follow_what_happened_to_the_servers() -> None:
 
 
 def test_one_server_stands_for_all_with_the_same_past() -> None:
-    steps = (*BEGINNING, Step("bounce", roles=all_but(LEADER), beats=3))
+    steps = (*BEGINNING, Step("crash_and_restart", roles=all_but(LEADER), beats=3))
     assert len(duties_in(execute(Target(solutions(), "2C"), scenario("2C", steps, servers=5), 1).lines)) == 1
 
 
@@ -203,7 +208,7 @@ def test_correct_design_does_its_duties(lab: Lab, design: str) -> None:
 
 def test_entries_of_older_terms_need_not_be_applied_without_a_command() -> None:
     """Only the first leader has applied the entry. Its successor may commit it only with an entry of its own term."""
-    steps = (*BEGINNING, Step("burst", pause=10), Step("bounce", roles=LEADER), NEW_LEADER)
+    steps = (*BEGINNING, Step("start_commands", pause=10), Step("crash_and_restart", roles=LEADER), NEW_LEADER)
     outcome = execute(Target(solutions(), "2C"), scenario("2C", steps), 1)
     assert (outcome.message, duties_in(outcome.lines)[0]) == ("", "check_applied()")
 

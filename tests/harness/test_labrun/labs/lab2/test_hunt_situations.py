@@ -34,7 +34,7 @@ SLOW_ELECTIONS = {"ELECTION_TIMEOUT = (0.4, 0.8)": "ELECTION_TIMEOUT = (1.0, 2.0
 FAST_HEARTBEATS = {"HEARTBEAT = 0.12": "HEARTBEAT = 0.05"}
 OTHER_NAMES = {"RequestVote": "Elect", "AppendEntries": "Push", "InstallSnapshot": "Transfer"}
 NEVER_GIVES_UP = {"MAX_WAIT = 0.3": "MAX_WAIT = 100"}  # in the variation one-call
-BEGINNING = (Step("await_leader"), Step("cast"))
+BEGINNING = (Step("await_leader"), Step("assign_roles"))
 
 
 def target_with(folder: Path, changes: dict[str, str], part: str = "2D", *, source: str = REFERENCE) -> Target:
@@ -73,7 +73,9 @@ def test_messages_are_held_by_the_names_of_the_solution(tmp_path: Path) -> None:
 
 
 def test_step_waits_for_a_slow_election(tmp_path: Path) -> None:
-    outcome = execute(target_with(tmp_path, SLOW_ELECTIONS, "2B"), Scenario("2B", 3, (*BEGINNING, Step("burst"))), 1)
+    outcome = execute(
+        target_with(tmp_path, SLOW_ELECTIONS, "2B"), Scenario("2B", 3, (*BEGINNING, Step("start_commands"))), 1
+    )
     assert outcome.lines[0].endswith("# wait until there is a leader\n    cfg.sleep(0.02)")
     assert sum(step.pause for step in outcome.timed_steps) > 1000
     assert not outcome.has_missed_a_state
@@ -82,7 +84,7 @@ def test_step_waits_for_a_slow_election(tmp_path: Path) -> None:
 @pytest.mark.parametrize("is_held", [False, True])
 def test_step_knows_whether_a_follower_got_an_entry(tmp_path: Path, is_held: bool) -> None:
     holds = [requests(LEADER, FOLLOWER), requests(FOLLOWER)] if is_held else []
-    scenario = Scenario("2B", 3, (*BEGINNING, *holds, Step("burst"), stored(FOLLOWER)))
+    scenario = Scenario("2B", 3, (*BEGINNING, *holds, Step("start_commands"), stored(FOLLOWER)))
     outcome = execute(target_with(tmp_path, {}, "2B"), scenario, 1)
     assert (outcome.message, outcome.has_missed_a_state) == ("", is_held)
 
@@ -194,7 +196,13 @@ def test_mistake_shows_if_the_leader_sends_snapshots_only_after_a_refusal(tmp_pa
 
 def test_losses_that_a_wait_has_needed_are_kept_when_pauses_replace_it(tmp_path: Path) -> None:
     target = redesigned(tmp_path, "one-call", NEVER_GIVES_UP)
-    steps = (*BEGINNING, requests(LEADER, FOLLOWER), Step("burst", pause=10), Step("stop_holding"), stored(FOLLOWER))
+    steps = (
+        *BEGINNING,
+        requests(LEADER, FOLLOWER),
+        Step("start_commands", pause=10),
+        Step("stop_holding"),
+        stored(FOLLOWER),
+    )
     waited = execute(target, Scenario("2D", 3, steps), 1)
     paused = execute(target, Scenario("2D", 3, waited.timed_steps), 1)
     assert not waited.has_missed_a_state
@@ -255,7 +263,7 @@ def test_shrinking_ends_in_time(monkeypatch: pytest.MonkeyPatch, amount: Amount,
 
     def run(target: Target, scenario: Scenario, seed: int, **options: object) -> Outcome:
         runs.append(scenario)
-        long = Scenario("2A", 3, tuple(Step("cut", target) for target in range(30)))
+        long = Scenario("2A", 3, tuple(Step("disconnect", target) for target in range(30)))
         return Outcome(long, seed, False, kind=("lab", "failed") if len(runs) == 59 else None)
 
     monkeypatch.setattr(search, "execute", run)

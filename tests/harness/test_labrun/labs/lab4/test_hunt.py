@@ -36,9 +36,15 @@ def run_pattern(hunted, steps, seed):
 
 @pytest.mark.slow
 def test_impossible_steps_are_left_out_and_the_faults_are_repaired():
-    steps = [Step("clients"), Step("join", roles=1), Step("leave", roles=1), Step("move", roles=2), Step("release")]
-    steps += [Step("cut_leader", roles=CONTROLLER), Step("join", roles=2), Step("crash", roles=1)]
-    steps += [Step("restart", roles=1), Step("hold_requests", roles=2, receivers=CONTROLLER), Step("lossy")]
+    steps = [
+        Step("start_clients"),
+        Step("join", roles=1),
+        Step("leave", roles=1),
+        Step("move", roles=2),
+        Step("release"),
+    ]
+    steps += [Step("partition_leader", roles=CONTROLLER), Step("join", roles=2), Step("crash", roles=1)]
+    steps += [Step("restart", roles=1), Step("hold_requests", roles=2, receivers=CONTROLLER), Step("set_unreliable")]
     outcome = execute(target("4B"), Scenario("4B", 3, tuple(steps)), 1)
     assert outcome.kind is None
     assert outcome.lines == [
@@ -60,7 +66,7 @@ def test_step_without_a_line_does_not_change_the_run():
     """Otherwise the printed scenario, which lacks that step, might pass."""
 
     def times(*idle):
-        steps = (Step("join", roles=1), Step("clients"), *idle, Step("wait", pause=50))
+        steps = (Step("join", roles=1), Step("start_clients"), *idle, Step("wait", pause=50))
         trial = target("4B").trial(Scenario("4B", 3, steps), 1, target("4B").habits, keep_journal=True)
         trial.run()
         return [event.time for event in trial.journal.events]
