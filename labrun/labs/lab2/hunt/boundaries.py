@@ -216,7 +216,7 @@ def pattern_for(boundary: Boundary) -> Pattern:
         (servers,),
         lambda seen: seen == boundary,
         str(boundary),
-        is_sign_enough=True,
+        ignores_missed_waits=True,
         is_late=boundary.is_installed,
     )
 

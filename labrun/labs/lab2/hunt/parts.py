@@ -8,26 +8,19 @@ A part also has the fixed scenarios of the earlier parts, because new code can b
 
 from __future__ import annotations
 
-from labrun.hunt.plan import Pattern
 from labrun.labs.lab2.hunt import habits
 from labrun.labs.lab2.hunt.boundaries import BOUNDARIES
 from labrun.labs.lab2.hunt.fixed import elections, persistence, replication, snapshots
-from labrun.labs.lab2.hunt.patterns import FORGOTTEN_VOTE, PATTERNS
+from labrun.labs.lab2.hunt.patterns import forgotten_vote, pattern_of, patterns_of
 from labrun.labs.lab2.hunt.plan import COMMANDS, CRASHES, FAULTS, RaftPlan
 from labrun.labs.lab2.hunt.ungraded_patterns import DIFFERENT_SNAPSHOTS, LONG_LOGS
 
-
-def _patterns_of(part: str) -> list[Pattern]:
-    """Return a part's patterns. Those of earlier parts are late, because a mistake is most likely in the new code."""
-    return [pattern._replace(is_late=not parts.startswith(part)) for pattern, parts in PATTERNS if part in parts]
-
-
-_HARM_OF = {"older term": FORGOTTEN_VOTE}
+_HARM_OF = {"older term": pattern_of(forgotten_vote)}
 
 PLANS = {
     plan.part: plan
     for plan in (
-        RaftPlan(part="2A", kinds=FAULTS, fixed=elections.SCENARIOS, patterns=_patterns_of("2A")),
+        RaftPlan(part="2A", kinds=FAULTS, fixed=elections.SCENARIOS, patterns=patterns_of("2A")),
         RaftPlan(
             part="2B",
             kinds=FAULTS + COMMANDS,
@@ -35,7 +28,7 @@ PLANS = {
             max_commands=25,
             probe_steps=habits.WITH_A_COMMAND,
             fixed=replication.SCENARIOS + elections.SCENARIOS,
-            patterns=_patterns_of("2B"),
+            patterns=patterns_of("2B"),
             ungraded=LONG_LOGS,
         ),
         RaftPlan(
@@ -45,7 +38,7 @@ PLANS = {
             max_commands=25,
             probe_steps=habits.WITH_A_COMMAND,
             fixed=persistence.SCENARIOS + replication.SCENARIOS + elections.SCENARIOS,
-            patterns=_patterns_of("2C"),
+            patterns=patterns_of("2C"),
             ungraded=LONG_LOGS,
             harm_of=_HARM_OF,
         ),
@@ -57,7 +50,7 @@ PLANS = {
             max_commands=45,
             probe_steps=habits.WITH_A_SNAPSHOT,
             fixed=snapshots.SCENARIOS + persistence.SCENARIOS + replication.SCENARIOS + elections.SCENARIOS,
-            patterns=_patterns_of("2D"),
+            patterns=patterns_of("2D"),
             boundaries=BOUNDARIES,
             ungraded=DIFFERENT_SNAPSHOTS + LONG_LOGS,
             harm_of=_HARM_OF,
