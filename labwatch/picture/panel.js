@@ -76,7 +76,7 @@ const PASSED = {
 
 // The text of an alarm below the verdict. It repeats nothing, and adds what a likely cause says about the alarm.
 function unsaid({ text }, causes, verdict) {
-  const more = causes.find((cause) => cause.includes(text))?.split(text)[1].replace(/^; /, "");
+  const more = causes.find((cause) => cause.includes(text))?.split(text)[1].replace(/^[;:] /, "");
   if (!verdict.includes(text)) return [text, more].filter(Boolean).join("; ");
   return more ? more[0].toUpperCase() + more.slice(1) : "Show this in the picture.";
 }
