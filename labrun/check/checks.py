@@ -32,7 +32,7 @@ class Check:
 
 TESTS = Check("tests", ("--sim",), weight=3)
 STEPS = Check("steps", ("--sim", "--inspect"), weight=1, slowdown=5)
-HUNT = Check("hunt", (), weight=15)  # three quarters: a test that keeps passing shows little
+HUNT = Check("hunt", (), weight=15)  # most of the time: a test that keeps passing shows little
 RACE = Check("race", ("--race",), weight=1, slowdown=4, waits_for_tests=True)
 ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=5, waits_for_tests=True)
 REAL = Check("real", ())  # its trials mostly wait, so they run beside the others

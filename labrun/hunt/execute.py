@@ -17,7 +17,7 @@ from typing import Literal
 
 from labrun.hunt.activity import Activity
 from labrun.hunt.fixed import FixedScenarioRun
-from labrun.hunt.plan import Habits, Outcome, Pattern, Plan, ScenarioRun, hunts_of
+from labrun.hunt.plan import Outcome, Pattern, Plan, Profile, ScenarioRun, hunts_of
 from labrun.hunt.steps import Scenario
 from labrun.record import cause_of, message_of, without_numbers
 from labrun.scoring import ExtendedRules
@@ -61,7 +61,7 @@ class Target:
         return hunts_of(self.solutions.lab)[self.part]
 
     @functools.cached_property
-    def habits(self) -> Habits:
+    def profile(self) -> Profile:
         """The solutions' timers and other measured properties. The first access runs the probe."""
         return self.plan.probe(self.solutions)
 
@@ -71,18 +71,18 @@ class Target:
 
     def possible(self, patterns: Iterable[Pattern]) -> list[Pattern]:
         """Return the patterns whose situations can occur in the solutions' design."""
-        return [pattern for pattern in patterns if pattern.needs not in self.habits.lacks]
+        return [pattern for pattern in patterns if pattern.needs not in self.profile.lacks]
 
     def trial(
         self,
         scenario: Scenario,
         seed: int,
-        habits: Habits | None,
+        profile: Profile | None,
         *,
         wait_for_calls: bool = False,
         keep_journal: bool = False,
     ) -> ScenarioRun:
-        make: Callable[..., ScenarioRun] = functools.partial(self.plan.trial, habits)
+        make: Callable[..., ScenarioRun] = functools.partial(self.plan.trial, profile)
         if function := self.plan.fixed_of(scenario):
             make = functools.partial(FixedScenarioRun, function=function)
         return make(
@@ -113,7 +113,7 @@ def execute(
     activity: Activity | None = None,
 ) -> Outcome:
     """Run a scenario, and add what the solution has done to `activity`."""
-    trial = target.trial(scenario, seed, target.habits, wait_for_calls=wait_for_calls, keep_journal=depth != "verdict")
+    trial = target.trial(scenario, seed, target.profile, wait_for_calls=wait_for_calls, keep_journal=depth != "verdict")
     trial.activity, trial.counts_lines = activity, activity is not None
     if depth == "steps":
         trial.window, trial.shared_source = Window(only_changes=True), target.source

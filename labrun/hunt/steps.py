@@ -34,7 +34,7 @@ class Step(NamedTuple):
     beats: float = 0  # intervals between the solution's heartbeats
     timeouts: float = 0  # the solution's longest election timeouts
     at: int = 0  # an index in the log, or another number that the kind defines
-    needs: str = ""  # a trait; a solution that lacks it skips the step (Habits.lacks)
+    needs: str = ""  # a trait; a solution that lacks it skips the step (Profile.lacks)
     length: float = 0  # election timeouts: the longest stall, delay or wait for a state
     code: str = ""  # of the line at which a thread stalls
 

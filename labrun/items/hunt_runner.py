@@ -87,7 +87,7 @@ class HuntRunner(ItemRunner):
         self.error: Exception | None = None  # of `execution`
         self._has_kept_failure = False
         self._progress_time = 0.0  # when progress was last shown
-        self.execution = self.target.trial(Scenario(node.part, 3, ()), self.hunt.seed, habits=None)
+        self.execution = self.target.trial(Scenario(node.part, 3, ()), self.hunt.seed, profile=None)
 
     def run(self) -> None:
         self.print_line(f"Hunt ({self.node.part}): {PARTS[self.node.part].subject} ...")
@@ -122,10 +122,10 @@ class HuntRunner(ItemRunner):
 
     def _show_coverage(self) -> None:
         """Say how many of the patterns' situations the hunt has reached, and name those that it has tried in vain."""
-        coverage, habits = self.hunt.coverage, self.target.habits
+        coverage, profile = self.hunt.coverage, self.target.profile
         reached = sum(tries.is_reached for tries in coverage.values())
         untried = sum(not tries.count for tries in coverage.values())
-        self.print_line(f"  {habits.summary}")
+        self.print_line(f"  {profile.summary}")
         rest = f"; hunt longer to try {untried} more" if untried else ""
         self.print_line(f"  reached {reached} of {len(coverage)} situations{rest}")
         plan = self.target.plan
@@ -139,7 +139,7 @@ class HuntRunner(ItemRunner):
         self.execution = self.target.trial(
             outcome.scenario,
             outcome.seed,
-            self.target.habits,
+            self.target.profile,
             wait_for_calls=outcome.waited_for_calls,
             keep_journal=True,
         )
@@ -276,7 +276,7 @@ class HuntRunner(ItemRunner):
             settings = replace(self.settings, hunt=Amount(scenarios=self.hunt.scenarios or 1))  # a time would vary
             return record.with_findings(each for each in record.all_findings if not each.is_broken_rule).changed(
                 repeat=repeat_command(self.item.config, settings, self.node),
-                unchecked=(*map(shown, self.target.habits.unchecked), *self.explained.uninspected),
+                unchecked=(*map(shown, self.target.profile.unchecked), *self.explained.uninspected),
             )
         return record
 

@@ -1,4 +1,4 @@
-"""The life of a lab test's trial, in three steps.
+"""The life of a lab test's trial, in three stages.
 
 1. Judging (labrun.items.trial.judging) runs the trial, and decides its verdict.
 2. Explaining (labrun.items.trial.explaining) owns all other hidden runs, and cannot change the verdict.
@@ -22,6 +22,7 @@ from labrpc.harness.wording import shown
 from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals
 from labrun.command_line.settings import terminal_width
+from labrun.guards.refused_calls import debugger_refused, exit_refused
 from labrun.items import WORKER, time_limit
 from labrun.items.item_runner import ItemRunner
 from labrun.items.trial.explaining import Explaining
@@ -31,7 +32,6 @@ from labrun.layout.sections import code_of, rows_of
 from labrun.record import Record
 from labrun.trials.evidence import worded
 from labrun.trials.excerpts import with_explanation
-from labrun.watchers.refused_calls import debugger_refused, exit_refused
 from labrun.watchers.rule_check import RuleCheck
 from labrun.worded_finding import LEAK, printed_warning, warning_of
 

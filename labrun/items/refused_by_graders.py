@@ -14,6 +14,7 @@ from typing import Any, NoReturn
 import pytest
 
 from labrun import HOME, LAB
+from labrun.guards.refused_calls import replaced
 from labrun.isolated.server.local_classes import all_classes, describe_missing_class, find_class
 from labrun.solution.absolute_paths import absolute_paths
 from labrun.solution.load import importable
@@ -22,7 +23,6 @@ from labrun.solution.shared_state import shared
 from labrun.trials.simulated_world import STATELESS, load_solution
 from labrun.trials.trial_run import TrialRun
 from labrun.trials.world_run import no_output
-from labrun.watchers.refused_calls import replaced
 from labsim import World
 from labwatch.journal import Journal, Sent
 

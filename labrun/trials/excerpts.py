@@ -1,4 +1,4 @@
-"""Make the excerpts of a report: the statements around its leads (labwatch.findings.leads), with their values."""
+"""Make the excerpts of a report: the statements around its highlights, with their values."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from labwatch import Journal
     from labwatch.findings.explanation import Explanation
     from labwatch.findings.fact import Fact
-    from labwatch.findings.leads import Lead
+    from labwatch.findings.highlights import Highlight
     from labwatch.source import Line, Source
 
 CONTEXT = 4  # statements before and after a line
@@ -33,7 +33,7 @@ FILLER = 6  # is added to the rank of a `def`, which the title replaces, and hal
 
 def with_explanation(record: Record, explanation: Explanation, run: TrialRun) -> Record:
     """Add the explanation of a trial to its record."""
-    if explanation.leads and run.journal is not None:
+    if explanation.highlights and run.journal is not None:
         record = record.changed(shown_code=choose_code(explanation, run.source(), run.journal))
     causes = (replace(worded(found, text, "diagnosis"), brief=brief) for found, text, brief in explanation.found)
     return record.with_findings([*causes, *record.all_findings]).changed(
@@ -48,12 +48,12 @@ def with_explanation(record: Record, explanation: Explanation, run: TrialRun) ->
 
 
 def choose_code(explanation: Explanation, source: Source, journal: Journal) -> ShownCode | None:
-    """Return the code for an explanation's leads; None if their files cannot be read any more."""
-    leads = explanation.leads
-    by_scope: dict[ast.stmt, list[Lead]] = defaultdict(list)
-    for lead in leads:
-        if statement := source.statement(lead.line):
-            by_scope[_scope_of(statement, source)].append(lead)
+    """Return the code for an explanation's highlights; None if their files cannot be read any more."""
+    highlights = explanation.highlights
+    by_scope: dict[ast.stmt, list[Highlight]] = defaultdict(list)
+    for highlight in highlights:
+        if statement := source.statement(highlight.line):
+            by_scope[_scope_of(statement, source)].append(highlight)
     if not by_scope:
         return None
     excerpts = [_make_excerpt(scope, own, source, journal) for scope, own in by_scope.items()]
@@ -67,25 +67,29 @@ def _scope_of(statement: ast.stmt, source: Source) -> ast.stmt:
     return next(scopes, statement)
 
 
-def _make_excerpt(scope: ast.stmt, leads: Sequence[Lead], source: Source, journal: Journal) -> Excerpt:
-    """`leads` has the most telling one first."""
-    leads = [_below_head(lead, scope, source) for lead in leads]
-    main = leads[0].line
+def _make_excerpt(scope: ast.stmt, highlights: Sequence[Highlight], source: Source, journal: Journal) -> Excerpt:
+    """`highlights` has the most telling one first."""
+    highlights = [_below_head(highlight, scope, source) for highlight in highlights]
+    main = highlights[0].line
     linecache.checkcache(main.file)
     code = [line.rstrip() for line in linecache.getlines(main.file)]
     spans = list(_spans(scope, code))
-    leads_by_place = defaultdict(list)
-    for lead in leads:
-        place = max((n for n, span in enumerate(spans) if span.start <= lead.line.number), default=0)
-        leads_by_place[place].append(lead)
-    main_fact = next((lead.fact for lead in leads if lead.fact), None)
-    reach = MAX_STATEMENTS if any(lead.role == "function" for lead in leads) else CONTEXT
+    by_place = defaultdict(list)
+    for highlight in highlights:
+        place = max((n for n, span in enumerate(spans) if span.start <= highlight.line.number), default=0)
+        by_place[place].append(highlight)
+    main_fact = next((highlight.fact for highlight in highlights if highlight.fact), None)
+    reach = MAX_STATEMENTS if any(highlight.role == "function" for highlight in highlights) else CONTEXT
     statements = []
-    first = max(0, min(leads_by_place) - reach)
-    for place, span in enumerate(spans[first : max(leads_by_place) + reach + 1], first):
-        own = leads_by_place.get(place, [])
-        ranks = (_rank_at(place - other, lead) for other, near in leads_by_place.items() for lead in near)
-        rank = 0 if leads[0] in own else min(ranks) + (0 if own else _penalty(main._replace(number=span.start), source))
+    first = max(0, min(by_place) - reach)
+    for place, span in enumerate(spans[first : max(by_place) + reach + 1], first):
+        own = by_place.get(place, [])
+        ranks = (_rank_at(place - other, highlight) for other, near in by_place.items() for highlight in near)
+        rank = (
+            0
+            if highlights[0] in own
+            else min(ranks) + (0 if own else _penalty(main._replace(number=span.start), source))
+        )
         lines = tuple(one_line(code[number - 1].expandtabs(4), MAX_CODE) for number in span[:MAX_LINES])
         statements.append(Statement(span.start, lines, rank, _column(lines[0]), tuple(_notes(own, journal))))
     title = f"{main} in {scope.name}" if isinstance(scope, ast.FunctionDef | ast.ClassDef) else str(main)
@@ -94,13 +98,13 @@ def _make_excerpt(scope: ast.stmt, leads: Sequence[Lead], source: Source, journa
     return Excerpt(one_line(title, MAX_NOTE), tuple(statements))
 
 
-def _below_head(lead: Lead, scope: ast.stmt, source: Source) -> Lead:
-    """Move a lead from a `def` to the function's first statement that does something."""
-    if lead.line.number != scope.lineno or not isinstance(scope, ast.FunctionDef) or lead.note:
-        return lead
+def _below_head(highlight: Highlight, scope: ast.stmt, source: Source) -> Highlight:
+    """Move a highlight from a `def` to the function's first statement that does something."""
+    if highlight.line.number != scope.lineno or not isinstance(scope, ast.FunctionDef) or highlight.note:
+        return highlight
     inside = (node for node in ast.walk(scope) if isinstance(node, ast.stmt) and node in source.lines)
     numbers = (node.lineno for node in inside if not is_docstring(node) and not _penalty(source.lines[node], source))
-    return lead._replace(line=lead.line._replace(number=min(numbers, default=scope.lineno)))
+    return highlight._replace(line=highlight.line._replace(number=min(numbers, default=scope.lineno)))
 
 
 def _penalty(line: Line, source: Source) -> int:
@@ -110,17 +114,19 @@ def _penalty(line: Line, source: Source) -> int:
     return {ast.FunctionDef: FILLER, ast.With: FILLER // 2, ast.Try: FILLER // 2}.get(type(statement), 0)
 
 
-def _rank_at(distance: int, lead: Lead) -> int:
-    """The rank that a lead gives to a statement, which is `distance` statements after it."""
-    if lead.role == "function":
+def _rank_at(distance: int, highlight: Highlight) -> int:
+    """The rank that a highlight gives to a statement, which is `distance` statements after it."""
+    if highlight.role == "function":
         return 2 + abs(distance) // 2
-    if lead.role == "input" and lead.fact:  # a fact of another finding needs no context
+    if highlight.role == "input" and highlight.fact:  # a fact of another finding needs no context
         return 2 + 3 * abs(distance)
-    if lead.role == "helper":
+    if highlight.role == "helper":
         return 1 + 3 * abs(distance)
-    if lead.role == "line" and distance > 0 and lead.fact and lead.fact.has_code:  # the branch of a condition
+    if (
+        highlight.role == "line" and distance > 0 and highlight.fact and highlight.fact.has_code
+    ):  # the branch of a condition
         return distance
-    return abs(distance) + (1 if lead.role == "line" else 2)
+    return abs(distance) + (1 if highlight.role == "line" else 2)
 
 
 def _spans(scope: ast.stmt, code: Sequence[str]) -> Iterator[range]:
@@ -155,12 +161,12 @@ def _column(line: str) -> int:
     return len(line) - len(text)
 
 
-def _notes(leads: Sequence[Lead], journal: Journal) -> Iterator[Note]:
+def _notes(highlights: Sequence[Highlight], journal: Journal) -> Iterator[Note]:
     """Yield the notes of one statement. The title has the server and the time."""
-    for fact in dict.fromkeys(lead.fact for lead in leads if lead.fact):
+    for fact in dict.fromkeys(highlight.fact for highlight in highlights if highlight.fact):
         whole, *texts = shown_facts([str(fact), *(fact.notes or [fact.text])], journal)
         yield from (Note(one_line(text, MAX_NOTE), whole) for text in texts)
-    yield from [Note(one_line(lead.note, MAX_NOTE)) for lead in leads if lead.note][:1]
+    yield from [Note(one_line(highlight.note, MAX_NOTE)) for highlight in highlights if highlight.note][:1]
 
 
 def _occasion(fact: Fact) -> str:

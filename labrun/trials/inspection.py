@@ -17,7 +17,7 @@ from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Explanation
 from labwatch.findings.fact import as_lines, first_facts
 from labwatch.findings.finding import Finding
-from labwatch.findings.leads import find_leads
+from labwatch.findings.highlights import find_highlights
 from labwatch.findings.locate import locate
 from labwatch.findings.present import quote, word
 
@@ -70,7 +70,7 @@ def _worded(finding: Finding, trial: AnyModel) -> WordedFinding:
     explanation = Explanation(
         shown_facts(as_lines(facts), journal),
         facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
-        leads=find_leads([finding], facts, trial),
+        highlights=find_highlights([finding], facts, trial),
     )
     return replace(
         worded(finding, word(finding, trial), "inspection"),

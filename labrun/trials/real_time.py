@@ -16,15 +16,15 @@ from pathlib import Path
 from typing import Any
 
 from labrpc.harness.config import Config
+from labrun.guards.integrity import SavedAttributes, refuse_changes
+from labrun.guards.output_capture import OutputCapture
+from labrun.guards.solution_logging import own_logging
 from labrun.solution import load
 from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.watchers.busy_loops import BusyLoopSampler
 from labrun.watchers.hang_watchdog import Watchdog
-from labrun.watchers.integrity import SavedAttributes, refuse_changes
 from labrun.watchers.locked_calls import LockedCalls
-from labrun.watchers.output_capture import OutputCapture
-from labrun.watchers.solution_logging import own_logging
 from labrun.watchers.standstills import noted_standstills
 from labwatch import RING, Journal
 

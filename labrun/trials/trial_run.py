@@ -1,8 +1,8 @@
 """The interface of all ways to run a trial: real threads, virtual time and isolated servers.
 
-trial = RealTimeRun(solutions, file, "TestReElection", seed, print)
-trial.run(test)                      # raises if the trial fails
-trial.findings, trial.journal        # for the report
+run = RealTimeRun(solutions, file, "TestReElection", seed, print)
+run.run(test)                    # raises if the trial fails
+run.findings, run.journal        # for the report
 """
 
 from __future__ import annotations

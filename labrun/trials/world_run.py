@@ -16,12 +16,12 @@ from typing import Any, ClassVar
 from labrpc.harness.cluster import TIME_LIMIT, describe_timeout
 from labrpc.harness.config import Config
 from labrpc.harness.failures import LabFailure
+from labrun.guards.debugger_calls import debugger_replaced
+from labrun.guards.discarded_logs import logs_discarded
+from labrun.guards.output_capture import OutputCapture
+from labrun.guards.protected_files import files_protected, limit_hidden_files
 from labrun.record import cause_of, message_of
 from labrun.trials.trial_run import LabTest, TrialRun
-from labrun.watchers.debugger_calls import debugger_replaced
-from labrun.watchers.discarded_logs import logs_discarded
-from labrun.watchers.output_capture import OutputCapture
-from labrun.watchers.protected_files import files_protected, limit_hidden_files
 from labsim import World
 from labsim.modules.exit_functions import exit_functions_discarded
 from labsim.scheduler.core import Schedule

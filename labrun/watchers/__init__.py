@@ -1,1 +1,1 @@
-"""Watchers of a running trial: they notice hangs, busy loops, refused calls and broken rules."""
+"""Watchers of a running trial: they notice hangs, busy loops, a busy machine and broken rules."""

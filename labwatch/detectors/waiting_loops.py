@@ -25,7 +25,7 @@ from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, SYMPTOM, Finding, detects
 from labwatch.state.recording import Origin
 
-MIN_CALLS = 3  # that show a habit of a thread or of a server
+MIN_CALLS = 3  # that show what a thread or a server usually does
 
 
 @detects("waits for a Call", SYMPTOM, explains=(STAGE,))
@@ -41,8 +41,8 @@ def loop_waits_in_call(trial: AnyModel) -> Iterator[Finding]:
         sent, until = call.sent, call.returned or state.end
         if sent.server >= 0 and (origin := state.recording.origins.get(sent.number)) and origin.stack:
             requests[sent.server].append(sent)
-            counts[habit := (origin.ident, origin.line, sent.to)] += 1
-            if counts[habit] >= MIN_CALLS and until > max(state.end - LATELY, sent.time + LONG):
+            counts[key := (origin.ident, origin.line, sent.to)] += 1
+            if counts[key] >= MIN_CALLS and until > max(state.end - LATELY, sent.time + LONG):
                 slow.append((sent, origin, until))
     for sent, origin, until in sorted(slow, key=lambda each: each[0].time - each[2]):
         meanwhile = [other for other in requests[sent.server] if other.number > sent.number and other.time < until]

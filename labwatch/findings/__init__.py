@@ -4,7 +4,7 @@
     detect    finding           detector(model) yields Findings; see labwatch.detectors, and a lab's own folder
     locate    locate            a Finding's events and variables -> recorded changes, each with its line
     present   present           leave out consequences, choose the facts, and word the likely causes
-              leads             weigh the lines that the report may show
+              highlights        choose the lines that the report shows
 
 A likely cause states what was observed, with servers and times, and may go on with a question. A fact repeats what was
 recorded, in the solution's own names, so it is true even if it was badly chosen:

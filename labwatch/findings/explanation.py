@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from labwatch.findings.finding import Finding
 
 if TYPE_CHECKING:
-    from labwatch.findings.leads import Lead
+    from labwatch.findings.highlights import Highlight
 
 
 @dataclass(frozen=True)
@@ -45,7 +45,7 @@ class Explanation:
     fact_code: tuple[str, ...] = ()  # for each fact: its line as "LINE | CODE", or ""
     facts_with_line: tuple[str, ...] = ()  # a screen with code shows these only as notes
     code: str = ""  # the line that the main finding blames, as "FILE:LINE | CODE"
-    leads: tuple[Lead, ...] = ()  # the lines to show
+    highlights: tuple[Highlight, ...] = ()  # the lines to show
     mistake: Mistake = Mistake()
 
     @property

@@ -13,7 +13,7 @@ from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
 from labwatch.findings.finding import EXCEPTION, Detector, Family, Finding
-from labwatch.findings.leads import Lead, find_leads
+from labwatch.findings.highlights import Highlight, find_highlights
 from labwatch.findings.links import are_linked
 from labwatch.findings.locate import functions_of, locate
 from labwatch.findings.stalls import STALLED, explain_by_stall
@@ -44,7 +44,7 @@ def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     causes = []
     for finding in shown:
         try:
-            causes.append(Cause(finding, word(finding, trial), _briefly(finding, explanation.leads, trial)))
+            causes.append(Cause(finding, word(finding, trial), _briefly(finding, explanation.highlights, trial)))
         except Exception as e:
             causes.append(Cause(finding, no_cause(e)))
     return replace(explanation, found=tuple(causes))
@@ -67,7 +67,7 @@ def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation
         fact_ranks=tuple(map(ranked_facts.index, facts)),
         fact_code=tuple(_code_of(fact, trial) for fact in facts),
         code=quote(line, trial, str(line)) if line else "",
-        leads=find_leads(leading, ranked_facts, trial),
+        highlights=find_highlights(leading, ranked_facts, trial),
         mistake=_name_mistake(findings, trial),
     )
 
@@ -181,14 +181,14 @@ def _has_happened(finding: Finding, trial: AnyModel) -> bool:
     return finding.blamed is None or trial.evidence.source.has_run(finding.blamed)
 
 
-def _briefly(finding: Finding, leads: Iterable[Lead], trial: AnyModel) -> str:
-    """Word a finding for a report that has the failure's message above it, and excerpts of the `leads` below it."""
+def _briefly(finding: Finding, highlights: Iterable[Highlight], trial: AnyModel) -> str:
+    """Word a finding for a report that has the failure's message above it, and the `highlights` below it."""
     phrases = [*finding.preamble, finding.observation]
     error = trial.evidence.error
     if error and error.message in phrases:
         rest = phrases[phrases.index(error.message) + 1 :]
         finding = replace(finding, preamble=tuple(rest), observation="")
-    quoted = {(lead.line.file, lead.line.function) for lead in leads}
+    quoted = {(highlight.line.file, highlight.line.function) for highlight in highlights}
     return word(finding, trial, without=quoted).removeprefix("; ")
 
 

@@ -16,6 +16,7 @@ import msgspec
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.config import Config
 from labrun import HOME, LAB
+from labrun.guards.refused_calls import replaced
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.judge import Judge, JudgeTools
 from labrun.isolated.judge.launcher import Launcher, Start
@@ -29,7 +30,6 @@ from labrun.trials.rewritten_asserts import rewriting_asserts
 from labrun.trials.simulated_world import MOVED, WAKEUPS, observe_encoding
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_run import WorldRun
-from labrun.watchers.refused_calls import replaced
 from labsim import Endless, World
 from labsim.modules.importer import Compiler
 from labsim.race.report import group_by_line

@@ -31,6 +31,7 @@ from labrpc.harness.stacks.source_files import read_source
 from labrpc.harness.stacks.threads import Stacks
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun import LAB
+from labrun.guards.protected_files import files_protected
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
 from labrun.isolated.protocol.frames import MAX_REPORT
@@ -49,7 +50,6 @@ from labrun.trials.simulated_world import (
     server_of,
     stacks_of,
 )
-from labrun.watchers.protected_files import files_protected
 from labsim import SimulationError, World
 from labsim.scheduler.core import Scheduler
 from labsim.scheduler.simulated_thread import SimThread

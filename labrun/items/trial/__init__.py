@@ -1,4 +1,4 @@
-"""The steps in the life of a trial that run something (see labrun.items.lab_test_runner).
+"""The stages in the life of a trial that run something (see labrun.items.lab_test_runner).
 
 lab_item    prepares the visible trial and the hidden ones
 judging     runs the trial, and decides its verdict

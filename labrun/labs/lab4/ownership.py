@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 TITLE = "the owner of each shard in the controller's newest configuration; the shard's data may still be elsewhere"
 MAX_DEPTH = 3  # of a configuration within a reply
 
-Sighting = tuple[float, int, Sequence[int]]  # a time (s) at which a configuration existed, its number, and its gids
+# A time (s) at which a configuration existed, its number, and its gids
+KnownConfiguration = tuple[float, int, Sequence[int]]
 
 
 def describe_ownership(trial: Trial, journal: j.Journal, evidence: Mapping[str, Any]) -> dict[str, Any]:
@@ -50,17 +51,19 @@ def _name_of(gid: int) -> str:
     return f"group {gid}" if gid else "no group"
 
 
-def configurations(history: Sequence[ControllerOperation], replies: Iterator[Sighting]) -> list[Sighting]:
+def configurations(
+    history: Sequence[ControllerOperation], replies: Iterator[KnownConfiguration]
+) -> list[KnownConfiguration]:
     """Return the configurations in order, each with the first time at which it is known to exist, and gids or ()."""
     changes = sorted(operation.returned for operation in history if operation.kind != "Query")
-    sightings: list[Sighting] = [(0.0, 0, [0] * NShards), *replies]
-    sightings += [(query.returned, query.result.Num, query.result.Shards) for query in history if query.result]
-    sightings += [(time, number, ()) for number, time in enumerate(changes, 1) if time < math.inf]
+    known: list[KnownConfiguration] = [(0.0, 0, [0] * NShards), *replies]
+    known += [(query.returned, query.result.Num, query.result.Shards) for query in history if query.result]
+    known += [(time, number, ()) for number, time in enumerate(changes, 1) if time < math.inf]
     found: dict[int, tuple[float, Sequence[int]]] = {}
-    for time, number, gids in sorted(sightings, key=lambda sighting: sighting[0]):
+    for time, number, gids in sorted(known, key=lambda config: config[0]):
         first_time, first_gids = found.get(number, (time, ()))
         found[number] = first_time, first_gids or gids
-    configs: list[Sighting] = []
+    configs: list[KnownConfiguration] = []
     next_time = math.inf
     for number, (time, gids) in sorted(found.items(), reverse=True):
         next_time = min(time, next_time)
@@ -68,7 +71,7 @@ def configurations(history: Sequence[ControllerOperation], replies: Iterator[Sig
     return configs[::-1]
 
 
-def configs_in_replies(events: Sequence[j.Event], controller: range) -> Iterator[Sighting]:
+def configs_in_replies(events: Sequence[j.Event], controller: range) -> Iterator[KnownConfiguration]:
     """Yield the configurations in the replies of the controller's servers."""
     seen = set()
     for event in j.before_clean_up(events):

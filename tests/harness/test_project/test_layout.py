@@ -39,6 +39,7 @@ FOLDERS = {
         "mistakes record report scoring tally trials_table version worded_finding",
         "known_failures solution",
         "command_line watchers",
+        "guards",
         "layout trials",
         "hunt isolated",
         "items labs",

@@ -13,7 +13,7 @@
     run                 one run of a scenario in a world
     duties              which servers must show after a scenario that they can still lead
     waits               the states for which steps wait
-    habits              the solution's timers, names and traits, which the steps follow
+    profile             the solution's timers, names and traits, which the steps follow
     situations          what a scenario has brought about, so that the hunt can prefer what it has rarely seen
 
 **Correct Rafts pass.** After the last step, all servers are restarted and connected, and all delays end. Then there

@@ -15,7 +15,6 @@ from random import Random
 
 from labrun.hunt.plan import Pattern
 from labrun.hunt.steps import EVERY_ROLE, FIFTH, FOLLOWER, LEADER, OTHER, Step, all_but
-from labrun.labs.lab2.hunt.habits import OVERTAKING, PIPELINING
 from labrun.labs.lab2.hunt.patterns import FIRST_SNAPSHOT, SECOND_SNAPSHOT
 from labrun.labs.lab2.hunt.phrases import (
     NEW_LEADER,
@@ -38,6 +37,7 @@ from labrun.labs.lab2.hunt.phrases import (
     stored,
     timed_out,
 )
+from labrun.labs.lab2.hunt.profile import OVERTAKING, PIPELINING
 from labrun.labs.lab2.hunt.situations import Boundary, Position
 from raft.config import SnapShotInterval
 

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
 from labrun.labs.lab2.hunt.duties import servers_to_lead
-from labrun.labs.lab2.hunt.habits import OVERTAKING, Habits
+from labrun.labs.lab2.hunt.profile import OVERTAKING, Profile
 from labrun.labs.lab2.hunt.situations import Situations
 from labrun.labs.lab2.hunt.waits import WAITS
 from labrun.labs.lab2.model.likely import snapshot_index
@@ -60,7 +60,7 @@ class RaftInterpreter:
     def __init__(
         self,
         scenario: Scenario,
-        habits: Habits,
+        profile: Profile,
         rules: RuleCheck,
         situations: Situations,
         *,
@@ -78,7 +78,7 @@ class RaftInterpreter:
         self.warnings: dict[str, str] = {}  # of the checks of duties, by kind
         self._config = config
         self._max_commands = max_commands
-        self._habits = habits
+        self._profile = profile
         self._rules = rules
         self._view = situations.view
         self._held_services = situations.held_services
@@ -125,7 +125,7 @@ class RaftInterpreter:
     def _all_lines(self) -> Iterator[str | _Poll]:
         yield from self._first_lines()
         for step in self.scenario.steps:
-            if self._time_left > 0 and step.needs not in self._habits.lacks:
+            if self._time_left > 0 and step.needs not in self._profile.lacks:
                 yield from self._lines_of(step)
         yield from self._repair()
         yield from self._last_check()
@@ -141,7 +141,7 @@ class RaftInterpreter:
         if self._wait_for_calls:
             yield f"cfg.sleep({MAX_CALL_TIME})"
             entries = self._long_log + self._cfg.random_commands.accepted
-            needed = self._habits.pause_of(Step("wait", beats=BEATS_PER_ENTRY * entries))
+            needed = self._profile.pause_of(Step("wait", beats=BEATS_PER_ENTRY * entries))
             if catching_up := min(needed, self._time_left):
                 self._time_left -= catching_up
                 yield _sleep(catching_up)
@@ -181,10 +181,10 @@ class RaftInterpreter:
     def _await(self, step: Step) -> Iterator[str | _Poll]:
         servers = [i for i in self._servers(step.roles or EVERY_ROLE) if i in self._live - self._disconnected]
         state = WAITS[step.kind](step, self._view, servers)
-        may_be_blocked = state.needs_the_leader and OVERTAKING in self._habits.lacks
+        may_be_blocked = state.needs_the_leader and OVERTAKING in self._profile.lacks
         limit = Step("wait", timeouts=step.length) if step.length else state.limit
         number = 0
-        for _ in range(min(self._habits.pause_of(limit), self._time_left) // POLL):
+        for _ in range(min(self._profile.pause_of(limit), self._time_left) // POLL):
             if state.is_reached():
                 return
             if may_be_blocked and number and self._has_held:  # after a sleep, each open Call is held or unreachable
@@ -209,7 +209,7 @@ class RaftInterpreter:
         return list(dict.fromkeys(losses))
 
     def _pause(self, step: Step) -> Iterator[str]:
-        if (pause := min(self._habits.pause_of(step), self._time_left)) > 0:
+        if (pause := min(self._profile.pause_of(step), self._time_left)) > 0:
             self._count_time(pause)
             yield _sleep(pause)
 
@@ -328,7 +328,7 @@ class RaftInterpreter:
         senders, receivers = self._servers(step.roles), self._servers(step.receivers)
         if senders and receivers and len({*senders, *receivers}) > 1:
             self._is_holding = self._has_held = True
-            for name in self._habits.names_of(step.method):
+            for name in self._profile.names_of(step.method):
                 method = f', "{name}"' if name else ""
                 yield f"cfg.delays.{step.kind}({senders}, {receivers}{method})"
 
@@ -339,13 +339,13 @@ class RaftInterpreter:
         if senders and receivers and len({*senders, *receivers}) > 1:
             self._is_holding = True
             self._has_held |= bool(step.length)
-            yield message_fault(step, str(senders), str(receivers), self._habits)
+            yield message_fault(step, str(senders), str(receivers), self._profile)
 
     drop_replies = delay_requests = delay_replies = drop_requests
 
     def stall(self, step: Step) -> Iterator[str]:
         self._has_stalls = True
-        yield stall_line(step, self._habits)
+        yield stall_line(step, self._profile)
 
     def stop_stalls(self, step: Step) -> Iterator[str]:
         if self._has_stalls:
@@ -375,7 +375,7 @@ class RaftInterpreter:
         self._has_held = self._is_holding or bool(step.roles)
         senders = self._servers(step.roles or EVERY_ROLE)
         if step.method:
-            yield from (f'cfg.delays.{how}({senders}, "{name}")' for name in self._habits.names_of(step.method))
+            yield from (f'cfg.delays.{how}({senders}, "{name}")' for name in self._profile.names_of(step.method))
         else:
             for i in senders:
                 self._held_services.pop(i, None)
@@ -450,18 +450,18 @@ class RaftInterpreter:
             yield f"cfg.start1({i})\ncfg.connect({i})"
 
 
-def message_fault(step: Step, senders: str, receivers: str, habits: Habits) -> str:
+def message_fault(step: Step, senders: str, receivers: str, profile: Profile) -> str:
     """Return the line of a step that loses or delays messages. Its method has the solution's own name."""
-    seconds = f", {habits.length_of(step):g}" if step.length else ""
+    seconds = f", {profile.length_of(step):g}" if step.length else ""
     method = f', "{step.method}"' if step.method else ""
     return f"cfg.delays.{step.kind}({senders}, {receivers}{seconds}{method})"
 
 
-def stall_line(step: Step, habits: Habits) -> str:
+def stall_line(step: Step, profile: Profile) -> str:
     """Return the line of a step that stalls threads. `at` tells apart equal lines of a function."""
     function, code = (json.dumps(text, ensure_ascii=False) for text in (step.method, step.code))
     nth = f", nth={step.at}" if step.at > 1 else ""
-    return f"cfg.stalls.before({function}, {code}, {habits.length_of(step):g}{nth})"
+    return f"cfg.stalls.before({function}, {code}, {profile.length_of(step):g}{nth})"
 
 
 def _sleep(ms: int) -> str:

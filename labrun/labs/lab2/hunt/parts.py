@@ -8,7 +8,7 @@ A part also has the fixed scenarios of the earlier parts, because new code can b
 
 from __future__ import annotations
 
-from labrun.labs.lab2.hunt import habits
+from labrun.labs.lab2.hunt import profile
 from labrun.labs.lab2.hunt.boundaries import BOUNDARIES
 from labrun.labs.lab2.hunt.fixed import elections, persistence, replication, snapshots
 from labrun.labs.lab2.hunt.patterns import forgotten_vote, pattern_of, patterns_of
@@ -26,7 +26,7 @@ PLANS = {
             kinds=FAULTS + COMMANDS,
             max_burst=4,
             max_commands=25,
-            probe_steps=habits.WITH_A_COMMAND,
+            probe_steps=profile.WITH_A_COMMAND,
             fixed=replication.SCENARIOS + elections.SCENARIOS,
             patterns=patterns_of("2B"),
             ungraded=LONG_LOGS,
@@ -36,7 +36,7 @@ PLANS = {
             kinds=FAULTS + COMMANDS + CRASHES,
             max_burst=4,
             max_commands=25,
-            probe_steps=habits.WITH_A_COMMAND,
+            probe_steps=profile.WITH_A_COMMAND,
             fixed=persistence.SCENARIOS + replication.SCENARIOS + elections.SCENARIOS,
             patterns=patterns_of("2C"),
             ungraded=LONG_LOGS,
@@ -48,7 +48,7 @@ PLANS = {
             kinds=FAULTS + COMMANDS + CRASHES + ("slow_services",),
             max_burst=12,  # the services make a snapshot after every ten commands
             max_commands=45,
-            probe_steps=habits.WITH_A_SNAPSHOT,
+            probe_steps=profile.WITH_A_SNAPSHOT,
             fixed=snapshots.SCENARIOS + persistence.SCENARIOS + replication.SCENARIOS + elections.SCENARIOS,
             patterns=patterns_of("2D"),
             boundaries=BOUNDARIES,

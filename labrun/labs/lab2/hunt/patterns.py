@@ -16,7 +16,6 @@ from typing import NamedTuple
 
 from labrun.hunt.plan import Pattern
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Step, all_but
-from labrun.labs.lab2.hunt.habits import LONE_TERMS, OVERTAKING
 from labrun.labs.lab2.hunt.phrases import (
     NEW_LEADER,
     NO_ELECTION,
@@ -37,6 +36,7 @@ from labrun.labs.lab2.hunt.phrases import (
     timed_out,
     timeouts,
 )
+from labrun.labs.lab2.hunt.profile import LONE_TERMS, OVERTAKING
 from labrun.labs.lab2.hunt.situations import Arrival, Situation
 
 SNAPSHOT = 11  # so many commands make the services take a snapshot

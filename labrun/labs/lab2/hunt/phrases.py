@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from random import Random
 
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Step, all_but
-from labrun.labs.lab2.hunt.habits import PIPELINING
+from labrun.labs.lab2.hunt.profile import PIPELINING
 
 NEW_LEADER = Step("await_election", beats=2)
 """Wait for a new leader, and let it send its first heartbeats."""

@@ -19,8 +19,8 @@ from labrun.hunt.plan import Pattern, Plan, ScenarioRun
 from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
 from labrun.labs.lab2.hunt.density import DenseSteps
 from labrun.labs.lab2.hunt.extensions import EXTENSIONS
-from labrun.labs.lab2.hunt.habits import SLOWEST, Habits, measure, probe_for
 from labrun.labs.lab2.hunt.interpreter import RaftInterpreter
+from labrun.labs.lab2.hunt.profile import SLOWEST, Profile, measure, probe_for
 from labrun.labs.lab2.hunt.run import RaftScenarioRun
 from labrun.solution.solutions import Solutions
 
@@ -174,19 +174,19 @@ class RaftPlan(Plan):
         if step.kind == "long_log" and step.commands > 1:
             yield step._replace(commands=step.commands // 2)
 
-    def probe(self, solutions: Solutions) -> Habits:
+    def probe(self, solutions: Solutions) -> Profile:
         """Measure the Raft's timers and names. The scenarios will find a failure of the probe again."""
         scenario = probe_for(self.part, self.probe_steps)
         trial = Target(solutions, self.part).trial(scenario, PROBE_SEED, SLOWEST, keep_journal=True)
         with contextlib.suppress(Exception):
             trial.run()
         if trial.journal is None or trial.rules is None:
-            return Habits()
+            return Profile()
         return replace(measure(trial.journal.events), unchecked=trial.rules.monitor.unchecked)
 
-    def trial(self, habits: Habits | None, **fields: Any) -> ScenarioRun:
+    def trial(self, profile: Profile | None, **fields: Any) -> ScenarioRun:
         new_interpreter = functools.partial(self.interpreter_class, config=self.config, max_commands=self.max_commands)
-        return RaftScenarioRun(**fields, habits=habits or Habits(), new_interpreter=new_interpreter)
+        return RaftScenarioRun(**fields, profile=profile or Profile(), new_interpreter=new_interpreter)
 
 
 def _random_roles(rng: Random) -> int:

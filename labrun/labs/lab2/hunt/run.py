@@ -7,8 +7,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from labrun.hunt.plan import Outcome, ScenarioRun
-from labrun.labs.lab2.hunt.habits import Habits
 from labrun.labs.lab2.hunt.interpreter import RaftInterpreter
+from labrun.labs.lab2.hunt.profile import Profile
 from labrun.labs.lab2.hunt.situations import Situations
 from labrun.labs.lab2.model.message_fields import Vocabulary
 from labrun.trials.trial_run import LabTest
@@ -22,14 +22,14 @@ __tracebackhide__ = True
 class RaftScenarioRun(ScenarioRun):
     """Runs a scenario on a cluster of Rafts."""
 
-    habits: Habits
+    profile: Profile
     new_interpreter: Callable[..., RaftInterpreter]
     interpreter: RaftInterpreter | None = field(default=None, init=False)
     situations: Situations = field(init=False)
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self.situations = Situations(Vocabulary(self.habits.recognised, conventions=self.habits.conventions))
+        self.situations = Situations(Vocabulary(self.profile.recognised, conventions=self.profile.conventions))
 
     def _start_journal(self, world: World) -> Journal | None:
         journal = super()._start_journal(world)
@@ -40,7 +40,7 @@ class RaftScenarioRun(ScenarioRun):
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Any]], object]:
         assert self.rules is not None
         self.interpreter = self.new_interpreter(
-            self.scenario, self.habits, self.rules, self.situations, wait_for_calls=self.wait_for_calls
+            self.scenario, self.profile, self.rules, self.situations, wait_for_calls=self.wait_for_calls
         )
         return self.interpreter.run
 

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
 from labrun.hunt.steps import Scenario, Step
-from labrun.labs.lab2.hunt.habits import Habits
 from labrun.labs.lab2.hunt.interpreter import message_fault, stall_line
+from labrun.labs.lab2.hunt.profile import Profile
 from labrun.watchers.rule_check import RuleCheck
 from shardkv.config import GIDS, Config
 
@@ -46,14 +46,14 @@ def config_of(scenario: Scenario) -> Mapping[str, int]:
 class ShardInterpreter:
     """Executes a scenario once. Each kind of step is a method that yields its lines."""
 
-    def __init__(self, scenario: Scenario, habits: Habits, rules: RuleCheck) -> None:
+    def __init__(self, scenario: Scenario, profile: Profile, rules: RuleCheck) -> None:
         self.scenario = scenario
         self.lines: list[str] = []  # the executed lines, including the one that failed
         self.steps: list[Step] = []  # the steps that had an effect
         self.step_lines = 0  # the number of lines without those that repair and check the cluster
         self.has_missed_a_state = False  # whether a step has waited in vain
         self.moments: dict[Moment, None] = {}
-        self._habits = habits
+        self._profile = profile
         self._rules = rules
         self._time_left = MAX_STEP_TIME
         self._changes = 0
@@ -88,7 +88,7 @@ class ShardInterpreter:
         yield "cfg.random_clients.finish()"
 
     def _pause(self, step: Step) -> Iterator[str]:
-        if (pause := min(self._habits.pause_of(step), self._time_left)) > 0:
+        if (pause := min(self._profile.pause_of(step), self._time_left)) > 0:
             self._time_left -= pause
             yield f"cfg.sleep({pause / 1000:g})"
 
@@ -214,7 +214,7 @@ class ShardInterpreter:
 
     def stall(self, step: Step) -> Iterator[str]:
         self._has_stalls = True
-        yield stall_line(step, self._habits)
+        yield stall_line(step, self._profile)
 
     def stop_stalls(self, step: Step) -> Iterator[str]:
         if self._has_stalls:
@@ -246,7 +246,7 @@ class ShardInterpreter:
         self._is_holding = True
         self._has_held |= bool(step.length)
         senders = _numbers(step.roles, is_leader_only=step.target == LEADER_ONLY)
-        yield message_fault(step, senders, _numbers(step.receivers), self._habits)
+        yield message_fault(step, senders, _numbers(step.receivers), self._profile)
 
     drop_replies = delay_requests = delay_replies = drop_requests
 

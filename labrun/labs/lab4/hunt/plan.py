@@ -12,7 +12,7 @@ from labrun.hunt.activity import Activity
 from labrun.hunt.plan import Outcome, Pattern, ScenarioRun
 from labrun.hunt.steps import Scenario, Step
 from labrun.labs.lab2.hunt.density import LASTING_SHARE, STALL_SHARE, disturb
-from labrun.labs.lab2.hunt.habits import Habits
+from labrun.labs.lab2.hunt.profile import Profile
 from labrun.labs.lab3.hunt import ServicePlan
 from labrun.labs.lab4.hunt.extensions import CHANGES, EXTENSIONS
 from labrun.labs.lab4.hunt.interpreter import (
@@ -128,8 +128,8 @@ class ShardPlan(ServicePlan):
     def config_of(self, scenario: Scenario) -> Mapping[str, int | bool]:
         return config_of(scenario)
 
-    def trial(self, habits: Habits | None, **fields: Any) -> ScenarioRun:
-        return ShardScenarioRun(**fields, habits=habits or Habits())
+    def trial(self, profile: Profile | None, **fields: Any) -> ScenarioRun:
+        return ShardScenarioRun(**fields, profile=profile or Profile())
 
 
 def _disturb_parties(rng: Random, activity: Activity) -> Iterator[Step]:
@@ -145,12 +145,12 @@ def _disturb_parties(rng: Random, activity: Activity) -> Iterator[Step]:
 class ShardScenarioRun(ScenarioRun):
     """Runs a scenario on a controller and three groups."""
 
-    habits: Habits
+    profile: Profile
     shard_run: ShardInterpreter | None = field(default=None, init=False)
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Any]], object]:
         assert self.rules is not None
-        self.shard_run = ShardInterpreter(self.scenario, self.habits, self.rules)
+        self.shard_run = ShardInterpreter(self.scenario, self.profile, self.rules)
         return self.shard_run.run
 
     def outcome(self) -> Outcome:

@@ -19,9 +19,9 @@ from labrun.hunt.rounds import MAX_FIRST_TRIES, Rounds, Tries
 from labrun.hunt.search import Hunt
 from labrun.hunt.steps import FOLLOWER, LEADER, Scenario, Step
 from labrun.labs.lab2.hunt.boundaries import pattern_for
-from labrun.labs.lab2.hunt.habits import LONE_TERMS, OVERTAKING, PIPELINING
 from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.phrases import requests, stored
+from labrun.labs.lab2.hunt.profile import LONE_TERMS, OVERTAKING, PIPELINING
 from labrun.labs.lab2.hunt.situations import Boundary
 from support.changes import INHERITED, REFERENCE, changed, write_raft
 from support.fork_server import run_module
@@ -164,7 +164,7 @@ def test_hunt_names_the_situations_that_it_never_reached(lab: Lab) -> None:
     ],
 )
 def test_probe_shows_the_traits(tmp_path: Path, design: str, changes: dict[str, str], lacks: set[str]) -> None:
-    assert redesigned(tmp_path, design, changes).habits.lacks == lacks
+    assert redesigned(tmp_path, design, changes).profile.lacks == lacks
 
 
 @pytest.mark.slow
@@ -282,7 +282,7 @@ def test_printed_waits_repeat_the_failure_exactly(lab: Lab) -> None:
         target.plan.as_test(failed.scenario, failed.lines, f"seed={failed.seed}")
     )
     done = run_module("pytest", "test_scenario.py", "--raft", "myraft.py", cwd=lab.pytester.path)
-    trial = target.trial(failed.scenario, failed.seed, target.habits)
+    trial = target.trial(failed.scenario, failed.seed, target.profile)
     with pytest.raises(Exception, match=r"at \d+\.\d+ s") as raised:
         trial.run()
     assert str(raised.value) in done.stdout

@@ -35,8 +35,8 @@ MAX_FUNCTIONS = 2  # besides a helper. More excerpts leave no room for the state
 MAX_HELPER = 4  # statements. A function of this size seldom decides anything by itself
 
 
-class Lead(NamedTuple):
-    """A line to show. It stands for itself, for its whole function, or is only an input of another lead.
+class Highlight(NamedTuple):
+    """A line to show. It stands for itself, for its whole function, or is only an input of another highlight.
 
     The line of a helper needs little context, because its caller has decided.
     """
@@ -47,49 +47,56 @@ class Lead(NamedTuple):
     note: str = ""  # what is true of this line in the whole trial
 
 
-def find_leads(findings: Sequence[Finding], facts: Sequence[Fact], trial: AnyModel) -> tuple[Lead, ...]:
-    """Return the leads of some findings, the most telling one first. `facts` may belong to any finding."""
-    recorded = [Lead(fact.stack[0], fact) for fact in sorted(facts, key=_rank) if fact.stack]
+def find_highlights(findings: Sequence[Finding], facts: Sequence[Fact], trial: AnyModel) -> tuple[Highlight, ...]:
+    """Return the highlights of some findings, the most telling one first. `facts` may belong to any finding."""
+    recorded = [Highlight(fact.stack[0], fact) for fact in sorted(facts, key=_rank) if fact.stack]
     candidates = _candidates(findings, recorded, trial)
     if not candidates:
         return ()
     first = candidates[0]
-    stack = next((lead.fact.stack for lead in recorded if lead.fact and lead.line.location == first.line.location), ())
+    stack = next(
+        (
+            highlight.fact.stack
+            for highlight in recorded
+            if highlight.fact and highlight.line.location == first.line.location
+        ),
+        (),
+    )
     caller = _deciding_caller(stack, trial)
-    candidates[1:1] = [Lead(caller)] if caller else _behind_condition(first.line, recorded, trial)
+    candidates[1:1] = [Highlight(caller)] if caller else _behind_condition(first.line, recorded, trial)
 
-    by_function: dict[object, list[Lead]] = {}
-    for lead in candidates:
-        if len(by_function) < MAX_FUNCTIONS + bool(caller) or _function_of(lead.line, trial) in by_function:
-            by_function.setdefault(_function_of(lead.line, trial), []).append(lead)
-    for lead in recorded:
-        by_function.get(_function_of(lead.line, trial), []).append(lead._replace(role="input"))
+    by_function: dict[object, list[Highlight]] = {}
+    for highlight in candidates:
+        if len(by_function) < MAX_FUNCTIONS + bool(caller) or _function_of(highlight.line, trial) in by_function:
+            by_function.setdefault(_function_of(highlight.line, trial), []).append(highlight)
+    for highlight in recorded:
+        by_function.get(_function_of(highlight.line, trial), []).append(highlight._replace(role="input"))
     if caller:
         helper = _function_of(first.line, trial)
-        by_function[helper] = [lead._replace(role="helper") for lead in by_function[helper]]
-    leads = [lead for of_function in by_function.values() for lead in _of_one_pass(of_function, trial)]
-    inputs = [line for lead in leads for line in _inputs_of(lead.line, trial)]
-    return *leads, *(Lead(line, role="input") for line in inputs if _function_of(line, trial) in by_function)
+        by_function[helper] = [highlight._replace(role="helper") for highlight in by_function[helper]]
+    highlights = [highlight for of_function in by_function.values() for highlight in _of_one_pass(of_function, trial)]
+    inputs = [line for highlight in highlights for line in _inputs_of(highlight.line, trial)]
+    return *highlights, *(Highlight(line, role="input") for line in inputs if _function_of(line, trial) in by_function)
 
 
-def _candidates(findings: Sequence[Finding], recorded: Sequence[Lead], trial: AnyModel) -> list[Lead]:
+def _candidates(findings: Sequence[Finding], recorded: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
     """The findings' lines, their facts and their functions. Without facts of their own, other facts may fit them."""
     lines = [line for finding in findings if (line := finding.blamed or finding.quoted)]
     lines += [line for finding in findings for line in finding.lines if line]
-    functions = [Lead(line, role="function") for finding in findings for line in functions_of(finding, trial)]
-    telling = [lead for lead in recorded if lead.fact and not lead.fact.is_routine]
+    functions = [Highlight(line, role="function") for finding in findings for line in functions_of(finding, trial)]
+    telling = [highlight for highlight in recorded if highlight.fact and not highlight.fact.is_routine]
     if own := {fact.stack[0] for finding in findings for fact in locate(finding, trial) if fact.stack}:
-        telling = [lead for lead in telling if lead.line in own]
+        telling = [highlight for highlight in telling if highlight.line in own]
     elif any(finding.blamed for finding in findings):
         telling = []
-    elif named := {_function_of(line, trial) for line in (*lines, *(lead.line for lead in functions))}:
-        telling = [lead for lead in telling if _function_of(lead.line, trial) in named]
+    elif named := {_function_of(line, trial) for line in (*lines, *(highlight.line for highlight in functions))}:
+        telling = [highlight for highlight in telling if _function_of(highlight.line, trial) in named]
 
-    candidates: list[Lead] = []
-    for lead in (*map(Lead, lines), *telling, *functions):
-        if trial.evidence.source.has_file(lead.line.file):  # an isolated server may name any file
-            is_optional = bool(candidates) and lead.role == "function"
-            candidates += _having_run(lead, recorded, trial, is_optional=is_optional)
+    candidates: list[Highlight] = []
+    for highlight in (*map(Highlight, lines), *telling, *functions):
+        if trial.evidence.source.has_file(highlight.line.file):  # an isolated server may name any file
+            is_optional = bool(candidates) and highlight.role == "function"
+            candidates += _having_run(highlight, recorded, trial, is_optional=is_optional)
     return candidates
 
 
@@ -115,21 +122,24 @@ def _deciding_caller(stack: Sequence[Line], trial: AnyModel) -> Line | None:
     return next((line for line in callers if not _is_helper(line, trial)), callers[-1])
 
 
-def _behind_condition(line: Line, recorded: Sequence[Lead], trial: AnyModel) -> list[Lead]:
+def _behind_condition(line: Line, recorded: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
     """If a line is a condition: the helpers whose results it tests, and why one of its fields has never changed."""
     code = trial.code
     if not code.condition(line):
         return []
-    leads: list[Lead] = []
+    highlights: list[Highlight] = []
     for helper in sorted(code.helpers(line)):
         results = [each for each in code.returns(helper) if each.file == line.file]
         statements = filter(None, map(trial.evidence.source.statement, results))
         if any(isinstance(node, ast.Compare) for statement in statements for node in ast.walk(statement)):
-            leads += map(Lead, reversed(results))
-    return [*leads, *(each for lead in _why_constant(line, trial) for each in _having_run(lead, recorded, trial))]
+            highlights += map(Highlight, reversed(results))
+    return [
+        *highlights,
+        *(each for highlight in _why_constant(line, trial) for each in _having_run(highlight, recorded, trial)),
+    ]
 
 
-def _why_constant(condition: Line, trial: AnyModel) -> Iterator[Lead]:
+def _why_constant(condition: Line, trial: AnyModel) -> Iterator[Highlight]:
     """Yield a line that would change a field in a condition, if that field has never changed on any server."""
     state = trial.state
     if state is None:
@@ -146,7 +156,7 @@ def _why_constant(condition: Line, trial: AnyModel) -> Iterator[Lead]:
             writers = (line for line in trial.code.writers(variable) if line.file == condition.file)
             writers = (line for line in writers if _names_in([line], source).issuperset(variable))
             unrun = [line for line in writers if not source.has_run(line) and not _only_restores(line, source)]
-            yield from map(Lead, sorted(unrun, key=lambda line: not source.function_has_run(line))[:1])
+            yield from map(Highlight, sorted(unrun, key=lambda line: not source.function_has_run(line))[:1])
 
 
 def _names_in(lines: Iterable[Line], source: Source) -> set[str]:
@@ -163,37 +173,49 @@ def _only_restores(line: Line, source: Source) -> bool:
     return line.function == "__init__" or (bool(users) and (methods - {"__init__"}).isdisjoint(users))
 
 
-def _having_run(lead: Lead, recorded: Sequence[Lead], trial: AnyModel, *, is_optional: bool = False) -> Iterator[Lead]:
-    """Yield a lead. If a recording shows that its line has never run, first yield the last line that has.
+def _having_run(
+    highlight: Highlight, recorded: Sequence[Highlight], trial: AnyModel, *, is_optional: bool = False
+) -> Iterator[Highlight]:
+    """Yield a highlight. If a recording shows that its line has never run, first yield the last line that has.
 
-    An optional lead in a function that has never run is left out.
+    An optional highlight in a function that has never run is left out.
     """
     state = trial.state
-    if state is None or lead.fact or state.source.has_run(lead.line) or not state.source.functions_at(lead.line):
-        yield lead
+    if (
+        state is None
+        or highlight.fact
+        or state.source.has_run(highlight.line)
+        or not state.source.functions_at(highlight.line)
+    ):
+        yield highlight
         return
-    reached = last_reached(lead.line, state.source, trial.code)
-    is_near = reached is not None and _function_of(reached, trial) == _function_of(lead.line, trial)
-    if reached and is_near and lead.role == "function":
-        yield lead._replace(line=reached)
+    reached = last_reached(highlight.line, state.source, trial.code)
+    is_near = reached is not None and _function_of(reached, trial) == _function_of(highlight.line, trial)
+    if reached and is_near and highlight.role == "function":
+        yield highlight._replace(line=reached)
     elif reached and not is_optional:
         known = (each.fact for each in recorded if each.line.location == reached.location)
         decisions = (each for each in reversed(state.recording.decisions) if each.line.location == reached.location)
         fact = next(chain(known, (state.decided(each) for each in decisions if each.time <= state.end)), None)
         if is_near:
-            yield from (Lead(reached, fact), Lead(lead.line, note=NEVER_RAN))
+            yield from (Highlight(reached, fact), Highlight(highlight.line, note=NEVER_RAN))
         else:
-            yield Lead(reached, fact, note=f"no thread got from here to {lead.line.function} ({lead.line})")
+            yield Highlight(
+                reached, fact, note=f"no thread got from here to {highlight.line.function} ({highlight.line})"
+            )
     elif not is_optional:
-        yield Lead(lead.line, note=NEVER_RAN)
+        yield Highlight(highlight.line, note=NEVER_RAN)
 
 
-def _of_one_pass(leads: Sequence[Lead], trial: AnyModel) -> list[Lead]:
+def _of_one_pass(highlights: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
     """Replace the facts in one function by those of the first fact's pass. The line of another pass loses its mark."""
-    anchor = next((lead.fact for lead in leads if lead.fact), None)
+    anchor = next((highlight.fact for highlight in highlights if highlight.fact), None)
     if anchor is None or trial.state is None:
-        return list(dict.fromkeys(leads))
-    marked = (lead._replace(fact=lead.fact and in_same_pass(lead.fact, anchor, trial.state)) for lead in leads)
+        return list(dict.fromkeys(highlights))
+    marked = (
+        highlight._replace(fact=highlight.fact and in_same_pass(highlight.fact, anchor, trial.state))
+        for highlight in highlights
+    )
     return list(dict.fromkeys(marked))
 
 

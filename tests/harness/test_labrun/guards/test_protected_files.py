@@ -10,9 +10,9 @@ from unittest import mock
 import pytest
 
 from conftest import ISOLATE, needs_fork
+from labrun.guards.file_overlay import FileOverlay
+from labrun.guards.protected_files import limit_hidden_files
 from labrun.trials.world_run import no_output
-from labrun.watchers.file_overlay import FileOverlay
-from labrun.watchers.protected_files import limit_hidden_files
 from labsim import World
 from support.changes import INHERITED, changed
 

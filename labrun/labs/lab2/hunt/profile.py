@@ -1,6 +1,6 @@
-"""A solution's habits: its heartbeats, its election timeouts, the names in its messages, and the traits of its design.
+"""A solution's profile: its heartbeats, its election timeouts, the names in its messages, and the traits of its design.
 
-A hunt measures them in one scenario, the probe. Its pauses then scale with the solution's timers, and it holds messages
+A hunt measures it in one scenario, the probe. Its pauses then scale with the solution's timers, and it holds messages
 by the solution's own names. It leaves out the steps and patterns that need a trait which the solution lacks.
 """
 
@@ -31,7 +31,7 @@ LONE_TERMS = "lone terms"  # the term of a server rises even if it hears no othe
 
 
 @dataclass(frozen=True)
-class Habits:
+class Profile:
     """The defaults are the reference Raft's values. They apply where the probe has shown nothing."""
 
     beat: float = 0.12  # s between two heartbeats to a follower
@@ -62,8 +62,8 @@ class Habits:
         return self.methods.get(kind_of(method), [method]) if method else [""]
 
 
-SLOWEST = Habits(beat=0.25, timeout=MAX_TIMEOUT / 2)
-"""The habits with which the probe runs, so that its waits are long enough for any solution."""
+SLOWEST = Profile(beat=0.25, timeout=MAX_TIMEOUT / 2)
+"""The profile with which the probe runs, so that its waits are long enough for any solution."""
 
 
 WITH_A_COMMAND = (Step("start_commands"), Step("await_applied", roles=LEADER))
@@ -84,24 +84,24 @@ def probe_for(part: str, requests: Sequence[Step]) -> Scenario:
     return Scenario(part, PROBE_SERVERS, tuple(steps))
 
 
-def measure(events: Sequence[j.Event]) -> Habits:
-    """Return the habits that the events of a probe show."""
+def measure(events: Sequence[j.Event]) -> Profile:
+    """Return the profile that the events of a probe show."""
     vocabulary = vocabulary_of(events)
-    habits = Habits(
+    profile = Profile(
         methods=_methods(events, vocabulary), recognised=vocabulary.recognised, conventions=vocabulary.conventions
     )
     held = _first_note(events, "hold ")
     if held == len(events):
-        return habits
+        return profile
     before, unheard = events[:held], [e for e in events[held : _first_note(events, "lose ")] if type(e) is j.Sent]
     if gaps := _gaps_between_heartbeats(before):
-        habits = replace(habits, beat=_clamp(statistics.median(gaps), MIN_BEAT, MAX_BEAT))
+        profile = replace(profile, beat=_clamp(statistics.median(gaps), MIN_BEAT, MAX_BEAT))
     if timeouts := _timeouts(before, unheard):
         # The longest of n uniform values is expected one gap below the end of their range.
         longest = max(timeouts) + (max(timeouts) - min(timeouts)) / max(1, len(timeouts) - 1)
-        lacks = _lacking_traits(unheard, vocabulary, habits.beat, min(timeouts))
-        habits = replace(habits, timeout=_clamp(longest, MIN_TIMEOUT, MAX_TIMEOUT), lacks=frozenset(lacks))
-    return habits
+        lacks = _lacking_traits(unheard, vocabulary, profile.beat, min(timeouts))
+        profile = replace(profile, timeout=_clamp(longest, MIN_TIMEOUT, MAX_TIMEOUT), lacks=frozenset(lacks))
+    return profile
 
 
 def _first_note(events: Sequence[j.Event], beginning: str) -> int:

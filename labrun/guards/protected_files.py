@@ -28,8 +28,8 @@ from contextlib import ExitStack, contextmanager, suppress
 from types import FrameType
 from typing import Any, ClassVar, Self, TypeVar
 
+from labrun.guards.file_overlay import FileOverlay
 from labrun.solution import libraries
-from labrun.watchers.file_overlay import FileOverlay
 from labsim.code_origin import is_in_world
 
 __tracebackhide__ = True

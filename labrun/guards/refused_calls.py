@@ -12,7 +12,7 @@ from typing import Any, NoReturn
 
 from labrpc.harness.config import Trial
 from labrpc.harness.failures import LabFailure
-from labrun.watchers.debugger_calls import debugger_replaced
+from labrun.guards.debugger_calls import debugger_replaced
 
 __tracebackhide__ = True
 
