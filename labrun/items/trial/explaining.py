@@ -1,7 +1,7 @@
-"""The second step in the life of a trial: explain its verdict.
+"""The second stage in the life of a trial: explain its verdict.
 
 A lab test's hidden runs start here, unless they serve the verdict. They take time, so a trial first claims their
-subject (labrun.items.trial.claims). Only Ctrl-C escapes from this step, so it cannot change the verdict.
+subject (labrun.items.trial.claims). Only Ctrl-C escapes from this stage, so it cannot change the verdict.
 """
 
 from __future__ import annotations

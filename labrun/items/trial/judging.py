@@ -1,4 +1,4 @@
-"""The first step in the life of a trial: run it, and decide its verdict.
+"""The first stage in the life of a trial: run it, and decide its verdict.
 
 The only hidden runs here serve the verdict: they tell whether a busy machine or the solution has caused a failure.
 """
