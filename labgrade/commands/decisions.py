@@ -14,7 +14,7 @@ from labgrade.platforms.common import NOT_HANDED_IN, Status
 from labgrade.platforms.gradescope import Submitter
 from labgrade.results.file_questions import doubtful_work
 from labgrade.results.grades import grade, pieces_in_question, why_withheld
-from labgrade.results.hand_grades import UploadHistory
+from labgrade.results.hand_grades import KeptGrade, UploadHistory
 from labgrade.store.folder_lock import mark_results_behind
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import GradesFolder, read_grading
@@ -23,6 +23,7 @@ from labgrade.students.lookup import Lookup
 from labgrade.students.matching import find, match
 from labgrade.students.readings import NameReader, choices
 from labgrade.students.roster import Roster
+from labgrade.students.student import Student
 from labgrade.submissions.decisions import NOBODY
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, one_line
@@ -50,14 +51,39 @@ def find_stored(folder: GradesFolder, texts: Sequence[str], roster: Roster | Non
 
 
 def remove(folder: GradesFolder, names: Sequence[str]) -> None:
-    """Leave submissions out of all results, until their files change or `regrade` names them."""
+    """Leave submissions out of all results, until their files change or `regrade` names them.
+
+    If the grader asks whether the lab's score is to replace a grade that was entered by hand, only answer no.
+    """
     roster = load_roster(folder.out)
-    found = find_stored(folder, names, roster)
-    removed = {s.name: s.deciding(removed=True, answered_status=_open_status(s, roster)) for s in found}
+    history = UploadHistory.read(folder.out)
+    removed, unchanged = {}, []
+    for name, students in _with_named_students(folder, names, roster).items():
+        s = folder.submissions[name]
+        if in_question := {key: x for key, x in history.kept_for(name, students).items() if x.is_in_question}:
+            history.confirm(in_question)
+            unchanged.append(s)
+            folder.news += [f"{x.student} keeps the grade {one_line(x.grade)}" for x in in_question.values()]
+            folder.news.append(f"{name} stays in the results; a second `remove` would leave it out")
+        else:
+            removed[name] = s.deciding(removed=True, answered_status=_open_status(s, roster))
     if all(s.decisions.removed or name in removed for name, s in folder.submissions.items()):
         raise GradingError(f"no submission would be left: delete the folder {folder.out} instead")
-    folder.news.append(f"removed {listed(list(removed))} from the results; `regrade` brings a submission back")
-    return_class(folder, roster, list(removed.values()))
+    if removed:
+        folder.news.append(f"removed {listed(list(removed))} from the results; `regrade` brings a submission back")
+    if unchanged:
+        mark_results_behind(folder.out)
+        history.store(folder.out)
+    return_class(folder, roster, [*removed.values(), *unchanged])
+
+
+def _with_named_students(folder: GradesFolder, texts: Sequence[str], roster: Roster | None) -> dict[str, list[Student]]:
+    """Return the names of the submissions that a user calls `texts`, each with the students whom these texts name."""
+    named: dict[str, list[Student]] = defaultdict(list)
+    for text in texts:
+        (s,) = find_stored(folder, [text], roster)
+        named[s.name] += Lookup(roster).called(text) if roster else []
+    return named
 
 
 def accept(folder: GradesFolder, names: Sequence[str]) -> None:
@@ -67,23 +93,20 @@ def accept(folder: GradesFolder, names: Sequence[str]) -> None:
     graded files of all submissions, and nothing else.
     """
     roster = load_roster(folder.out)
-    texts = defaultdict(list)  # by the names of their submissions
-    for text in names:
-        (s,) = find_stored(folder, [text], roster)
-        texts[s.name].append(text)
+    named = _with_named_students(folder, names, roster)
     confirmed = _with_confirmed_files(folder, roster)
     history = UploadHistory.read(folder.out)
     accepted = []
-    given_up = []
-    for name in list(texts or confirmed):
+    given_up: list[KeptGrade] = []
+    for name in named or confirmed:
         s = folder.submissions[name]
-        students = [student for text in texts[name] for student in Lookup(roster).called(text)] if roster else []
         if name in confirmed:
             accepted.append(confirmed[name])
         elif status := _open_status(s, roster):
             accepted.append(s.deciding(removed=False, answered_status=status))
-        elif kept_grades := history.give_up(name, students):
-            given_up += kept_grades
+        elif kept_grades := history.kept_for(name, named[name]):
+            history.allow_replacing(kept_grades)
+            given_up += kept_grades.values()
             accepted.append(s)
         elif not _was_accepted(s):  # otherwise this repeats a command that was stopped
             raise GradingError(

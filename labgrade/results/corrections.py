@@ -6,16 +6,17 @@ The class page and `status` show it, so that a colleague can explain each score,
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from labgrade.results.file_questions import command_for_left_out, describe_doubt
 from labgrade.results.hand_grades import KeptGrade
+from labgrade.store.grades_folder import GradesFolder
 from labgrade.students.matching import Matches, match
 from labgrade.students.roster import Roster
 from labgrade.submissions.decisions import NOBODY
-from labgrade.submissions.submission import Submission
+from labgrade.submissions.submission import LeftOut, Submission
 from labrpc.harness.wording import one_line, shown_path, whole_path
 from labrun.catalog.record import Piece
 
@@ -31,7 +32,7 @@ Row = tuple[str, str]  # the last two fields of a Correction
 
 def list_corrections(
     out: Path,
-    submissions: Iterable[Submission],
+    submissions: Collection[Submission],
     roster: Roster | None,
     matches: Matches,
     pieces: Sequence[Piece],
@@ -40,20 +41,24 @@ def list_corrections(
     """Return the corrections in the order of the students. `submissions` include the removed ones."""
     folder = shlex.quote(shown_path(out))
     found = [Correction(kept.student, kept.describe(), kept.command(folder)) for kept in kept_grades]
+    counting = [s for s in submissions if not s.decisions.removed and s.name not in matches.replaced]
+    outside = {s.name for s in GradesFolder(out).sources.outside_of_downloads(counting, out)}
+    for s in counting:
+        rows = [*_of_files(s, pieces, folder), *_of_lateness(s, folder), *_of_students(s, roster, matches, folder)]
+        if s.name in outside and not s.left_out:
+            rows.append((f"{_path(s.path)}, which is not from the last graded download", f"remove {folder} {s.name}"))
+        found += [Correction(matches.names(s.name) or s.student or s.name, *row) for row in rows]
     for s in submissions:
         if s.decisions.removed:
             student = match([s], roster).names(s.name) or s.student or s.name
-            found.append(Correction(student, f"{_path(s.path)} is removed", f"regrade {folder} {s.name}"))
-        elif s.name not in matches.replaced:
-            rows = [*_of_files(s, pieces, folder), *_of_lateness(s, folder), *_of_students(s, folder)]
-            found += [Correction(matches.names(s.name) or s.student or s.name, *row) for row in rows]
+            found.append(Correction(student, f"nothing: {_path(s.path)} is removed", f"regrade {folder} {s.name}"))
     return sorted(found, key=lambda correction: correction.student.casefold())
 
 
 def _of_files(s: Submission, pieces: Sequence[Piece], out: str) -> Iterator[Row]:
     any_file = f"regrade {out} {s.name} --file FILE"
-    if s.left_out and not _is_resubmission(s):
-        yield _describe_left_out(s), command_for_left_out(s, out)
+    if s.left_out:
+        yield _describe_left_out(s, s.left_out), command_for_left_out(s, out)
     elif s.decisions.rejected and s.decisions.overruled:
         yield "the version of the files that the staff has chosen", any_file
     for piece, work in s.work_on(pieces).items():
@@ -65,24 +70,15 @@ def _of_files(s: Submission, pieces: Sequence[Piece], out: str) -> Iterator[Row]
         yield f"{_path(s.path)}, although its status was {status!r}", f"remove {out} {s.name}"
 
 
-def _is_resubmission(s: Submission) -> bool:
-    """Whether the class list shows that files which have changed in their folder are a new attempt, and no repair."""
-    if not (s.left_out and s.left_out.why == "repair" and s.known_timing) or s.upload or s.receipt:
-        return False
-    return bool(s.left_out.time) and s.known_timing.time not in ("", s.left_out.time)
-
-
-def _describe_left_out(s: Submission) -> str:
-    assert s.left_out
-    graded, other = _path(s.path), _path(Path(s.left_out.path))
-    is_elsewhere = Path(s.left_out.path) not in s.paths
-    if s.left_out.why == "repair":
-        how = "repaired" if s.upload or s.receipt or is_elsewhere else "repaired or overwritten"
-        return f"{graded}, which was {how} after a grading" + (f", not {other}" if is_elsewhere else "")
-    reason = "until a question is answered" if s.left_out.why == "question" else "by the staff's choice"
-    if is_elsewhere:
-        return f"{reason}, {graded}, not {other}"
-    return f"{reason}, an earlier version than {other}"
+def _describe_left_out(s: Submission, left_out: LeftOut) -> str:
+    graded, other = _path(s.path), _path(Path(left_out.path))
+    if left_out.why == "repair":
+        how = "was repaired" if s.number else "was repaired, or replaced by a download,"
+        return f"{graded}, which {how} after its first grading"
+    if left_out.lies_in(s.paths):
+        graded, other = "the files that were graded last", f"the present {other}"
+    reason = "a question about them is open" if left_out.why == "question" else "the staff has chosen so"
+    return f"{graded}, and not {other}; {reason}"
 
 
 def _of_lateness(s: Submission, out: str) -> Iterator[Row]:
@@ -93,9 +89,9 @@ def _of_lateness(s: Submission, out: str) -> Iterator[Row]:
         yield "on time, although a download says LATE: the same upload was graded without this mark", undo
 
 
-def _of_students(s: Submission, out: str) -> Iterator[Row]:
+def _of_students(s: Submission, roster: Roster | None, matches: Matches, out: str) -> Iterator[Row]:
     assign = f"assign {out} {s.name}"
-    if s.decisions.assigned and not (s.is_from_staff and not s.platform):  # `regrade --file` assigns its file, too
+    if _has_effect_of_assign(s, roster, matches):
         yield f"{_path(s.path)}, which the staff has assigned to {one_line(s.decisions.assigned)}", f"{assign} STUDENT"
     for submitter, student in s.decisions.partners:
         answer = "is left out" if student == NOBODY else f"stands for {one_line(student)}"
@@ -105,6 +101,13 @@ def _of_students(s: Submission, out: str) -> Iterator[Row]:
     for file, sender in s.decisions.senders:
         if file in own_files:
             yield f"{one_line(file)}, which the staff has assigned to the user {one_line(sender)}", f"{assign} USER"
+
+
+def _has_effect_of_assign(s: Submission, roster: Roster | None, matches: Matches) -> bool:
+    """`regrade --file` assigns its file, too, and that decision outlasts the file."""
+    if not s.decisions.assigned or (s.is_from_staff and not s.platform):
+        return False
+    return match([s.deciding(assigned="")], roster).authors.get(s.name) != matches.authors.get(s.name)
 
 
 def _path(path: Path) -> str:

@@ -65,7 +65,7 @@ def question_about_left_out(s: Submission, out: str) -> str:
     if not (s.left_out and s.left_out.why == "question"):
         return ""
     graded, other = (whole_path(shown_path(path)) for path in (s.path, Path(s.left_out.path)))
-    if Path(s.left_out.path) in s.paths:
+    if s.left_out.lies_in(s.paths):
         doubt = f"{other} is an earlier version again. The student may have gone back, or a repair was overwritten"
     elif s.left_out.is_original:
         doubt = f"{other} is an earlier version. The student may have gone back, or the graded {graded} is a repair"
@@ -80,7 +80,7 @@ def command_for_left_out(s: Submission, out: str) -> str:
     """The command that grades the files which are left out. It ends with FILE if they must be downloaded again."""
     assert s.left_out
     path, command = Path(s.left_out.path), f"regrade {out} {s.name} --file"
-    if not path.exists() or (s.left_out.why == "repair" and path in s.paths):
+    if not (s.left_out.path and path.exists()):
         return f"{command} FILE"
     if path not in s.paths and len(group_files([path], s.read_name)[0]) > 1:
         path = path.parent  # the download stands for all files of the student in it

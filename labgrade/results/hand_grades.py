@@ -36,15 +36,15 @@ class KeptGrade:
     def describe(self) -> str:
         return f"the grade {one_line(self.grade)} that was entered by hand, not the lab's {self.cell}"
 
-    def command(self, out: str) -> str:
-        """The command that lets the lab's score replace the grade."""
-        return f"accept {out} {shlex.quote(self.student) if self.is_shared else self.submission}"
+    def command(self, out: str, answer: str = "accept") -> str:
+        """Return a command about this grade. `accept` lets the lab's score replace it."""
+        return f"{answer} {out} {shlex.quote(self.student) if self.is_shared else self.submission}"
 
     def question(self, out: str) -> str:
-        keep = "" if self.is_shared else f"keep it for good with `remove {out} {self.submission}`, "
         return (
-            f"{self.student} keeps {self.describe()}, but the lab's score has changed since. Replace the grade with "
-            f"`{self.command(out)}`, {keep}or enter another one and pass the new class list to `return`"
+            f"{self.student} has the grade {one_line(self.grade)}, which was entered by hand, and since then the lab's "
+            f"score has changed to {self.cell}. Replace the grade with `{self.command(out)}`, or keep it with "
+            f"`{self.command(out, 'remove')}`"
         )
 
 
@@ -57,8 +57,9 @@ class UploadHistory:
     """
 
     offered: dict[str, list[float]] = field(default_factory=dict)  # each score that an upload has had
-    last_scores: dict[str, float] = field(default_factory=dict)  # in the lab's points, when no grade was in question
-    replaceable: dict[str, str] = field(default_factory=dict)  # grades that `accept` has given up, while they stand
+    # The lab's points at the last upload, or when the staff last confirmed a grade of its own
+    last_scores: dict[str, float] = field(default_factory=dict)
+    replaceable: dict[str, str] = field(default_factory=dict)  # grades that `accept` lets the upload replace
     kept: dict[str, KeptGrade] = field(default_factory=dict)  # in the last upload
 
     @classmethod
@@ -101,7 +102,7 @@ class UploadHistory:
         for g in grades:
             self.offer(_key_of_submission(g.name), scaled(g.score, g.max_score, g.max_in_class_list), g.score)
 
-    def without_hand_grades(
+    def plan_upload(
         self, cells: Mapping[Student, str], column: ScoreColumn, matches: Matches, grades: Mapping[str, Grade]
     ) -> dict[Student, str]:
         """Return the cells to upload, and note them as offered. The other students are in `kept` afterwards."""
@@ -133,13 +134,17 @@ class UploadHistory:
             self.offer(*offer)
         return uploaded
 
-    def give_up(self, submission: str, students: Collection[Student]) -> list[KeptGrade]:
-        """Let the lab's score replace the kept grades of a submission, or only those of some of its students."""
-        own = {key: kept for key, kept in self.kept.items() if kept.submission == submission}
-        named = {key: own[key] for key in map(_key_of, students) if key in own}
-        given_up = named if students else own
-        self.replaceable |= {key: kept.grade for key, kept in given_up.items()}
-        return list(given_up.values())
+    def kept_for(self, submission: str, students: Collection[Student]) -> dict[str, KeptGrade]:
+        """Return the kept grades of a submission by their keys, or only those of some of its students."""
+        keys = set(map(_key_of, students)) or self.kept
+        return {key: kept for key, kept in self.kept.items() if kept.submission == submission and key in keys}
+
+    def allow_replacing(self, kept_grades: Mapping[str, KeptGrade]) -> None:
+        self.replaceable |= {key: kept.grade for key, kept in kept_grades.items()}
+
+    def confirm(self, kept_grades: Mapping[str, KeptGrade]) -> None:
+        """Keep grades without a question, until the lab's score changes again."""
+        self.last_scores |= {key: kept.score for key, kept in kept_grades.items()}
 
 
 def _key_of(student: Student) -> str:

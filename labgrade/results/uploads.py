@@ -43,7 +43,7 @@ class ClassResults:
     grades: Mapping[str, Grade]
     roster: Roster | None
     matches: Matches
-    question_about_export: str = ""
+    questions_about_paths: Sequence[str] = ()  # that `grade` was given
     history: UploadHistory | None = None  # None in a folder of the first release, which can keep no decision
     removed: Sequence[Submission] = ()
     changed_sources: Sequence[str] = ()  # labgrade.store.sources
@@ -122,8 +122,8 @@ def _before_uploading(out: Path, results: ClassResults, agenda: Agenda) -> Itera
     folder = shlex.quote(str(out))
     if agenda.questions:
         yield f"answer {counted(len(agenda.questions), 'question')} above before you upload"
-    with_rivals = {name for name, s in results.submissions.items() if question_about_left_out(s, folder)}
-    if len(about_files := with_rivals.union(_questions_about_files(out, results))) > 1:
+    with_left_out = {name for name, s in results.submissions.items() if question_about_left_out(s, folder)}
+    if len(about_files := with_left_out.union(_questions_about_files(out, results))) > 1:
         yield f"`accept {folder} --all` confirms the graded files of all {len(about_files)} submissions in question"
     yield from agenda.changed_sources
     if agenda.corrections:
@@ -206,11 +206,11 @@ def _write_for_class_list(
     column, file = ScoreColumn(roster, results.grading.assignment), own_file(out, SCORES)
     cells, by_hand = gradebooks.scores_of_students(roster, column, results.matches, scores)
     if results.history:
-        cells = results.history.without_hand_grades(cells, column, results.matches, scores)
+        cells = results.history.plan_upload(cells, column, results.matches, scores)
         results.history.store(out)  # first, because a grade from an unknown upload would count as entered by hand
     gradebooks.write_scores(file, roster, column, cells)
     without_row = [
-        *_notes_on_kept_grades(out, roster, results.kept_grades),
+        *_notes_on_kept_grades(out, results.kept_grades),
         *_notes_on_excused(roster, results.excused),
     ]
     if not cells:
@@ -230,14 +230,17 @@ def _write_for_class_list(
         else:
             what += f" (for another maximum, add {platform.place_of_maximum} to the class list)"
     notes = [
-        *_notes_on_replaced_grades(roster, column, cells),
+        *_notes_on_replaced_grades(column, cells),
         *without_row,
         *_notes_on_skipped_rows(platform, column, cells),
     ]
-    return [f"upload {file}: {what}", *notes], by_hand
+    lines = [f"upload {file}: {what}", *notes]
+    if platform and not roster.paths:  # this command has used the folder's copy
+        lines.insert(0, f"if somebody has entered grades by hand, first pass a new {platform.list_name} to `return`")
+    return lines, by_hand
 
 
-def _notes_on_replaced_grades(roster: Roster, column: ScoreColumn, cells: Mapping[Student, str]) -> list[str]:
+def _notes_on_replaced_grades(column: ScoreColumn, cells: Mapping[Student, str]) -> list[str]:
     """List the grades of the class list that the upload changes. They come from earlier uploads, or were given up."""
     replaced = [
         f"  {student.label}: {one_line(old)} in the class list, {cell} in the upload"
@@ -246,17 +249,17 @@ def _notes_on_replaced_grades(roster: Roster, column: ScoreColumn, cells: Mappin
     ]
     if not replaced:
         return []
-    return [f"the upload changes these grades of {roster.file}; to keep one, `remove` its submission:", *replaced]
+    return ["the upload changes these grades of the class list:", *replaced]
 
 
-def _notes_on_kept_grades(out: Path, roster: Roster, kept_grades: Sequence[KeptGrade]) -> list[str]:
+def _notes_on_kept_grades(out: Path, kept_grades: Sequence[KeptGrade]) -> list[str]:
     if not kept_grades:
         return []
     lines = [
         f"  {kept.student}: {one_line(kept.grade)} stays, and the lab's score is {kept.cell}" for kept in kept_grades
     ]
     command = f"accept {shlex.quote(str(out))} NAME..."
-    return [f"no row for these grades of {roster.file}, which were entered by hand; `{command}` replaces them:", *lines]
+    return [f"no row for these grades, which were entered by hand; `{command}` replaces them:", *lines]
 
 
 def _notes_on_skipped_rows(platform: Platform, column: ScoreColumn, cells: Mapping[Student, str]) -> list[str]:
@@ -315,8 +318,7 @@ def _questions_about_files(out: Path, results: ClassResults) -> dict[str, str]:
 
 def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     """Ask about submissions whose score is missing from the uploads, or may be wrong."""
-    if results.question_about_export:
-        yield results.question_about_export
+    yield from results.questions_about_paths
     unfinished = [name for name, grade in results.grades.items() if not is_finished(grade)]
     if unfinished:
         yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"

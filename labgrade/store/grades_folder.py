@@ -197,7 +197,7 @@ def _from_fields(out: Path, fields: dict[str, Any]) -> Submission:
     moved = Path(os.path.abspath(out / from_out))
     if moved.exists():  # the course's folder may have been moved or copied as a whole
         files = [_moved_along(file, path, moved) for file in files]
-        if left_out := fields.get("left_out"):
+        if (left_out := fields.get("left_out")) and left_out["path"]:
             left_out["path"] = str(_moved_along(Path(left_out["path"]), path, moved))
         path = moved
     return from_fields(path, tuple(files), fields)
@@ -231,6 +231,7 @@ class GradesFolder:
         self.out = out
         self.anew = False  # whether `renew` sets aside the results of unchanged submissions, too
         self.news: list[str] = []  # changes that a person should know about
+        self.questions: list[str] = []  # about the files that the command names
         self._unstored: dict[str, Submission] = {}
 
     @functools.cached_property

@@ -102,7 +102,7 @@ def with_left_out(s: Submission, earlier_attempts: Sequence[Submission]) -> Subm
         return replace(s, left_out=uploads[-1].as_left_out("choice"))
     versions = [old for old in earlier_attempts if s.number and old.number == s.number]
     if versions and not versions[0].has_same_files(s) and versions[0].release == s.release:
-        return replace(s, left_out=versions[0].as_left_out("repair"))
+        return replace(s, left_out=replace(versions[0].as_left_out("repair"), path=""))
     return s
 
 

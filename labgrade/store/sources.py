@@ -10,6 +10,7 @@ import hashlib
 import json
 import os
 import shlex
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -19,7 +20,12 @@ from labgrade.base.course_files import read_course_file
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import READY_POLICIES
 from labgrade.students.roster import MAX_MEGABYTES
+from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, shown_path, whole_path
+
+# A folder with a smaller share of the class has late or mailed files. The value is a guess.
+MIN_DOWNLOAD_SHARE = 0.25
+FIXED_KEYS = {"seed", "mode", "timeout", "memory", "give_up", "paper", "extended_rules"}  # Grading.fixed_settings
 
 
 @dataclass(frozen=True)
@@ -41,7 +47,8 @@ class Sources:
 
     files: dict[str, SourceFile] = field(default_factory=dict)  # by option: "--policy", "--roster" and "--groups"
     options: dict[str, list[str]] = field(default_factory=dict)  # the arguments that override the policy, by its keys
-    downloads: list[str] = field(default_factory=list)  # folders relative to the grades folder, as first graded
+    # The number of submissions in each download, by its folder relative to the grades folder. The last graded is last.
+    downloads: dict[str, int] = field(default_factory=dict)
 
     def note_file(self, option: str, file: Path | None, out: Path) -> None:
         """Remember the file that a command has applied, if it names one."""
@@ -59,15 +66,35 @@ class Sources:
         for key in earlier.keys() & arguments.keys() & {"points", "tests"}:  # these add up
             self.options[key] = list(dict.fromkeys([*earlier[key], *arguments[key]]))
 
-    def note_download(self, paths: Sequence[Path], class_size: int, out: Path) -> None:
-        """Remember the folder of a command's submissions, unless these are only a few of the class."""
-        folders = {os.path.relpath(path.parent, out) for path in paths}
-        if len(folders) == 1 and 2 * len(paths) > class_size and folders.isdisjoint(self.downloads):
-            self.downloads += folders
+    def note_download(self, found: Sequence[Submission], class_size: int, out: Path) -> None:
+        """Remember the folder that has most of a command's submissions, unless these are only a few of the class."""
+        if not found:
+            return
+        ((folder, count),) = Counter(s.path.parent for s in found).most_common(1)
+        is_folder_of_class = count > 1 or found[0].is_from_platform
+        if is_folder_of_class and 2 * count >= len(found) and count > MIN_DOWNLOAD_SHARE * class_size:
+            name = os.path.relpath(folder, out)
+            self.downloads[name] = max(count, self.downloads.pop(name, 0))
 
-    def earlier_downloads(self, out: Path) -> Collection[Path]:
-        """The folders after which a newer download has been graded."""
-        return {Path(os.path.abspath(out / folder)) for folder in self.downloads[:-1]}
+    def download_folders(self, out: Path) -> dict[Path, int]:
+        return {Path(os.path.abspath(out / name)): count for name, count in self.downloads.items()}
+
+    def outside_of_downloads(self, submissions: Collection[Submission], out: Path) -> list[Submission]:
+        """Return the submissions whose graded files the newest download lacks.
+
+        A class may come in several downloads, such as one for each section. So a download counts as replaced only if
+        most of its submissions have moved on to another one.
+        """
+        downloads = self.download_folders(out)
+        remaining = Counter(s.path.parent for s in submissions)
+        newest = list(downloads)[-1:]
+        replaced = {folder for folder, count in downloads.items() if 2 * remaining[folder] <= count} - set(newest)
+        has_platform = any(s.is_from_platform for s in submissions)
+
+        def is_loose(s: Submission) -> bool:
+            return not s.is_from_platform and (has_platform or bool(downloads and s.path.parent not in downloads))
+
+        return [s for s in submissions if s.path.parent in replaced or is_loose(s)]
 
     def changes(self, out: Path) -> list[str]:
         """Return a sentence for each file that has changed since a command applied it."""
@@ -80,22 +107,25 @@ class Sources:
             changed -= self.options.keys() - {"points", "tests"}
             if changed:
                 keys = f" ({listed(sorted(changed))})" if "" not in changed else ""
+                command = self._command(option, file, out, is_new_grading=not changed.isdisjoint(FIXED_KEYS))
                 lines.append(
                     f"{whole_path(shown_path(file))} has changed{keys}, and the scores still follow its earlier "
-                    f"version. Apply the change with `{self._command(option, file, out)}`"
+                    f"version. Apply the change with `{command}`"
                 )
         return lines
 
-    def _command(self, option: str, file: Path, out: Path) -> str:
+    def _command(self, option: str, file: Path, out: Path, *, is_new_grading: bool) -> str:
         if option != "--policy":
             return shlex.join(["return", shown_path(out), option, shown_path(file)])
         arguments = [argument for of_key in self.options.values() for argument in of_key]
-        rest = shlex.join(["--out", shown_path(out), option, shown_path(file), *arguments])
+        rest = shlex.join(
+            ["--out", "NEW_FOLDER" if is_new_grading else shown_path(out), option, shown_path(file), *arguments]
+        )
         return f"grade {self._newest_download(out)} {rest}"
 
     def _newest_download(self, out: Path) -> str:
         """The arguments for a shell that name its files; a placeholder if its folder may have other things, too."""
-        folder = Path(os.path.abspath(out / self.downloads[-1])) if self.downloads else None
+        folder = next(reversed(self.download_folders(out)), None)
         if folder is None or not folder.is_dir() or Path(os.path.abspath(out)).is_relative_to(folder):
             return "SUBMISSIONS"
         return f"{shlex.quote(shown_path(folder))}/*"

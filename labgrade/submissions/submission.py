@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import os
 import traceback
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
@@ -60,11 +60,14 @@ class Timing:
 class LeftOut:
     """Files of a student that the grader has seen, and in whose place other files count."""
 
-    path: str  # of the newest one
+    path: str  # of the newest one; "" if a repair has changed it
     content: str  # as in Submission
     why: Literal["repair", "choice", "question"]  # the graded files were edited, or chosen, or the grader asks
     is_original: bool = True  # false if nothing tells whether these files or the graded ones are the student's upload
     time: str = ""  # of their attempt, as in Timing
+
+    def lies_in(self, paths: Collection[Path]) -> bool:
+        return Path(self.path) in paths
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,6 +136,11 @@ class Submission:
         return self.read_name(self.path.name)
 
     @property
+    def is_from_platform(self) -> bool:
+        """Whether the student has handed it in on Moodle, Canvas or Gradescope."""
+        return bool(self.platform or self.receipt)
+
+    @property
     def has_substitute(self) -> bool:
         """Whether `regrade --file` has replaced the files from a platform with a file from elsewhere."""
         return bool(self.platform) and not self.export_name.platform
@@ -148,8 +156,8 @@ class Submission:
         return max(self.export_name.upload, self.decisions.replaced_upload) if self.platform.numbers_uploads else 0
 
     @property
-    def number(self) -> object:
-        """The platform's number for these files. It is false for Moodle, and for files that people have named."""
+    def number(self) -> str | int:
+        """Gradescope's or Canvas's number for these files; 0 for all others."""
         return self.receipt.number if self.receipt else self.export_name.upload
 
     @property

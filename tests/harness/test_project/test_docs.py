@@ -215,9 +215,7 @@ def test_documented_numbers_match_the_code() -> None:
     assert f"--hunt` | for {options.DEFAULT_AMOUNT} s" in ALL
     assert f"does not return fails the test after {KILL_PATIENCE:g} s" in FLAT
     tests = [re.findall(r"^def Test", file.read_text(), re.MULTILINE) for file in sorted(TESTS.glob("test_[234]?.py"))]
-    assert re.findall(r"^\| [234][A-D] \|.*\| (\d+) \|$", PAGES["go.md"], re.MULTILINE) == [
-        str(len(t)) for t in tests
-    ]
+    assert re.findall(r"^\| [234][A-D] \|.*\| (\d+) \|$", PAGES["go.md"], re.MULTILINE) == [str(len(t)) for t in tests]
 
 
 def test_documented_size_of_saved_log_is_correct() -> None:

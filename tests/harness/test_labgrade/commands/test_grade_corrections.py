@@ -150,13 +150,56 @@ def test_loose_file_counts_in_place_of_the_upload_until_a_new_one_comes(canvas, 
         assert "questions" not in printed
         assert canvas.upload() == {"Bos, Ada": "5"}
     assert canvas.corrections() == [
-        ("Bos, Ada", f"by the staff's choice, mail/abos.py, not {late}", f"regrade out bosada_11 --file {late}")
+        ("Bos, Ada", f"mail/abos.py, and not {late}; the staff has chosen so", f"regrade out bosada_11 --file {late}")
     ]
     canvas.grade()
     assert canvas.upload() == {"Bos, Ada": "5"}
     canvas.write("second/bosada_LATE_11_6001_raft-1.py", f"{FAILS}# new")
-    assert "other files have replaced it for bosada_11: mail/abos.py" in canvas.grade(files="second/* mail/*")
+    assert "mail/abos.py is left out, because other files of bosada_11" in canvas.grade(files="second/* mail/*")
     assert (canvas.upload(), canvas.corrections()) == ({"Bos, Ada": "0"}, [])
+
+
+@pytest.mark.parametrize(("file", "why"), [("mail/ada.py", "only a part"), ("mail/abos.txt", "neither a Python file")])
+def test_doubtful_loose_file_is_left_out_with_a_question(canvas, file, why):
+    canvas.write(file, FAILS)
+    questions = canvas.grade("--roster=class.csv", files="in/* mail/*").partition("questions:")[2]
+    assert f"{file} is left out" in questions
+    assert why in questions
+    assert canvas.upload() == {"Bos, Ada": "10"}
+
+
+@pytest.mark.parametrize("name", ["lab-{}/raft.py", "{}.py"])
+def test_loose_file_counts_in_place_of_a_repository(course, name):
+    course.write("class.csv", "Name,ID\nAda Bos,abos\nWei Chen,wchen\n")
+    for login in ("abos", "wchen"):
+        course.write(f"in/{name.format(login)}", f"{FAILS}# {login}")
+    course.grade("--roster=class.csv")
+    course.write("mail/abos.py", PASSES)
+    for files in ("mail/*", "in/* mail/*", "in/*"):
+        assert "questions" not in course.grade(files=files)
+        assert course.upload() == {"Ada Bos": "10", "Wei Chen": "0"}
+    course.undo("Ada Bos")
+    assert (course.upload()["Ada Bos"], course.corrections()) == ("0", [])
+
+
+def test_repair_after_a_correction_causes_a_question(canvas):
+    canvas.grade("--roster=class.csv")
+    canvas.write("mail/abos.py", FAILS)
+    canvas.grade(files="mail/*")
+    canvas.write(UPLOAD.replace("in/", "second/"), f"{PASSES}# repaired")
+    assert "One of them may be a repair" in canvas.grade(files="second/*")
+
+
+def test_table_has_the_files_that_the_last_download_lacks(course):
+    names = ["Ada Bos", "Ben Eng", "Cy Fox", "Dan Roe"]
+    course.write("class.csv", "\n".join(["Name", *names]))
+    for download, students in {"first": names[:3], "second": names[:2]}.items():
+        for name in students:
+            course.write(f"{download}/{name}_{len(name)}{ord(name[0])}_assignsubmission_file_raft.py", PASSES)
+        course.grade("--roster=class.csv", files=f"{download}/*")
+    course.write("mail/Dan Roe.py", PASSES)
+    course.grade(files="mail/*")
+    assert [student for student, counts, _ in course.corrections() if "not from the last" in counts] == names[2:]
 
 
 def test_two_loose_files_for_one_upload_are_refused(canvas):
@@ -170,8 +213,8 @@ def test_two_loose_files_for_one_upload_are_refused(canvas):
     ("decision", "counts"),
     [
         (["return", "out", "--late=abos"], "late, by the staff's decision"),
-        (["remove", "out", "abos"], f"{UPLOAD} is removed"),
-        (["regrade", "out", "abos", "--file=sent.py"], f"by the staff's choice, sent.py, not {UPLOAD}"),
+        (["remove", "out", "abos"], f"nothing: {UPLOAD} is removed"),
+        (["regrade", "out", "abos", "--file=sent.py"], f"sent.py, and not {UPLOAD}; the staff has chosen so"),
     ],
 )
 def test_table_has_each_decision_with_the_command_that_undoes_it(canvas, decision, counts):
@@ -184,7 +227,7 @@ def test_table_has_each_decision_with_the_command_that_undoes_it(canvas, decisio
     assert (student, text) == ("Bos, Ada", counts)
     assert f"  {student}: {text}\n      {undo}\n" in canvas.run("status", "out")
     canvas.undo(student)
-    assert canvas.upload() == {"Bos, Ada": "10"}
+    assert (canvas.upload(), canvas.corrections()) == ({"Bos, Ada": "10"}, [])
 
 
 def test_table_has_assignments_and_choices_among_files(canvas):
@@ -200,4 +243,5 @@ def test_table_has_assignments_and_choices_among_files(canvas):
             "regrade out unknown --file final.py",
         ),
         ("in/unknown, which the staff has assigned to wchen", "assign out unknown STUDENT"),
+        ("in/unknown, which is not from the last graded download", "remove out unknown"),
     ]

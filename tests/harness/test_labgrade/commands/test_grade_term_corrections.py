@@ -111,7 +111,7 @@ class Term:
             if student in self.hand_grades or (self.has_uploads and self.score(student) != self.score(student, active)):
                 assert STUDENTS[student] in explained
             has_changed = self.hand_grades.get(student, self.score(student)) != self.score(student)
-            assert (f"{STUDENTS[student]} keeps the grade" in self.printed) == has_changed
+            assert (f"{STUDENTS[student]} has the grade" in self.printed) == has_changed
 
     def answer_questions(self):
         while found := re.search(r"(\S+) keeps its result, .*`(accept .*)`, .*`(regrade .*)`", self.printed):

@@ -54,9 +54,17 @@ def test_changed_score_causes_a_question_until_another_grade_is_entered(graded):
     pass_grade(graded, "7")
     graded.write("second/bosada_LATE_11_6001_raft-1.py", FAILS)
     for printed in (graded.grade(files="second/*"), pass_grade(graded, "7")):
-        assert "Bos, Ada keeps the grade 7 that was entered by hand, not the lab's 0, but" in printed
+        assert "Bos, Ada has the grade 7, which was entered by hand, and since then the lab's score" in printed
     assert "questions" not in pass_grade(graded, "6")
     assert graded.upload() == {}
+
+
+def test_remove_keeps_the_grade_in_question_and_the_submission(graded):
+    pass_grade(graded, "7")
+    assert "keep it with `remove out bosada_11`" in graded.run("return", "out", "--on-time=abos")
+    assert "questions" not in graded.run("remove", "out", "bosada_11")
+    assert (graded.upload(), len(graded.feedback_zip())) == ({}, 1)
+    assert "has the grade 7" in graded.run("return", "out", "--late=abos")
 
 
 def test_first_score_after_a_grade_for_missing_work_causes_a_question(course):
@@ -64,7 +72,7 @@ def test_first_score_after_a_grade_for_missing_work_causes_a_question(course):
     course.write("in/Ben Eng.py", PASSES)
     course.grade("--roster=class.csv")
     course.write("in/Ada Bos.py", PASSES)
-    assert "Ada Bos keeps the grade 0" in course.grade()
+    assert "Ada Bos has the grade 0" in course.grade()
 
 
 def test_accept_replaces_the_grade_of_one_member(course):

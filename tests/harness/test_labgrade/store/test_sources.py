@@ -17,6 +17,7 @@ CLASS = "Name,Due,Submitted\nAda Bos,2026-12-20,2026-12-22\n"
 def graded(course):
     course.write("class.csv", CLASS)
     course.write("in/Ada Bos.py", PASSES)
+    course.write("in/stranger.py", PASSES)
     course.grade("--roster=class.csv", "--trials=2", "--points=InitialElection2A=20", "--race")
     return course
 
@@ -49,6 +50,11 @@ def test_every_command_names_a_changed_file_and_the_command_that_applies_it(grad
 def test_edit_without_an_effect_is_not_named(graded, text):
     graded.write("policy.toml", text)
     assert not advice(graded.run("return", "out"))
+
+
+def test_change_of_a_fixed_setting_needs_a_new_folder(graded):
+    graded.write("policy.toml", f"{POLICY}seed = 3")
+    assert "--out NEW_FOLDER" in advice(graded.run("return", "out"))[0]
 
 
 def test_broken_file_is_named_and_a_deleted_one_is_not(graded):
