@@ -183,10 +183,10 @@ def _publish(graded_class: GradedClass, folder: GradesFolder, before: WrittenSco
         grades,
         roster,
         graded_class.matches,
-        questions_about_paths=[*filter(None, [folder.export_order.question(out)]), *folder.questions],
+        question_about_export=folder.export_order.question(out),
         history=history,
         removed=[s for s in folder.submissions.values() if s.decisions.removed],
-        changed_sources=folder.sources.changes(out),
+        changed_sources=folder.sources.changes(out, folder.submissions.values()),
     )
 
 

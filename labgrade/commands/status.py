@@ -63,7 +63,7 @@ def _corrections(out: Path, pieces: Sequence[Piece]) -> list[str]:
         lines += ["", "corrections, each with the command that undoes it:"]
     for student, counts, undo in corrections:
         lines += [f"  {student}: {counts}", f"      {undo}"]
-    if changes := GradesFolder(out).sources.changes(out):
+    if changes := GradesFolder(out).sources.changes(out, submissions):
         lines += ["", *changes]
     return lines
 

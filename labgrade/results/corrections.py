@@ -12,7 +12,6 @@ from typing import NamedTuple
 
 from labgrade.results.file_questions import command_for_left_out, describe_doubt
 from labgrade.results.hand_grades import KeptGrade
-from labgrade.store.grades_folder import GradesFolder
 from labgrade.students.matching import Matches, match
 from labgrade.students.roster import Roster
 from labgrade.submissions.decisions import NOBODY
@@ -42,16 +41,16 @@ def list_corrections(
     folder = shlex.quote(shown_path(out))
     found = [Correction(kept.student, kept.describe(), kept.command(folder)) for kept in kept_grades]
     counting = [s for s in submissions if not s.decisions.removed and s.name not in matches.replaced]
-    outside = {s.name for s in GradesFolder(out).sources.outside_of_downloads(counting, out)}
+    has_platform = any(s.is_from_platform for s in counting)
     for s in counting:
         rows = [*_of_files(s, pieces, folder), *_of_lateness(s, folder), *_of_students(s, roster, matches, folder)]
-        if s.name in outside and not s.left_out:
-            rows.append((f"{_path(s.path)}, which is not from the last graded download", f"remove {folder} {s.name}"))
+        if has_platform and not (s.is_from_platform or s.left_out):
+            rows.append((f"{_path(s.path)}, which is not from the platform", f"remove {folder} {s.name}"))
         found += [Correction(matches.names(s.name) or s.student or s.name, *row) for row in rows]
     for s in submissions:
         if s.decisions.removed:
             student = match([s], roster).names(s.name) or s.student or s.name
-            found.append(Correction(student, f"nothing: {_path(s.path)} is removed", f"regrade {folder} {s.name}"))
+            found.append(Correction(student, f"not {_path(s.path)}, which is removed", f"regrade {folder} {s.name}"))
     return sorted(found, key=lambda correction: correction.student.casefold())
 
 

@@ -43,7 +43,7 @@ class ClassResults:
     grades: Mapping[str, Grade]
     roster: Roster | None
     matches: Matches
-    questions_about_paths: Sequence[str] = ()  # that `grade` was given
+    question_about_export: str = ""
     history: UploadHistory | None = None  # None in a folder of the first release, which can keep no decision
     removed: Sequence[Submission] = ()
     changed_sources: Sequence[str] = ()  # labgrade.store.sources
@@ -318,7 +318,8 @@ def _questions_about_files(out: Path, results: ClassResults) -> dict[str, str]:
 
 def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     """Ask about submissions whose score is missing from the uploads, or may be wrong."""
-    yield from results.questions_about_paths
+    if results.question_about_export:
+        yield results.question_about_export
     unfinished = [name for name, grade in results.grades.items() if not is_finished(grade)]
     if unfinished:
         yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"

@@ -231,7 +231,6 @@ class GradesFolder:
         self.out = out
         self.anew = False  # whether `renew` sets aside the results of unchanged submissions, too
         self.news: list[str] = []  # changes that a person should know about
-        self.questions: list[str] = []  # about the files that the command names
         self._unstored: dict[str, Submission] = {}
 
     @functools.cached_property

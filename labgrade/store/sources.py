@@ -10,8 +10,7 @@ import hashlib
 import json
 import os
 import shlex
-from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -23,8 +22,6 @@ from labgrade.students.roster import MAX_MEGABYTES
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, shown_path, whole_path
 
-# A folder with a smaller share of the class has late or mailed files. The value is a guess.
-MIN_DOWNLOAD_SHARE = 0.25
 FIXED_KEYS = {"seed", "mode", "timeout", "memory", "give_up", "paper", "extended_rules"}  # Grading.fixed_settings
 
 
@@ -47,8 +44,7 @@ class Sources:
 
     files: dict[str, SourceFile] = field(default_factory=dict)  # by option: "--policy", "--roster" and "--groups"
     options: dict[str, list[str]] = field(default_factory=dict)  # the arguments that override the policy, by its keys
-    # The number of submissions in each download, by its folder relative to the grades folder. The last graded is last.
-    downloads: dict[str, int] = field(default_factory=dict)
+    downloads: list[str] = field(default_factory=list)  # the folders that `grade` has read, from the grades folder
 
     def note_file(self, option: str, file: Path | None, out: Path) -> None:
         """Remember the file that a command has applied, if it names one."""
@@ -66,37 +62,15 @@ class Sources:
         for key in earlier.keys() & arguments.keys() & {"points", "tests"}:  # these add up
             self.options[key] = list(dict.fromkeys([*earlier[key], *arguments[key]]))
 
-    def note_download(self, found: Sequence[Submission], class_size: int, out: Path) -> None:
-        """Remember the folder that has most of a command's submissions, unless these are only a few of the class."""
-        if not found:
-            return
-        ((folder, count),) = Counter(s.path.parent for s in found).most_common(1)
-        is_folder_of_class = count > 1 or found[0].is_from_platform
-        if is_folder_of_class and 2 * count >= len(found) and count > MIN_DOWNLOAD_SHARE * class_size:
-            name = os.path.relpath(folder, out)
-            self.downloads[name] = max(count, self.downloads.pop(name, 0))
+    def note_downloads(self, found: Iterable[Submission], out: Path) -> None:
+        """Remember the folders of a command's submissions."""
+        folders = {os.path.relpath(folder, out) for folder in {s.path.parent for s in found}}
+        self.downloads = sorted(folders.union(self.downloads))
 
-    def download_folders(self, out: Path) -> dict[Path, int]:
-        return {Path(os.path.abspath(out / name)): count for name, count in self.downloads.items()}
+    def download_folders(self, out: Path) -> set[Path]:
+        return {Path(os.path.abspath(out / folder)) for folder in self.downloads}
 
-    def outside_of_downloads(self, submissions: Collection[Submission], out: Path) -> list[Submission]:
-        """Return the submissions whose graded files the newest download lacks.
-
-        A class may come in several downloads, such as one for each section. So a download counts as replaced only if
-        most of its submissions have moved on to another one.
-        """
-        downloads = self.download_folders(out)
-        remaining = Counter(s.path.parent for s in submissions)
-        newest = list(downloads)[-1:]
-        replaced = {folder for folder, count in downloads.items() if 2 * remaining[folder] <= count} - set(newest)
-        has_platform = any(s.is_from_platform for s in submissions)
-
-        def is_loose(s: Submission) -> bool:
-            return not s.is_from_platform and (has_platform or bool(downloads and s.path.parent not in downloads))
-
-        return [s for s in submissions if s.path.parent in replaced or is_loose(s)]
-
-    def changes(self, out: Path) -> list[str]:
+    def changes(self, out: Path, submissions: Collection[Submission]) -> list[str]:
         """Return a sentence for each file that has changed since a command applied it."""
         lines = []
         for option, source in self.files.items():
@@ -105,30 +79,32 @@ class Sources:
             now = _digests(option, file)
             changed = {key for key in now | source.digests if now.get(key) != source.digests.get(key)}
             changed -= self.options.keys() - {"points", "tests"}
-            if changed:
-                keys = f" ({listed(sorted(changed))})" if "" not in changed else ""
-                command = self._command(option, file, out, is_new_grading=not changed.isdisjoint(FIXED_KEYS))
-                lines.append(
-                    f"{whole_path(shown_path(file))} has changed{keys}, and the scores still follow its earlier "
-                    f"version. Apply the change with `{command}`"
-                )
+            if not changed:
+                continue
+            if option == "--policy":
+                command = f"grade {_all_files(submissions, out)} {self._policy_arguments(file, out, changed)}"
+            else:
+                command = shlex.join(["return", shown_path(out), option, shown_path(file)])
+            keys = f" ({listed(sorted(changed))})" if "" not in changed else ""
+            lines.append(
+                f"{whole_path(shown_path(file))} has changed{keys}, and the scores still follow its earlier version. "
+                f"Apply the change with `{command}`"
+            )
         return lines
 
-    def _command(self, option: str, file: Path, out: Path, *, is_new_grading: bool) -> str:
-        if option != "--policy":
-            return shlex.join(["return", shown_path(out), option, shown_path(file)])
+    def _policy_arguments(self, file: Path, out: Path, changed_keys: set[str]) -> str:
+        folder = shown_path(out) if changed_keys.isdisjoint(FIXED_KEYS) else "NEW_FOLDER"
         arguments = [argument for of_key in self.options.values() for argument in of_key]
-        rest = shlex.join(
-            ["--out", "NEW_FOLDER" if is_new_grading else shown_path(out), option, shown_path(file), *arguments]
-        )
-        return f"grade {self._newest_download(out)} {rest}"
+        return shlex.join(["--out", folder, "--policy", shown_path(file), *arguments])
 
-    def _newest_download(self, out: Path) -> str:
-        """The arguments for a shell that name its files; a placeholder if its folder may have other things, too."""
-        folder = next(reversed(self.download_folders(out)), None)
-        if folder is None or not folder.is_dir() or Path(os.path.abspath(out)).is_relative_to(folder):
-            return "SUBMISSIONS"
-        return f"{shlex.quote(shown_path(folder))}/*"
+
+def _all_files(submissions: Iterable[Submission], out: Path) -> str:
+    """Return the arguments for a shell that name the class's download, or a placeholder if no folder is just that."""
+    uploads = (Path(s.left_out.path) if s.left_out and s.left_out.path else s.path for s in submissions)
+    folder, *others = {path.parent for path in uploads} or {out}
+    if others or not folder.is_dir() or Path(os.path.abspath(out)).is_relative_to(folder):
+        return "SUBMISSIONS"
+    return f"{shlex.quote(shown_path(folder))}/*"
 
 
 def _digests(option: str, file: Path) -> dict[str, str]:

@@ -160,19 +160,17 @@ def test_loose_file_counts_in_place_of_the_upload_until_a_new_one_comes(canvas, 
 
 
 @pytest.mark.parametrize(("file", "why"), [("mail/ada.py", "only a part"), ("mail/abos.txt", "neither a Python file")])
-def test_doubtful_loose_file_is_left_out_with_a_question(canvas, file, why):
+def test_doubtful_loose_file_is_refused(canvas, file, why):
+    canvas.grade("--roster=class.csv")
     canvas.write(file, FAILS)
-    questions = canvas.grade("--roster=class.csv", files="in/* mail/*").partition("questions:")[2]
-    assert f"{file} is left out" in questions
-    assert why in questions
+    assert why in canvas.run("grade", UPLOAD, file, "--out=out", status=2)
     assert canvas.upload() == {"Bos, Ada": "10"}
 
 
-@pytest.mark.parametrize("name", ["lab-{}/raft.py", "{}.py"])
-def test_loose_file_counts_in_place_of_a_repository(course, name):
+def test_loose_file_counts_in_place_of_a_repository(course):
     course.write("class.csv", "Name,ID\nAda Bos,abos\nWei Chen,wchen\n")
     for login in ("abos", "wchen"):
-        course.write(f"in/{name.format(login)}", f"{FAILS}# {login}")
+        course.write(f"in/lab-{login}/raft.py", f"{FAILS}# {login}")
     course.grade("--roster=class.csv")
     course.write("mail/abos.py", PASSES)
     for files in ("mail/*", "in/* mail/*", "in/*"):
@@ -182,24 +180,20 @@ def test_loose_file_counts_in_place_of_a_repository(course, name):
     assert (course.upload()["Ada Bos"], course.corrections()) == ("0", [])
 
 
+def test_further_file_that_is_collected_by_hand_is_the_next_attempt(course):
+    for folder, text, submitted in (("in", FAILS, "2026-12-19"), ("late", PASSES, "2026-12-22")):
+        course.write("class.csv", f"Name,ID,Due,Submitted\nAda Bos,abos,2026-12-20,{submitted}\n")
+        course.write(f"{folder}/abos.py", text)
+        assert "questions" not in course.grade("--roster=class.csv", files=f"{folder}/*")
+    assert (course.upload(), course.corrections()) == ({"Ada Bos": "5"}, [])
+
+
 def test_repair_after_a_correction_causes_a_question(canvas):
     canvas.grade("--roster=class.csv")
     canvas.write("mail/abos.py", FAILS)
     canvas.grade(files="mail/*")
     canvas.write(UPLOAD.replace("in/", "second/"), f"{PASSES}# repaired")
     assert "One of them may be a repair" in canvas.grade(files="second/*")
-
-
-def test_table_has_the_files_that_the_last_download_lacks(course):
-    names = ["Ada Bos", "Ben Eng", "Cy Fox", "Dan Roe"]
-    course.write("class.csv", "\n".join(["Name", *names]))
-    for download, students in {"first": names[:3], "second": names[:2]}.items():
-        for name in students:
-            course.write(f"{download}/{name}_{len(name)}{ord(name[0])}_assignsubmission_file_raft.py", PASSES)
-        course.grade("--roster=class.csv", files=f"{download}/*")
-    course.write("mail/Dan Roe.py", PASSES)
-    course.grade(files="mail/*")
-    assert [student for student, counts, _ in course.corrections() if "not from the last" in counts] == names[2:]
 
 
 def test_two_loose_files_for_one_upload_are_refused(canvas):
@@ -213,7 +207,7 @@ def test_two_loose_files_for_one_upload_are_refused(canvas):
     ("decision", "counts"),
     [
         (["return", "out", "--late=abos"], "late, by the staff's decision"),
-        (["remove", "out", "abos"], f"nothing: {UPLOAD} is removed"),
+        (["remove", "out", "abos"], f"not {UPLOAD}, which is removed"),
         (["regrade", "out", "abos", "--file=sent.py"], f"sent.py, and not {UPLOAD}; the staff has chosen so"),
     ],
 )
@@ -243,5 +237,5 @@ def test_table_has_assignments_and_choices_among_files(canvas):
             "regrade out unknown --file final.py",
         ),
         ("in/unknown, which the staff has assigned to wchen", "assign out unknown STUDENT"),
-        ("in/unknown, which is not from the last graded download", "remove out unknown"),
+        ("in/unknown, which is not from the platform", "remove out unknown"),
     ]

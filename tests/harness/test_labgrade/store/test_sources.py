@@ -17,7 +17,6 @@ CLASS = "Name,Due,Submitted\nAda Bos,2026-12-20,2026-12-22\n"
 def graded(course):
     course.write("class.csv", CLASS)
     course.write("in/Ada Bos.py", PASSES)
-    course.write("in/stranger.py", PASSES)
     course.grade("--roster=class.csv", "--trials=2", "--points=InitialElection2A=20", "--race")
     return course
 
