@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labgrade.sandbox.files import DEVICES, TEMPORARY, VisibleFiles
-from labgrade.sandbox.process import Program
+from labgrade.sandbox.process import SandboxJob
 
 ORIGINAL = "/submission"  # where bubblewrap shows the submission's folder, of which each process makes a copy
 NAMESPACES = ("--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts", "--unshare-cgroup-try")
@@ -40,7 +40,7 @@ def remedy_for(error: str) -> str:
     return next((remedy for message, remedy in REMEDIES.items() if message in error), "")
 
 
-def file_options(files: VisibleFiles, program: Program, *, sized: bool) -> list[str]:
+def file_options(files: VisibleFiles, job: SandboxJob, *, sized: bool) -> list[str]:
     """Return the options that build the file system of a process. With `sized`, its folders have a limited size."""
 
     def tmpfs(path: str, size: int) -> list[str]:
@@ -48,8 +48,8 @@ def file_options(files: VisibleFiles, program: Program, *, sized: bool) -> list[
 
     options = ["--dir", "/dev"]
     for path in TEMPORARY:
-        options += tmpfs(path, program.limits.file_size)
-    for path in sorted(_parents([*files.shown, *DEVICES, *filter(None, (program.copy, program.writable))])):
+        options += tmpfs(path, job.limits.file_size)
+    for path in sorted(_parents([*files.shown, *DEVICES, *filter(None, (job.copy, job.writable))])):
         options += ["--dir", path]  # bubblewrap itself would create it with rights for root only
     for path in files.shown:
         options += ["--ro-bind-try", path, path]
@@ -58,12 +58,12 @@ def file_options(files: VisibleFiles, program: Program, *, sized: bool) -> list[
     covered = list(filter(os.path.isdir, files.hidden_in_shown))
     for path in files.hidden_in_shown:
         options += ["--tmpfs", path] if path in covered else ["--ro-bind", "/dev/null", path]
-    if program.copy:
-        options += ["--ro-bind", str(program.copy), ORIGINAL, *tmpfs(str(program.copy), program.limits.folder_size)]
-    if program.writable:
-        for path in sorted(_parents([program.writable])):  # again, because it may lie in a covered folder
+    if job.copy:
+        options += ["--ro-bind", str(job.copy), ORIGINAL, *tmpfs(str(job.copy), job.limits.folder_size)]
+    if job.writable:
+        for path in sorted(_parents([job.writable])):  # again, because it may lie in a covered folder
             options += ["--dir", path]
-        options += ["--bind", str(program.writable), str(program.writable)]
+        options += ["--bind", str(job.writable), str(job.writable)]
     return [*options, *(word for path in covered for word in ("--remount-ro", path))]
 
 

@@ -16,7 +16,7 @@ from labgrade.base.policy import Kind
 from labgrade.sandbox import bubblewrap
 from labgrade.sandbox.confine import STAGE, USER_NAME
 from labgrade.sandbox.files import DEVICES, TEMPORARY, VisibleFiles, check_reachable
-from labgrade.sandbox.process import Process, Program, SandboxError, take_user
+from labgrade.sandbox.process import Process, SandboxError, SandboxJob, take_user
 from labrpc.harness.wording import listed, shown_path
 
 Rights = dict[str, Any]  # arguments of labgrade.sandbox.confine.confine
@@ -61,32 +61,29 @@ class Sandbox:
     def start(self, target: str, arguments: Sequence[str] = (), **options: Any) -> Process:
         """Run the Python function `target` ("pytest:main") in a process, with sys.argv[1:] = `arguments`.
 
-        `options` are the other fields of a Program, and the Streams. See `run`.
+        `options` are the other fields of a SandboxJob, and the Streams. See `run`.
         """
         streams: Any = {name: options.pop(name) for name in Streams.__annotations__ if name in options}
-        return self.run(Program(target, arguments, **options), **streams)
+        return self.run(SandboxJob(target, arguments, **options), **streams)
 
-    def run(self, program: Program, **streams: Unpack[Streams]) -> Process:
-        """Start a process for a program.
+    def run(self, job: SandboxJob, **streams: Unpack[Streams]) -> Process:
+        """Start a process for a job.
 
-        Raises SandboxError if its user cannot reach the program's folders, and OSError if no process can start.
+        Raises SandboxError if its user cannot reach the job's folders, and OSError if no process can start.
         """
-        process = Process(take_user() if self.own_user else None, program, self.kind == "bwrap")
+        process = Process(take_user() if self.own_user else None, job, self.kind == "bwrap")
         try:
             options: dict[str, Any] = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.DEVNULL) | streams
             if process.user and self._needs_open_folders():
-                check_reachable(program.copy, program.writable)
-                if not (program.forks and self.kind == "user"):  # this fork server stays root
+                check_reachable(job.copy, job.writable)
+                if not (job.forks and self.kind == "user"):  # this fork server stays root
                     options |= {"user": process.user.id, "group": process.user.id, "extra_groups": []}
             if self.kind == "bwrap":
-                command = [
-                    *self._bwrap_command(program),
-                    *self._python_command(program, self._rights_in_bwrap(program, process)),
-                ]
+                command = [*self._bwrap_command(job), *self._python_command(job, self._rights_in_bwrap(job, process))]
                 folder = None
             else:
-                command = self._python_command(program, self._rights_without_bwrap(program, process))
-                folder = program.copy
+                command = self._python_command(job, self._rights_without_bwrap(job, process))
+                folder = job.copy
             process.begin(command, cwd=folder or "/", env=self._environment(process), **options)
         except BaseException:
             process.kill()
@@ -120,16 +117,15 @@ class Sandbox:
             "MALLOC_ARENA_MAX": "2",  # by default each thread reserves 64 MB, which count towards the limit
         }
 
-    def _python_command(self, program: Program, rights: Rights) -> list[str]:
-        """Return the command line of Python, which runs labgrade.sandbox.confine and then the program's function."""
-        limits = program.limits.resources(own_user=self.own_user, user_namespace=self.user_namespace)
+    def _python_command(self, job: SandboxJob, rights: Rights) -> list[str]:
+        """Return the command line of Python, which runs labgrade.sandbox.confine and then the job's function."""
+        limits = job.limits.resources(own_user=self.own_user, user_namespace=self.user_namespace)
         rights = rights | {"limits": limits, "calls": self.kind != "none"}
-        function = "fork_from" if program.forks else "enter"
-        call = f"{function}({program.target!r}, {list(program.arguments)!r}, **{rights!r})"
+        call = f"{'fork_from' if job.forks else 'enter'}({job.target!r}, {list(job.arguments)!r}, **{rights!r})"
         text = f"{CONFINE.read_text(encoding='utf-8')}\n\n{call}\n"
         return [self.python, "-P", "-s", *(["-B"] if self.kind != "none" else []), "-c", text]
 
-    def _bwrap_command(self, program: Program) -> list[str]:
+    def _bwrap_command(self, job: SandboxJob) -> list[str]:
         options = [*bubblewrap.NAMESPACES, "--hostname", "lab", "--die-with-parent"]
         if self.user_namespace:
             options.append("--unshare-user")
@@ -140,50 +136,50 @@ class Sandbox:
                 "--cap-add",
                 "CAP_SETGID",
             ]  # until labgrade.sandbox.confine drops them
-        if program.forks and not self.landlock:  # to give each process folders of its own, and to kill it
+        if job.forks and not self.landlock:  # to give each process folders of its own, and to kill it
             options += ["--cap-add", "CAP_SYS_ADMIN", "--cap-add", "CAP_KILL", "--dir", STAGE]
-        options += bubblewrap.file_options(self._files, program, sized=self.sized)
-        return [self.bwrap, *options, "--remount-ro", "/", "--chdir", str(program.copy or "/")]
+        options += bubblewrap.file_options(self._files, job, sized=self.sized)
+        return [self.bwrap, *options, "--remount-ro", "/", "--chdir", str(job.copy or "/")]
 
-    def _rights_in_bwrap(self, program: Program, process: Process) -> Rights:
+    def _rights_in_bwrap(self, job: SandboxJob, process: Process) -> Rights:
         rights: Rights = {}
         if process.user and not self.user_namespace:
             rights["user"] = process.user.id, process.user.id
-            if not program.forks:  # bubblewrap has mounted them for root, and before 0.5 it cannot set their mode
-                rights["opened"] = [*TEMPORARY, *([str(program.copy)] if program.copy else [])]
-        if program.copy:
-            rights["copy"] = bubblewrap.ORIGINAL, str(program.copy)
-        if program.forks and self.landlock:
+            if not job.forks:  # bubblewrap has mounted them for root, and before 0.5 it cannot set their mode
+                rights["opened"] = [*TEMPORARY, *([str(job.copy)] if job.copy else [])]
+        if job.copy:
+            rights["copy"] = bubblewrap.ORIGINAL, str(job.copy)
+        if job.forks and self.landlock:
             rights["scratch"] = FORKED_FOLDERS
-            rights["files"] = self._landlock_rules(program, self._files.shown, [])  # bubblewrap covers the hidden files
-        elif program.forks:
-            own_copy = {str(program.copy): program.limits.folder_size} if program.copy else {}
-            rights["folders"] = dict.fromkeys(TEMPORARY, program.limits.file_size) | own_copy
+            rights["files"] = self._landlock_rules(job, self._files.shown, [])  # bubblewrap covers the hidden files
+        elif job.forks:
+            own_copy = {str(job.copy): job.limits.folder_size} if job.copy else {}
+            rights["folders"] = dict.fromkeys(TEMPORARY, job.limits.file_size) | own_copy
             rights["kept"] = bubblewrap.shown_below_tmp(self._files)
         return rights
 
-    def _rights_without_bwrap(self, program: Program, process: Process) -> Rights:
+    def _rights_without_bwrap(self, job: SandboxJob, process: Process) -> Rights:
         rights: Rights = {"parent": os.getpid() if sys.platform == "linux" else 0}
-        if program.forks:
+        if job.forks:
             rights["scratch"] = str(process.scratch)
-            if program.copy:
-                rights["copy"] = str(program.copy), str(program.copy)
+            if job.copy:
+                rights["copy"] = str(job.copy), str(job.copy)
             if process.user:
                 rights["user"] = process.user.id, process.user.id
             if not self.landlock:  # only here: without a fork server, the harness shares the process, and may read them
                 rights["hidden"] = self._files.hidden
-        elif program.copy and self.kind == "user":
-            rights["copy"] = str(program.copy), f"{process.scratch}/{program.copy.name}"
+        elif job.copy and self.kind == "user":
+            rights["copy"] = str(job.copy), f"{process.scratch}/{job.copy.name}"
         if self.landlock:
             visible, listed = self._files.without_hidden()
-            rights["files"] = self._landlock_rules(program, visible, listed, None if program.forks else process.scratch)
+            rights["files"] = self._landlock_rules(job, visible, listed, None if job.forks else process.scratch)
         return rights
 
     @staticmethod
-    def _landlock_rules(program: Program, visible: list[str], listed: list[str], home: Path | None = None) -> object:
+    def _landlock_rules(job: SandboxJob, visible: list[str], listed: list[str], home: Path | None = None) -> object:
         """Return the paths that a process may read, only list, and write."""
-        read = [*visible, *DEVICES, *([str(program.copy)] if program.copy else [])]
-        return read, listed, [*(str(path) for path in (home, program.writable) if path), "/dev/null"]
+        read = [*visible, *DEVICES, *([str(job.copy)] if job.copy else [])]
+        return read, listed, [*(str(path) for path in (home, job.writable) if path), "/dev/null"]
 
     @property
     def _hides_files(self) -> bool:
@@ -213,7 +209,7 @@ class Sandbox:
             names.write(b"\0".join(os.fsencode(os.path.realpath(file)) for file in files))
             names.seek(0)
             with self.run(
-                Program("__main__:find_readable", forks=True), stdin=names.fileno(), stdout=numbers
+                SandboxJob("__main__:find_readable", forks=True), stdin=names.fileno(), stdout=numbers
             ) as process:
                 if process.wait(PROBE_TIMEOUT) != 0:
                     raise SandboxError(f"the sandbox {self.kind} could not confirm that it hides the course's files")
@@ -231,8 +227,8 @@ class Sandbox:
         try:
             if self._needs_open_folders():
                 check_reachable(*map(Path, filter(os.path.exists, self._files.shown)))
-            program = Program("__main__:probe", forks=True)
-            with self.run(program, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+            job = SandboxJob("__main__:probe", forks=True)
+            with self.run(job, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
                 status = process.wait(PROBE_TIMEOUT)
         except (OSError, SandboxError) as e:
             return str(e)

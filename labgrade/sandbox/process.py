@@ -1,4 +1,4 @@
-"""A process that runs a submission: its program, its limits, and the user that it runs as."""
+"""A process that runs a submission: its job, its limits, and the user that it runs as."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class Limits:
 
 
 @dataclass
-class Program:
+class SandboxJob:
     """A Python function that a process runs, with its folders and limits.
 
     target     the function, such as "pytest:main"
@@ -122,9 +122,9 @@ class Process:
     If it forks the processes that run a submission, each of them makes its own folder in `scratch`.
     """
 
-    def __init__(self, user: User | None, program: Program, bwrap: bool) -> None:
+    def __init__(self, user: User | None, job: SandboxJob, bwrap: bool) -> None:
         self.user = user
-        self.writable = program.writable
+        self.writable = job.writable
         self._folders = contextlib.ExitStack()
         self.scratch = None if bwrap else self._folders.enter_context(scratch_folder())  # its home
         self.output = b""  # the latest output, if it was started with stdout=PIPE
@@ -132,7 +132,7 @@ class Process:
         self._popen: subprocess.Popen[bytes] | None = None
         self._output_events = select.poll()
         self._killed = False
-        if self.scratch and user and not program.forks:
+        if self.scratch and user and not job.forks:
             self.scratch.chmod(0o700)
             os.chown(self.scratch, user.id, user.id)
         elif self.scratch:  # of a judge, or a fork server

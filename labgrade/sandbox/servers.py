@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from labgrade.sandbox.kinds import Sandbox
-from labgrade.sandbox.process import Limits, Program, SandboxError
+from labgrade.sandbox.process import Limits, SandboxError, SandboxJob
 from labrun.isolated.protocol.machine_errors import is_machine_error
 from labrun.worker.exchange import OPTION, Task
 
@@ -49,9 +49,9 @@ def start_servers_in_sandbox(submission: Path, servers: dict[str, Any]) -> None:
     sandbox, limits = Sandbox(**servers["sandbox"]), Limits(**servers["limits"])
 
     def start(module: str, stdin: int) -> Started:
-        program = Program(f"labrun.isolated.server.{module}:main", copy=submission, limits=limits, forks=True)
+        job = SandboxJob(f"labrun.isolated.server.{module}:main", copy=submission, limits=limits, forks=True)
         try:
-            fork_server = sandbox.run(program, stdin=stdin, stderr=2)
+            fork_server = sandbox.run(job, stdin=stdin, stderr=2)
         except SandboxError as e:
             raise OSError(str(e)) from e
         return Started(fork_server.kill, sandbox.folder_of_copies(fork_server))

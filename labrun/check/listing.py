@@ -46,7 +46,7 @@ class Listing:
         """Show a mistake as a run of the tests shows its first failure."""
         entry, *others = self.groups[number - 1]
         screen = fit_failure(entry.record, entry.finding.text, width, MAX_REPORT)
-        return [*screen.message, *_other_sightings(entry, others, width), *rows_of(screen.sections, width)]
+        return [*screen.message, *_other_failures(entry, others, width), *rows_of(screen.sections, width)]
 
     def index(self, width: int) -> list[str]:
         """Return one line for each mistake, with as much of its message as fits."""
@@ -57,7 +57,7 @@ class Listing:
         return [head.ljust(indent) + text for head, text in zip(heads, texts, strict=True)]
 
 
-def _other_sightings(entry: Entry, others: Sequence[Entry], width: int) -> list[str]:
+def _other_failures(entry: Entry, others: Sequence[Entry], width: int) -> list[str]:
     """Name the further lines with the same warning, and the different failures and wrong steps of a mistake."""
     rows = []
     places = [other.place for other in others if (other.level, other.finding.kind) == ("warning", entry.finding.kind)]

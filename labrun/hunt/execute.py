@@ -73,7 +73,7 @@ class Target:
         """Return the patterns whose situations can occur in the solutions' design."""
         return [pattern for pattern in patterns if pattern.needs not in self.profile.lacks]
 
-    def trial(
+    def new_run(
         self,
         scenario: Scenario,
         seed: int,
@@ -82,7 +82,7 @@ class Target:
         wait_for_calls: bool = False,
         keep_journal: bool = False,
     ) -> ScenarioRun:
-        make: Callable[..., ScenarioRun] = functools.partial(self.plan.trial, profile)
+        make: Callable[..., ScenarioRun] = functools.partial(self.plan.new_run, profile)
         if function := self.plan.fixed_of(scenario):
             make = functools.partial(FixedScenarioRun, function=function)
         return make(
@@ -113,7 +113,9 @@ def execute(
     activity: Activity | None = None,
 ) -> Outcome:
     """Run a scenario, and add what the solution has done to `activity`."""
-    trial = target.trial(scenario, seed, target.profile, wait_for_calls=wait_for_calls, keep_journal=depth != "verdict")
+    trial = target.new_run(
+        scenario, seed, target.profile, wait_for_calls=wait_for_calls, keep_journal=depth != "verdict"
+    )
     trial.activity, trial.counts_lines = activity, activity is not None
     if depth == "steps":
         trial.window, trial.shared_source = Window(only_changes=True), target.source
@@ -152,9 +154,9 @@ def _symptoms(trial: ScenarioRun, outcome: Outcome, error: Exception | None) -> 
     """
     from labrun.trials.inspection import inspect_trial  # not above: other hunts do without the detectors
 
-    steps, unchecked = inspect_trial(trial, LabTest(), error) if trial.recording else ((), ())
-    found = [*(f"{step.certainty}: {step.kind} at {step.place}" for step in steps), *unchecked]
+    findings, unchecked = inspect_trial(trial, LabTest(), error) if trial.recording else ((), ())
+    found = [*(f"{wrong.certainty}: {wrong.kind} at {wrong.place}" for wrong in findings), *unchecked]
     if error is not None:
         return [*found, f"{trial.test}, {symptom_of(error)}: {explain(trial, (), error).mistake}"]
-    cause = next((step.kind for step in steps if step.has_effect), "")
+    cause = next((wrong.kind for wrong in findings if wrong.has_effect), "")
     return [*found, *(f"{kind}: {cause}" for kind in outcome.warnings)]

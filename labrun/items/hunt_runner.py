@@ -87,7 +87,7 @@ class HuntRunner(ItemRunner):
         self.error: Exception | None = None  # of `execution`
         self._has_kept_failure = False
         self._progress_time = 0.0  # when progress was last shown
-        self.execution = self.target.trial(Scenario(node.part, 3, ()), self.hunt.seed, profile=None)
+        self.execution = self.target.new_run(Scenario(node.part, 3, ()), self.hunt.seed, profile=None)
 
     def run(self) -> None:
         self.print_line(f"Hunt ({self.node.part}): {PARTS[self.node.part].subject} ...")
@@ -136,7 +136,7 @@ class HuntRunner(ItemRunner):
                 self.print_line(f"  never reached in {counted(tries.count, 'scenario')}: {situation}")
 
     def _repeat_with_journal(self, outcome: Outcome, window: Window | None) -> None:
-        self.execution = self.target.trial(
+        self.execution = self.target.new_run(
             outcome.scenario,
             outcome.seed,
             self.target.profile,

@@ -226,14 +226,14 @@ class TrialReport:
         ]
 
     def _events(self) -> list[str]:
-        """Return the test's steps until it failed, and its threads' positions if one waited for a lock or hung."""
+        """Return the trial's log until it failed, and its threads' positions if one waited for a lock or hung."""
         events = self._trial.events if self._trial else []
-        end = next((n for n, step in enumerate(events, 1) if step.kind == "end"), len(events))
-        threads = [step for step in events[end:] if step.kind == "thread"]
-        steps: list[str] = [*events[:end]] if self._settings.columns else shorten_log(events[:end])
+        end = next((n for n, line in enumerate(events, 1) if line.kind == "end"), len(events))
+        threads = [line for line in events[end:] if line.kind == "thread"]
+        log: list[str] = [*events[:end]] if self._settings.columns else shorten_log(events[:end])
         if threads and (self._record.cause in HANGS or any("waiting for" in line for line in threads)):
-            return [*steps, "the threads at the end:", *threads]
-        return steps
+            return [*log, "the threads at the end:", *threads]
+        return log
 
     def _rule_lines(self) -> list[str]:
         """Return the broken rules of the paper, except for those that a likely cause explains."""

@@ -193,7 +193,7 @@ class Explaining:
 
     def _first_failure_of(self, piece: Piece) -> int | None:
         """Run the test with one piece of the user's. Return the first seed that fails, or None."""
-        trials = self._lab_item.hidden_trials(self._run.solutions.with_references(but=piece), TRIALS)
+        trials = self._lab_item.new_hidden_runs(self._run.solutions.with_references(but=piece), TRIALS)
         return next((trial.seed for trial in trials if failure_of(trial, self._lab_item.test()) is not None), None)
 
     # --- virtual time, for a failure on real threads ---
@@ -210,7 +210,7 @@ class Explaining:
     def _similar_failure(self, error: BaseException, which_half: str) -> Record | None:
         """Look for a trial in virtual time that fails like this one, and return its record."""
         test = self._lab_item.test()
-        trials = self._lab_item.hidden_trials(self._run.solutions, TRIALS)
+        trials = self._lab_item.new_hidden_runs(self._run.solutions, TRIALS)
         similar = self._verdict.confirmation or find_similar(error, test, trials)
         if similar is None:
             return None

@@ -43,7 +43,7 @@ class Judging:
     """Runs a lab test until it has a verdict. `out` receives the lab's lines."""
 
     def __init__(self, lab_item: LabItem, out: Callable[[str], None]) -> None:
-        self.run = lab_item.visible_trial(out)  # the last one, if the test runs again
+        self.run = lab_item.visible_run(out)  # the last one, if the test runs again
         self.busy_runs = 0  # how often the test ran again, because the machine was too busy for a verdict
         self.excused: list[str] = []  # the messages of such failures
         self.is_in_test = False  # whether pytest's report of a call belongs to a subtest
@@ -127,7 +127,7 @@ class Judging:
         assert failure is not None
         if isinstance(failure, Exception):  # not that of pytest-timeout, which has no place in virtual time
             self._keep_safe(excuse)
-            trials = lab_item.hidden_trials(lab_item.solutions, MAX_CONFIRMING, isolate=lab_item.settings.isolate)
+            trials = lab_item.new_hidden_runs(lab_item.solutions, MAX_CONFIRMING, isolate=lab_item.settings.isolate)
             with lab_item.hidden_runs():
                 self._confirmation = find_similar(failure, lab_item.test(), trials)
             if self._confirmation or symptom_of(failure) in lab_item.hidden_subtests.symptoms:
@@ -146,7 +146,7 @@ class Judging:
         self._out(f"  it had ended with: {self.excused[-1]}")
         if self.run.trial:
             self._lab_item.settings.leaked += self.run.trial.leaked
-        self.run = self._lab_item.visible_trial(self._out)
+        self.run = self._lab_item.visible_run(self._out)
         time_limit.restart(self._item)
 
 

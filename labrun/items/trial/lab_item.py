@@ -1,4 +1,4 @@
-"""Prepare the trials of a lab test's pytest item: the one that the user sees, and hidden ones."""
+"""Prepare the runs of a lab test's pytest item: the one that the user sees, and hidden ones."""
 
 from __future__ import annotations
 
@@ -42,11 +42,11 @@ class LabItem:
         """Whether --check or the grader has started this process."""
         return WORKER in self.item.config.stash
 
-    def visible_trial(self, out: Callable[[str], None]) -> TrialRun:
+    def visible_run(self, out: Callable[[str], None]) -> TrialRun:
         """Prepare the trial that the user has asked for. `out` receives the lab's lines."""
-        return self._trial(self.solutions, self.settings, out)
+        return self._new_run(self.solutions, self.settings, out)
 
-    def hidden_trials(self, solutions: Solutions, number: int, *, isolate: bool = False) -> Iterator[TrialRun]:
+    def new_hidden_runs(self, solutions: Solutions, number: int, *, isolate: bool = False) -> Iterator[TrialRun]:
         """Yield trials in virtual time that print nothing, with this trial's seed and the following ones."""
         settings = replace(
             self.settings,
@@ -60,7 +60,7 @@ class LabItem:
             picture=False,
         )
         for first in range(settings.seeds.first, settings.seeds.first + number):
-            trial = self._trial(solutions, replace(settings, seeds=Seeds(first)), lambda line: None)
+            trial = self._new_run(solutions, replace(settings, seeds=Seeds(first)), lambda line: None)
             assert isinstance(trial, WorldRun)
             trial.is_repetition = True  # so that isolated servers hide their output and their files, too
             yield trial
@@ -89,12 +89,12 @@ class LabItem:
             pytest_internals.rewritten_files(self.item.config),
         )
 
-    def _trial(self, solutions: Solutions, settings: Settings, out: Callable[[str], None]) -> TrialRun:
+    def _new_run(self, solutions: Solutions, settings: Settings, out: Callable[[str], None]) -> TrialRun:
         if settings.sim or settings.isolate:
             checks_rules = settings.paper_rules != "off"
         else:  # checking would delay some real threads; by default, their journal is checked afterwards
             checks_rules = settings.paper_rules in ("warn", "fail")
-        trial = _trial_class(settings)(
+        trial = _run_class(settings)(
             solutions,
             self.item.path,
             self.node.function,
@@ -133,7 +133,7 @@ class HiddenSubtests:
             self.symptoms.add(symptom_of(e))
 
 
-def _trial_class(settings: Settings) -> type[TrialRun]:
+def _run_class(settings: Settings) -> type[TrialRun]:
     if not settings.isolate:
         return VirtualTimeRun if settings.sim else RealTimeRun
     from labrun.isolated.judge.run import IsolatedRun, RealTimeIsolatedRun  # not on Windows

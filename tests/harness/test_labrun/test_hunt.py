@@ -14,7 +14,7 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
-from labrun.catalog import LABS
+from labrun.catalog import lab_of_part
 from labrun.command_line.options import Amount
 from labrun.hunt import search
 from labrun.hunt.execute import Target, execute
@@ -409,7 +409,7 @@ def test_clients_of_lab_3_get_their_time_after_held_messages() -> None:
 
 
 def test_scenario_frees_its_rules_and_its_world() -> None:
-    trial = target("2A").trial(Scenario("2A", 3, (Step("wait", pause=1000), Step("disconnect", pause=200))), 1, None)
+    trial = target("2A").new_run(Scenario("2A", 3, (Step("wait", pause=1000), Step("disconnect", pause=200))), 1, None)
     trial.run()
     assert trial.rules is not None
     monitor = weakref.ref(trial.rules.monitor)
@@ -461,7 +461,7 @@ def test_shrunk_scenarios_are_smaller() -> None:
     ("part", "stored", "kind"), [("2A", "join", "connect"), ("4B", "join", "join"), ("4B", "heal", "connect_all")]
 )
 def test_cache_keeps_the_released_words_for_steps(part: str, stored: str, kind: str) -> None:
-    (plan,) = [hunts_of(lab)[part] for lab in LABS if part in hunts_of(lab)]
+    plan = hunts_of(lab_of_part(part))[part]
     scenario = from_saved(SavedScenario(3, ((stored, 0, 1, 1000),), 1), plan)
     assert scenario.steps == (Step(kind, pause=1000),)
     assert to_saved(Outcome(scenario, 1, False), plan, 0, 0).steps[0][0] == stored

@@ -64,7 +64,7 @@ def test_commands_flow_to_a_leader_that_is_cut_off_and_to_its_successor():
         Step("disconnect"),
         Step("await_election", timeouts=1),
     )
-    trial = reference("2B").trial(Scenario("2B", 3, steps), 1, None, keep_journal=True)
+    trial = reference("2B").new_run(Scenario("2B", 3, steps), 1, None, keep_journal=True)
     trial.run()
     accepted = [e for e in trial.journal.events if getattr(e, "leads", False) and getattr(e, "command", 0) >= 1000]
     terms = [e.term for e in accepted]

@@ -110,7 +110,7 @@ def test_recording_and_counting_repeat_the_same_stalls(tmp_path, race_share):
     steps = [Step("stall", method=line.function, code=line.code, at=line.nth, length=0.05) for line in lines]
 
     def stalls(**fields):
-        trial = raft.trial(Scenario("2C", 3, (*NEW_LEADER[:2], *steps, *NEW_LEADER[2:])), 1, None, keep_journal=True)
+        trial = raft.new_run(Scenario("2C", 3, (*NEW_LEADER[:2], *steps, *NEW_LEADER[2:])), 1, None, keep_journal=True)
         vars(trial).update(fields)
         trial.run()
         return [(e.time, e.server, e.where) for e in trial.journal.events if type(e) is j.Stalled]

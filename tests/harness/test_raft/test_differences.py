@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labrpc.harness.trial import LogLine
-from labwatch.views.trial_log import MAX_STEPS, shorten_log
+from labwatch.views.trial_log import MAX_LINES, shorten_log
 from raft._harness.differences import around_difference, around_index, describe_commands
 
 
@@ -50,4 +50,4 @@ def test_long_log_keeps_the_steps_before_the_first_failure() -> None:
     lines = log(*steps, *failures, (171, "the test ends here: LabFailure"))
     short = shorten_log(lines)
     assert short[0].strip() == "(165 earlier lines; --columns and --picture show these steps)"
-    assert short[1:] == lines[171 - MAX_STEPS : 170]
+    assert short[1:] == lines[171 - MAX_LINES : 170]

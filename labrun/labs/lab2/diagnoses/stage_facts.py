@@ -258,4 +258,4 @@ def _should_change_log(call: RaftCall) -> bool:
 
 
 def _may_concern(path: tuple[object, ...], peer: int) -> bool:
-    return Key(peer) in path or not any(isinstance(transition, Key) for transition in path)
+    return Key(peer) in path or not any(isinstance(key, Key) for key in path)

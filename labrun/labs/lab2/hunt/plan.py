@@ -177,14 +177,14 @@ class RaftPlan(Plan):
     def probe(self, solutions: Solutions) -> Profile:
         """Measure the Raft's timers and names. The scenarios will find a failure of the probe again."""
         scenario = probe_for(self.part, self.probe_steps)
-        trial = Target(solutions, self.part).trial(scenario, PROBE_SEED, SLOWEST, keep_journal=True)
+        trial = Target(solutions, self.part).new_run(scenario, PROBE_SEED, SLOWEST, keep_journal=True)
         with contextlib.suppress(Exception):
             trial.run()
         if trial.journal is None or trial.rules is None:
             return Profile()
         return replace(measure(trial.journal.events), unchecked=trial.rules.monitor.unchecked)
 
-    def trial(self, profile: Profile | None, **fields: Any) -> ScenarioRun:
+    def new_run(self, profile: Profile | None, **fields: Any) -> ScenarioRun:
         new_interpreter = functools.partial(self.interpreter_class, config=self.config, max_commands=self.max_commands)
         return RaftScenarioRun(**fields, profile=profile or Profile(), new_interpreter=new_interpreter)
 

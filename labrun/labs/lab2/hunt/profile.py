@@ -1,7 +1,7 @@
 """A solution's profile: its heartbeats, its election timeouts, the names in its messages, and the traits of its design.
 
-A hunt measures it in one scenario, the probe. Its pauses then scale with the solution's timers, and it holds messages
-by the solution's own names. It leaves out the steps and patterns that need a trait which the solution lacks.
+A hunt measures it in one scenario, the probe. The hunt's pauses then scale with the solution's timers, and it holds
+messages by the solution's own names. It leaves out the steps and patterns that need a trait which the solution lacks.
 """
 
 from __future__ import annotations

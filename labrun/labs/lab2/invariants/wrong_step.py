@@ -35,7 +35,7 @@ def wrong_step(
     stack = change.origin.stack if change else ()
     stack = stack or tuple(filter(None, [decision.line if decision else line]))
     server = j.name_of(event.server) if isinstance(event, j.OfServer) else None
-    transition = change or decision or Fact(event.time, server, kind, stack)
+    wrong = change or decision or Fact(event.time, server, kind, stack)
     named = [each for each in stack if not each.function.startswith("<")] or stack  # such as <listcomp>
     return Finding(
         observation,
@@ -45,10 +45,10 @@ def wrong_step(
         certainty=certainty,
         has_effect=has_effect,
         events=[event],
-        servers=[transition.owner.server] if isinstance(transition, Change | Decision) else (),
-        times=[transition.time],
+        servers=[wrong.owner.server] if isinstance(wrong, Change | Decision) else (),
+        times=[wrong.time],
         blamed=named[0] if named else None,
         lines=lines,
         places=[*named[:2], *places],
-        recorded=[transition, *(each for each in context if each and each is not transition)],
+        recorded=[wrong, *(each for each in context if each and each is not wrong)],
     )

@@ -1,4 +1,4 @@
-"""The whole history of one group of Rafts in a finished trial, for diagnoses and views.
+"""The whole history of one group of Rafts in a finished trial, for invariants, diagnoses and views.
 
     history = History(journal.events)
 

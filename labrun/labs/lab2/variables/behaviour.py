@@ -29,9 +29,7 @@ def observe(state: StateIndex[RaftCall], history: History) -> Behaviour:
             if type(change.new) is int and len(change.path) == len(change.variable):
                 scores["applied"][change.variable] += 1 if (change.origin.ident, change.new) in putting else -1
     if log := find_log(state.in_order, history.accepted, min(state.events, default=0)):
-        scores["log"] = Counter(
-            [tuple(transition for transition in log.path if isinstance(transition, str))]
-        )  # its entries have terms
+        scores["log"] = Counter([tuple(key for key in log.path if isinstance(key, str))])  # its entries have terms
 
     recorded = (change.variable for change in state.in_order if change.owner.part == "server")
     return Behaviour(list(dict.fromkeys(recorded)), scores)
@@ -64,7 +62,7 @@ def _evidence(transition: Transition[RaftCall], change: Change, history: History
 def _evidence_of_number(
     transition: Transition[RaftCall], change: Change, history: History
 ) -> Iterator[tuple[Name, bool]]:
-    """Compare a field's new integer with the value that each of the paper's variables would get in this step."""
+    """Compare a field's new integer with the value that each of the paper's variables would get in this transition."""
     request = transition.handling
     answered = transition.answered
     new = change.new

@@ -128,7 +128,7 @@ class ShardPlan(ServicePlan):
     def config_of(self, scenario: Scenario) -> Mapping[str, int | bool]:
         return config_of(scenario)
 
-    def trial(self, profile: Profile | None, **fields: Any) -> ScenarioRun:
+    def new_run(self, profile: Profile | None, **fields: Any) -> ScenarioRun:
         return ShardScenarioRun(**fields, profile=profile or Profile())
 
 
@@ -146,16 +146,16 @@ class ShardScenarioRun(ScenarioRun):
     """Runs a scenario on a controller and three groups."""
 
     profile: Profile
-    shard_run: ShardInterpreter | None = field(default=None, init=False)
+    interpreter: ShardInterpreter | None = field(default=None, init=False)
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Any]], object]:
         assert self.rules is not None
-        self.shard_run = ShardInterpreter(self.scenario, self.profile, self.rules)
-        return self.shard_run.run
+        self.interpreter = ShardInterpreter(self.scenario, self.profile, self.rules)
+        return self.interpreter.run
 
     def outcome(self) -> Outcome:
         outcome = Outcome(self.scenario, self.seed, self.wait_for_calls)
-        if run := self.shard_run:
+        if run := self.interpreter:
             outcome.scenario = replace(self.scenario, steps=tuple(run.steps))
             outcome.lines, outcome.steps, outcome.timed_steps = run.lines, run.step_lines, tuple(run.steps)
             outcome.situations, outcome.has_missed_a_state = list(run.moments), run.has_missed_a_state

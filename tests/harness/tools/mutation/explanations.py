@@ -1,6 +1,6 @@
 """Check whether the output for a caught change leads to that change.
 
-`lead` looks at all lines that the failure, its facts and its causes name. `aim` looks only at the likely causes:
+`nearness` looks at all lines that the failure, its facts and its causes name. `aim` looks only at the likely causes:
 a cause points to each function in which it names a line.
 """
 
@@ -23,7 +23,7 @@ from .subject import Mutant
 Aim = Literal["elsewhere", "changed function", "caller or callee", "no place", "no cause"]
 """Where the causes of a failure point. "elsewhere" applies if a single one of them points only elsewhere."""
 
-Lead = Literal["changed line", "same field", "same function", "neither"]
+Nearness = Literal["changed line", "same field", "same function", "neither"]
 """The best line that the output names. "same field" is a line that changes a field which the changed statement changes,
 itself, in its block or in the methods that it calls. A constructor's lines do not count as changes."""
 
@@ -31,19 +31,19 @@ itself, in its block or in the methods that it calls. A constructor's lines do n
 def report(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
     """Yield the causes that point elsewhere, and then the number of failures with each aim."""
     counts: Counter[Aim] = Counter()
-    leads: Counter[Lead] = Counter()
+    counts: Counter[Nearness] = Counter()
     hits: Counter[str] = Counter()
     for name in names:
         for finding in measurement.results.findings(name, measurement.seeds):
             if finding.step in ("crash", "lab"):
                 hits.update(_hits(finding, measurement.subject.mutants[name]))
             if finding.is_failure:
-                leads[lead(finding, measurement.subject.mutants[name])] += 1
+                counts[nearness(finding, measurement.subject.mutants[name])] += 1
                 counts[found := aim(finding.causes, measurement.subject.mutants[name])] += 1
                 if found == "elsewhere":
                     yield "\n    ".join([f"causes in {finding.test} point elsewhere: {name}", *finding.causes])
     yield f"{counts.total()} failures: " + ", ".join(f"{counts[kind]} {kind}" for kind in get_args(Aim))
-    yield "the output names: " + ", ".join(f"{leads[kind]} {kind}" for kind in get_args(Lead))
+    yield "the output names: " + ", ".join(f"{counts[kind]} {kind}" for kind in get_args(Nearness))
     if hits:
         yield (
             f"{hits['failures']} failed lab tests: the output names the changed function in {hits['function']}, the "
@@ -74,7 +74,7 @@ def _changed_lines(mutant: Mutant) -> tuple[set[int], set[int]]:
     return old, new
 
 
-def lead(finding: Finding, mutant: Mutant) -> Lead:
+def nearness(finding: Finding, mutant: Mutant) -> Nearness:
     output = "\n".join(finding.output)
     named, (old, new) = _lines_in(output, mutant), _changed_lines(mutant)
     before, after = ast.unparse(ast.parse(mutant.change.unchanged)), mutant.change.source

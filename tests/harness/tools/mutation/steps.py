@@ -198,7 +198,7 @@ def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount, *, explain: b
 
 def _explained(finding: Finding, target: Target, outcome: Outcome) -> Finding:
     """Run a scenario again with a recording. If it fails, return a finding with facts and causes."""
-    trial = target.trial(
+    trial = target.new_run(
         outcome.scenario, outcome.seed, target.profile, wait_for_calls=outcome.waited_for_calls, keep_journal=True
     )
     trial.window = Window()

@@ -107,7 +107,7 @@ def test_only_a_duty_shows_the_mistake(name: str) -> None:
 )
 def test_explanation_of_a_neglected_duty_names_the_line(name: str, cause: str, word: str) -> None:
     target, failed = first_failure(name)
-    trial = target.trial(failed.scenario, failed.seed, target.profile)
+    trial = target.new_run(failed.scenario, failed.seed, target.profile)
     trial.window = Window()
     with pytest.raises(AssertionError) as raised:
         trial.run()
@@ -233,7 +233,7 @@ def test_former_leader_serves_and_clerks_find_the_majority() -> None:
 )
 def test_operation_that_stays_with_a_cut_off_leader_is_explained(name: str, kind: str, place: str) -> None:
     target = Target(solutions(service=SOLUTIONS / f"broken_services/{name}.py"), "3A")
-    trial = target.trial(scenario("3A", BEGINNING), 1, target.profile)
+    trial = target.new_run(scenario("3A", BEGINNING), 1, target.profile)
     trial.window = Window()
     with pytest.raises(AssertionError, match="has not returned: client 10 reaches server") as raised:
         trial.run()

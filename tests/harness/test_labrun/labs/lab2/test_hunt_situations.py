@@ -282,7 +282,7 @@ def test_printed_waits_repeat_the_failure_exactly(lab: Lab) -> None:
         target.plan.as_test(failed.scenario, failed.lines, f"seed={failed.seed}")
     )
     done = run_module("pytest", "test_scenario.py", "--raft", "myraft.py", cwd=lab.pytester.path)
-    trial = target.trial(failed.scenario, failed.seed, target.profile)
+    trial = target.new_run(failed.scenario, failed.seed, target.profile)
     with pytest.raises(Exception, match=r"at \d+\.\d+ s") as raised:
         trial.run()
     assert str(raised.value) in done.stdout

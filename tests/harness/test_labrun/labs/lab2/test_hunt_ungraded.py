@@ -82,7 +82,11 @@ def scenarios_of(monkeypatch):
 )
 def test_policy_keeps_the_scenarios_of_release_f1393c3(scenarios_of, part, rules, checksum):
     scenarios = scenarios_of(part, Amount(scenarios=300), extended_rules=rules, is_graded=True)
-    values = [(seed, s.servers, s.checks_duties, *(step[:11] for step in s.steps)) for s, seed in scenarios]
+
+    def as_released(step):
+        return (PLANS[part].stored_kinds.get(step.kind, step.kind), *step[1:11])
+
+    values = [(seed, s.servers, s.checks_duties, *map(as_released, s.steps)) for s, seed in scenarios]
     assert {step[11:] for s, _ in scenarios for step in s.steps} == {WAIT[11:]}  # later fields
     assert zlib.crc32(repr(values).encode()) == checksum
 

@@ -67,7 +67,7 @@ def test_step_without_a_line_does_not_change_the_run():
 
     def times(*idle):
         steps = (Step("join", roles=1), Step("start_clients"), *idle, Step("wait", pause=50))
-        trial = target("4B").trial(Scenario("4B", 3, steps), 1, target("4B").profile, keep_journal=True)
+        trial = target("4B").new_run(Scenario("4B", 3, steps), 1, target("4B").profile, keep_journal=True)
         trial.run()
         return [event.time for event in trial.journal.events]
 
