@@ -6,6 +6,7 @@ has offered for upload. Any other grade in the class list is the staff's own, an
 
 from __future__ import annotations
 
+import contextlib
 import shlex
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -84,8 +85,9 @@ class UploadHistory:
             column = ScoreColumn(roster, assignment)
             history.replaceable = {_key_of(x): column.grade(x) for x in roster.students if column.grade(x)}
             for student in roster.students:
-                if (uploaded := (before.of_students or {}).get(student.who)) is not None:
-                    history.offered[_key_of(student)] = [float(uploaded.score.replace(",", "."))]
+                with contextlib.suppress(KeyError, ValueError):  # early uploads had all cells of the list, such as "EX"
+                    uploaded = (before.of_students or {})[student.who].score
+                    history.offered[_key_of(student)] = [float(uploaded.replace(",", "."))]
         history.store(out)
         return history
 

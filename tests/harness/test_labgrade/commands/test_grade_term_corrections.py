@@ -246,7 +246,7 @@ class Term:
         self.write_policy()
         self.command("return", "out")
         if self.rng.random() < 0.5 and (found := re.search("Apply the change with `(.*)`", self.printed)):
-            self.printed = self.course.follow(found[1])
+            self.printed = self.course.follow(found[1].replace("SUBMISSIONS", f"{self.latest}/*"))
             self.penalty = self.penalty_in_file
 
     def enter_grade(self):

@@ -95,6 +95,8 @@ def test_score_that_moodle_has_rounded_is_no_hand_grade(course):
 
 
 def test_folder_of_an_earlier_release_keeps_only_later_grades(graded):
+    pass_grade(graded, "EX")
+    Path("class.csv").replace("out/scores.csv")  # an early release's upload had all rows
     Path("out/uploads.json").unlink()
     for _ in range(2):
         assert "Bos, Ada: 7 in the class list, 5 in the upload" in pass_grade(graded, "7")
