@@ -24,7 +24,7 @@ def seeds_of(lab, *options, source=TESTS):
     return sorted(trial["seed"] for trial in json.loads(Path("out/results.json").read_text())["trials"])
 
 
-@pytest.mark.slow_except("-q")
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["-q", "--trials=2", "-n2"])
 def test_last_failed_repeats_the_seeds_of_several_runs(lab, option):
     assert seeds_of(lab, "-ktest_one", "--trials=2", f"--seed={FAR}") == [FAR, FAR + 1]
