@@ -1,4 +1,4 @@
-"""The table of corrections: all that makes the scores differ from a new grading of the newest download.
+"""The table of corrections: the staff's decisions and repairs, on which scores rest.
 
 The class page and `status` show it, so that a colleague can explain each score, and can undo each correction.
 """

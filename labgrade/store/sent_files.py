@@ -21,6 +21,7 @@ from labgrade.store.resubmissions import examine_again, was_graded, with_known_n
 from labgrade.students.matching import match
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
+from labgrade.submissions.archives import kind_by_name
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import shown_path, whole_path
 
@@ -45,8 +46,11 @@ def take_out_sent_files(
 def _find_sent_files(
     loose: Sequence[Submission], found: Sequence[Submission], folder: GradesFolder, roster: Roster
 ) -> list[SentFile]:
-    found_uploads = with_known_names([s for s in found if s.is_from_platform], folder, roster)
-    known = folder.submissions | {s.name: s for s in found_uploads}
+    if any(s.is_from_platform for s in (*found, *folder.submissions.values())):
+        found_uploads = [s for s in found if s.is_from_platform]  # a folder among them has been sent, too
+    else:
+        found_uploads = list(filter(_is_repository, found))
+    known = folder.submissions | {s.name: s for s in with_known_names(found_uploads, folder, roster)}
     uploads = [s for s in known.values() if (s.is_from_platform or _is_repository(s)) and not s.decisions.removed]
     owners, senders = match(uploads, roster), match(loose, roster)
     sent_files = []
@@ -60,8 +64,12 @@ def _find_sent_files(
 
 
 def _is_repository(s: Submission) -> bool:
-    """Whether a submission is a folder, or a file that the staff has put in a folder's place."""
-    return (Path(s.left_out.path) if s.left_out and s.is_from_staff else s.path).is_dir()
+    """Whether a submission is a folder, or a file that the staff has put in a folder's place.
+
+    The name decides, because the staff may have deleted the folder since.
+    """
+    path = Path(s.left_out.path) if s.left_out and s.left_out.path and s.is_from_staff else s.path
+    return path.suffix != ".py" and not kind_by_name(path.name)
 
 
 def with_sent_files(

@@ -43,11 +43,11 @@ class LabItem:
         return WORKER in self.item.config.stash
 
     def visible_run(self, out: Callable[[str], None]) -> TrialRun:
-        """Prepare the trial that the user has asked for. `out` receives the lab's lines."""
+        """Prepare the run that the user has asked for. `out` receives the lab's lines."""
         return self._new_run(self.solutions, self.settings, out)
 
     def new_hidden_runs(self, solutions: Solutions, number: int, *, isolate: bool = False) -> Iterator[TrialRun]:
-        """Yield trials in virtual time that print nothing, with this trial's seed and the following ones."""
+        """Yield runs in virtual time that print nothing, with this trial's seed and the following ones."""
         settings = replace(
             self.settings,
             sim=True,

@@ -234,7 +234,7 @@ def test_cause_points_to_the_changed_function(solution: str, place: str, kind: s
         ("self.currentTerm += 1", "neither"),
     ],
 )
-def test_lead_of_the_output(named: str, lead: explanations.Lead) -> None:
+def test_lead_of_the_output(named: str, lead: explanations.Nearness) -> None:
     mutant = find_mutant("raft", "askForVote | self.votes += 1", "twice")
     number = max(n for n, line in enumerate(mutant.change.source.splitlines(), 1) if line.strip() == named)
     assert explanations.nearness(steps.Finding("lab", output=(f"in f (raft.py:{number})",)), mutant) == lead

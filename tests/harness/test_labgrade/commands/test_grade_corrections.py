@@ -167,14 +167,18 @@ def test_doubtful_loose_file_is_refused(canvas, file, why):
     assert canvas.upload() == {"Bos, Ada": "10"}
 
 
-def test_loose_file_counts_in_place_of_a_repository(course):
+@pytest.mark.parametrize("is_graded", [True, False])
+def test_loose_file_counts_in_place_of_a_repository(course, is_graded):
     course.write("class.csv", "Name,ID\nAda Bos,abos\nWei Chen,wchen\n")
     for login in ("abos", "wchen"):
         course.write(f"in/lab-{login}/raft.py", f"{FAILS}# {login}")
-    course.grade("--roster=class.csv")
+    if is_graded:
+        course.grade("--roster=class.csv")
     course.write("mail/abos.py", PASSES)
-    for files in ("mail/*", "in/* mail/*", "in/*"):
-        assert "questions" not in course.grade(files=files)
+    for files in ("in/* mail/*", "mail/*", "in/*", "new/* mail/*"):
+        if files.startswith("new"):
+            Path("in").rename("new")
+        assert "questions" not in course.grade("--roster=class.csv", files=files)
         assert course.upload() == {"Ada Bos": "10", "Wei Chen": "0"}
     course.undo("Ada Bos")
     assert (course.upload()["Ada Bos"], course.corrections()) == ("0", [])
