@@ -402,8 +402,8 @@ def test_repeat_command_of_a_race_contains_its_options(lab: Lab) -> None:
 )
 def test_harness_has_no_race(monkeypatch: pytest.MonkeyPatch, test: str) -> None:
     """Exceptions are variables that rely on atomic steps of Python. labgob is left out: it uses functools.cache."""
-    in_one_step = {"Network._idle", "Network._waiting", "ClientEnd._enabled", "_Worker._task", "_Worker._given"}
-    in_one_step.add("OpenCalls._calls")
+    in_one_step = {"Network._idle", "Network._waiting", "ClientEnd._enabled", "OpenCalls._calls"}
+    in_one_step |= {"_HandlerThread._task", "_HandlerThread._given"}
     harness = tuple(str(REPOSITORY / folder) for folder in ("labrpc", "raft", "tests"))
     monkeypatch.setattr(Watched, "__call__", lambda self, path: path.startswith(harness))
     found = races(REPOSITORY / "raft/raft.py", test, 1, must_pass=True)
