@@ -1,7 +1,7 @@
 """Treat a loose file that `grade` gets for a student with an upload as `regrade --file` would.
 
-An *upload* is a submission that a platform has named, or a repository. In a class whose files the staff collects by
-hand, a further file is the student's next attempt instead.
+An *upload* is a submission that a platform has named, or a student's folder, such as a repository. Only a Python file
+corrects a folder. Any other further file or folder from outside the platforms is the student's next attempt.
 
 A loose file may stay on the command line for the rest of the term. So it counts only when it is new: it replaces
 neither a later upload nor a later correction.
