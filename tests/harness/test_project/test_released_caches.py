@@ -17,6 +17,10 @@ Since c632e59, it also has the caches of `pytest -m PART --raft myraft.py --hunt
 These hunts ran with the services in the student's folder, because a cache names other solutions by absolute paths.
 `student/fixed-scenarios.json` has the names of all fixed scenarios, by part.
 
+Since 51d5a3f0, `student/stalling.py` is a Raft whose Start checks its role and appends in two critical sections:
+
+    stalled             -m 2B --raft stalling.py --hunt 150x --seed 1. Scenario 18 has failed; it is dense and has stalls
+
 If seeds ever give other random numbers, replace the numbers after unpacking the Raft.
 """
 
@@ -43,7 +47,10 @@ FAILED_TRIALS = {
     "f1393c3": {*FIRST_FAILURES},
     "25cf341": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "c632e59": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
+    "51d5a3f0": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
 }
+LISTED_SCENARIOS = {"f1393c3": 3, "25cf341": 3, "c632e59": 3, "51d5a3f0": 4}  # the number in the command of --check
+STALL_IN_START = 'cfg.stalls.before("Raft.Start", "with self.mu:", 1.22, nth=2)'
 SERVICES = {
     "3B": ["--service=myservice"],
     "4A": ["--shardctrler=myctrler"],
@@ -51,6 +58,7 @@ SERVICES = {
 }
 
 each_release = pytest.mark.parametrize("release", list(FAILED_TRIALS))
+each_release_with_all_hunts = pytest.mark.parametrize("release", ["c632e59", "51d5a3f0"])
 
 
 def student_with(release: str, cache: str, folder: Path) -> Path:
@@ -82,8 +90,15 @@ def checksum(key: object) -> str:
     return f"{zlib.crc32(str(key).encode()):08x}"
 
 
-def failing_run(student: Path, *options: str, part: str = "2A") -> str:
-    done = run_module("pytest", "-m", part, "--raft=myraft.py", *SERVICES.get(part, ()), *options, cwd=student)
+def delete_shrunk_scenario(student: Path) -> None:
+    """A hunt stores its failing scenario before and after shrinking."""
+    for file in student.glob(".pytest_cache/d/lab-failures/*.json"):
+        if json.loads(file.read_text())["scenario"]["is_shrunk"]:
+            file.unlink()
+
+
+def failing_run(student: Path, *options: str, part: str = "2A", raft: str = "myraft.py") -> str:
+    done = run_module("pytest", "-m", part, f"--raft={raft}", *SERVICES.get(part, ()), *options, cwd=student)
     assert done.returncode == pytest.ExitCode.TESTS_FAILED, done.stdout + done.stderr
     return done.stdout
 
@@ -121,28 +136,50 @@ def test_hunt_starts_with_the_saved_scenario(tmp_path: Path, release: str) -> No
 
 
 @pytest.mark.slow
+@each_release_with_all_hunts
 @pytest.mark.parametrize("part", ["2D", "3B", "4A", "4B"])
 @pytest.mark.parametrize("kind", ["fixed", "generated"])
-def test_hunt_of_each_lab_starts_with_the_saved_scenario(tmp_path: Path, kind: str, part: str) -> None:
-    output = failing_run(student_with("c632e59", f"{kind}-{part}", tmp_path), "--hunt=1x", part=part)
+def test_hunt_of_each_lab_starts_with_the_saved_scenario(tmp_path: Path, release: str, kind: str, part: str) -> None:
+    output = failing_run(student_with(release, f"{kind}-{part}", tmp_path), "--hunt=1x", part=part)
     assert "the scenario that failed in the last hunt fails again" in output
     assert f"ValueError: rare in a {kind} scenario" in output
 
 
 @pytest.mark.slow
+@each_release_with_all_hunts
 @pytest.mark.parametrize(("part", "number"), [("2D", 2), ("3B", 1), ("4A", 1), ("4B", 1)])
-def test_command_from_a_hunt_runs_the_scenario_before_shrinking(tmp_path: Path, part: str, number: int) -> None:
-    student = student_with("c632e59", f"generated-{part}", tmp_path)
-    for file in student.glob(".pytest_cache/d/lab-failures/*.json"):
-        if json.loads(file.read_text())["scenario"]["is_shrunk"]:
-            file.unlink()
+def test_command_from_a_hunt_runs_the_scenario_before_shrinking(
+    tmp_path: Path, release: str, part: str, number: int
+) -> None:
+    student = student_with(release, f"generated-{part}", tmp_path)
+    delete_shrunk_scenario(student)
     output = failing_run(student, f"--hunt={number}x", "--seed=1", part=part)
     assert "the scenario that failed in the last hunt fails again" in output
     assert "ValueError: rare in a generated scenario" in output
 
 
-def test_each_stored_name_of_a_fixed_scenario_is_known(tmp_path: Path) -> None:
-    unpack("c632e59", tmp_path, "student/fixed-scenarios.json")
+@pytest.mark.slow
+def test_dense_scenario_stalls_the_same_line(tmp_path: Path) -> None:
+    output = failing_run(student_with("51d5a3f0", "stalled", tmp_path), "--hunt=1x", part="2B", raft="stalling.py")
+    assert "the scenario that failed in the last hunt fails again" in output
+    assert STALL_IN_START in output
+    assert "cfg.random_commands.start(0.4)" in output
+    assert "cfg.delays.drop_requests(" in output
+    assert re.search(r"waited [\d.]+ s before stalling.py:103", output)
+
+
+@pytest.mark.slow
+def test_command_from_a_hunt_runs_the_dense_scenario_before_shrinking(tmp_path: Path) -> None:
+    student = student_with("51d5a3f0", "stalled", tmp_path)
+    delete_shrunk_scenario(student)
+    output = failing_run(student, "--hunt=18x", "--seed=1", part="2B", raft="stalling.py")
+    assert "the scenario that failed in the last hunt fails again" in output
+    assert STALL_IN_START in output
+
+
+@each_release_with_all_hunts
+def test_each_stored_name_of_a_fixed_scenario_is_known(tmp_path: Path, release: str) -> None:
+    unpack(release, tmp_path, "student/fixed-scenarios.json")
     for part, names in json.loads((tmp_path / "student/fixed-scenarios.json").read_text()).items():
         plan = hunts_of(lab_of_part(part))[part]
         assert [name for name in names if not plan.fixed_of(Scenario.of_fixed(part, name))] == [], part
@@ -151,7 +188,8 @@ def test_each_stored_name_of_a_fixed_scenario_is_known(tmp_path: Path) -> None:
 @pytest.mark.slow
 @each_release
 def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: str) -> None:
-    output = failing_run(student_with(release, "check", tmp_path), "--hunt=3x", "--inspect", "--seed=1")
+    student = student_with(release, "check", tmp_path)
+    output = failing_run(student, f"--hunt={LISTED_SCENARIOS[release]}x", "--inspect", "--seed=1")
     assert "only the scenario that --check has listed runs" in output
     assert "ValueError: rare in hunts" in output
 
@@ -165,6 +203,8 @@ def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: 
         ("25cf341", "real", "RuntimeError: rare in real time"),
         ("c632e59", "trials", "IndexError: rare in a second seed"),
         ("c632e59", "real", "RuntimeError: rare in real time"),
+        ("51d5a3f0", "trials", "IndexError: rare in a second seed"),
+        ("51d5a3f0", "real", "RuntimeError: rare in real time"),
     ],
 )
 def test_check_repeats_the_failed_trials(tmp_path: Path, release: str, cache: str, message: str) -> None:

@@ -16,6 +16,16 @@ student's --check.
 The archives from f1393c3 on also have a student's folder, with a report of failures and the caches for
 test_released_caches.py.
 
+`released/51d5a3f0.tar.xz` also has a term on Canvas, in `canvas/`. After the first upload, the staff entered four grades
+by hand. A second download then raised the lab's scores of Ben, Cy, Dan and Fay from 0 to 100:
+
+    Ada    95 by hand; the lab's score is still 80
+    Ben    50 by hand; the staff has kept this grade with `remove`
+    Cy     40 by hand; the staff has answered with `accept`, and the class list still has the 40
+    Dan    30 by hand; the question is open
+    Eve    the loose file mail/105.py corrects her upload, which both downloads have
+    Fay    the class list has the 0 of the first upload
+
 `released/odd-courses.tar.xz` has three courses that the first four releases have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
 them.
@@ -358,7 +368,7 @@ def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> No
     assert failed_in_check(Path("student")) == ["TestMethod2A"]
 
 
-@pytest.mark.parametrize("released", ["f1393c3", "25cf341", "c632e59"], indirect=True)
+@pytest.mark.parametrize("released", ["f1393c3", "25cf341", "c632e59", "51d5a3f0"], indirect=True)
 def test_journal_of_an_exception_gives_a_picture(released: Path) -> None:
     report = released / "student/report"
     records = map(from_line, (report / "records.jsonl").read_bytes().splitlines())
@@ -401,3 +411,58 @@ def test_journal_with_several_groups_gives_a_picture(released: Path) -> None:
 @of_4856d3b
 def test_cache_of_check_keeps_its_failure(released: Path) -> None:
     assert "TestInitialElection2A" in failed_in_check(released / "student")
+
+
+@pytest.fixture
+def canvas_term(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> SmallCourse:
+    course = SmallCourse(tmp_path, monkeypatch, capsys)
+    monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
+    unpack("51d5a3f0", tmp_path, "canvas")
+    monkeypatch.chdir("canvas")
+    return course
+
+
+CANVAS_UPLOAD = {"Fox, Cy": "100", "Kim, Eve": "100", "Orr, Fay": "100"}
+
+
+def students_in_question(printed: str) -> list[str]:
+    return re.findall(r"(\w+) has the grade \S+, which was entered by hand", printed)
+
+
+@pytest.mark.parametrize(
+    "command", ["return out", "return out --roster class.csv", "grade two/* --out out --policy policy.toml"]
+)
+def test_canvas_term_keeps_its_scores_and_its_grades_by_hand(canvas_term: SmallCourse, command: str) -> None:
+    before = canvas_term.scores(), runs()
+    printed = canvas_term.follow(command)
+    assert (canvas_term.scores(), runs()) == before
+    assert "changed scores" not in printed
+    assert canvas_term.upload() == CANVAS_UPLOAD
+    assert students_in_question(printed) == ["Dan"]
+    corrections = {student: text for student, text, _ in canvas_term.corrections()}
+    assert corrections.keys() == {"Bos, Ada", "Eng, Ben", "Kim, Eve", "Roe, Dan"}
+    assert "105.py" in corrections["Kim, Eve"]
+
+
+@pytest.mark.parametrize(("answer", "new_rows"), [("accept", {"Roe, Dan": "100"}), ("remove", {})])
+def test_open_question_about_a_grade_by_hand_is_answered(
+    canvas_term: SmallCourse, answer: str, new_rows: dict[str, str]
+) -> None:
+    before = canvas_term.scores()
+    assert students_in_question(canvas_term.run(answer, "out", "roedan_104")) == []
+    assert (canvas_term.scores(), canvas_term.upload()) == (before, CANVAS_UPLOAD | new_rows)
+
+
+def test_accept_does_not_cover_a_later_grade_by_hand(canvas_term: SmallCourse) -> None:
+    canvas_term.write("class.csv", Path("class.csv").read_text().replace("40.00", "45.00"))
+    canvas_term.run("return", "out", "--roster", "class.csv")
+    assert canvas_term.upload() == {"Kim, Eve": "100", "Orr, Fay": "100"}
+
+
+def test_edits_of_the_stored_sources_are_noticed(canvas_term: SmallCourse) -> None:
+    assert "has changed" not in canvas_term.run("status", "out")
+    canvas_term.write("policy.toml", Path("policy.toml").read_text().replace("0.2", "0.5"))
+    canvas_term.write("class.csv", Path("class.csv").read_text().replace("95.00", "90.00"))
+    printed = canvas_term.run("status", "out")
+    assert "policy.toml has changed (late_penalty)" in printed
+    assert "class.csv has changed" in printed

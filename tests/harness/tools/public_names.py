@@ -33,7 +33,18 @@ from pathlib import Path
 from types import ModuleType
 from typing import NamedTuple
 
-RELEASES = ["97a521f", "79d03a1", "b7ef8d7", "e33de1a", "3e1d70c", "4856d3b", "f1393c3", "25cf341", "c632e59"]
+RELEASES = [
+    "97a521f",
+    "79d03a1",
+    "b7ef8d7",
+    "e33de1a",
+    "3e1d70c",
+    "4856d3b",
+    "f1393c3",
+    "25cf341",
+    "c632e59",
+    "51d5a3f0",
+]
 LISTS = Path(__file__).parents[1] / "test_project" / "released" / "names"
 PACKAGES = ("labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade")
 
