@@ -6,6 +6,8 @@ The lab's own tests are in `labrun.TESTS`.
 
 from __future__ import annotations
 
+import fnmatch
+import os
 import site
 from pathlib import Path
 
@@ -23,7 +25,11 @@ READY_POLICIES = HOME / "labgrade" / "policies"  # a file NAME.toml for each of 
 
 def lab_tests() -> list[Path]:
     """Return the files of the lab's tests. A course may have added some, also in subfolders."""
-    return sorted(file for file in TESTS.rglob("test_*.py") if "harness" not in file.relative_to(TESTS).parts)
+    files: list[Path] = []
+    for folder, subfolders, names in os.walk(TESTS):
+        subfolders[:] = [name for name in subfolders if name != "harness"]  # it is large, and has no test of the lab
+        files += [Path(folder, name) for name in fnmatch.filter(names, "test_*.py")]
+    return sorted(files)
 
 
 def additional_libraries() -> list[Path]:

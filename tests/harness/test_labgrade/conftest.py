@@ -1,10 +1,12 @@
-"""A fixture for all tests of the grader."""
+"""Fixtures that save time in all tests of the grader."""
 
+import functools
 from collections.abc import Iterator
 from unittest.mock import patch
 
 import pytest
 
+from labgrade import __main__ as command_line
 from labgrade.base import selection
 from labgrade.base.policy import Grading
 from labrun.worker.exchange import Listing
@@ -23,4 +25,11 @@ def _shared_listings() -> Iterator[None]:
         return listings[key]
 
     with patch.object(selection, "_list_tests", list_once):
+        yield
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _shared_parser() -> Iterator[None]:
+    """Build the parser of the command line only once. It takes a sixth of a command that runs no trial."""
+    with patch.object(command_line, "_parser", functools.cache(command_line._parser)):
         yield
