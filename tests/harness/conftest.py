@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from support import levels
 from support.fork_server import run_module
 
 REPOSITORY = Path(__file__).parents[2]
@@ -101,15 +102,20 @@ def _frozen_objects() -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_pycollect_makeitem():
-    """Give the marker `slow` to all cases of a function with `slow_except`, but those whose ids it names."""
+    """Mark each case with its level. This hook gets all cases of a function, whichever of them a command selects."""
     cases = yield
-    if isinstance(cases, list) and (marker := cases[0].get_closest_marker("slow_except")):
-        unknown = set(marker.args) - {case.callspec.id for case in cases}
-        assert not unknown, f"{cases[0].originalname} has no such case"
-        for case in cases:
-            if case.callspec.id not in marker.args:
-                case.add_marker("slow")
+    if isinstance(cases, list):
+        for position, case in enumerate(cases):
+            case.add_marker(levels.level_of(case, position))
     return cases
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """For the quick tests, skip the files without any, because each worker of xdist would compile them."""
+    is_quick_run = config.getoption("markexpr") == "quick"
+    if is_quick_run and collection_path.match("test_*.py") and not levels.may_have_quick_cases(collection_path):
+        return True
+    return None  # False would overrule --ignore
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -47,7 +47,7 @@ def run(
     return lines
 
 
-@pytest.mark.slow_except("TestOnePartition3A", "TestSnapshotRPC3B")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "test",
     NAMES,
@@ -64,9 +64,7 @@ def test_reference_service_passes_on_other_rafts(style: str) -> None:
     run("TestPersistPartitionUnreliable3A", raft=str(STYLES / f"{style}.py"))
 
 
-@pytest.mark.slow_except(
-    "TestOnePartition3A-looks_at_killed", "TestOnePartition3A-worker", "TestOnePartition3A-futures"
-)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "service", sorted(GALLERY.with_name("service_styles").glob("*.py")), ids=lambda file: file.stem
 )
@@ -83,7 +81,6 @@ def test_services_in_other_styles_pass(service: Path, test: str) -> None:
     run(test, service=str(service))
 
 
-@pytest.mark.slow
 def test_history_of_a_finished_trial_is_drawn(lab: Lab) -> None:
     """Its operations overlap so much that the search for an order takes long. By then, the simulated world is closed."""
     result = lab.run("-m", "3A", "-k", "TestUnreliableOneKey3A", "--sim", "--seed", 1, "--picture")
@@ -94,7 +91,7 @@ def test_history_of_a_finished_trial_is_drawn(lab: Lab) -> None:
 # --- isolated servers and clerks ---
 
 
-@pytest.mark.slow_except("TestSnapshotRPC3B")
+@pytest.mark.slow
 @pytest.mark.parametrize("test", ["TestOnePartition3A", "TestPersistOneClient3A", "TestSnapshotRPC3B"])
 def test_reference_service_passes_in_processes(test: str) -> None:
     """In TestPersistOneClient3A, all servers crash at the same time."""
@@ -131,7 +128,7 @@ def test_isolated_clerks_do_not_share_globals(tmp_path: Path) -> None:
         run("TestUnreliableOneKey3A", service=service, kind=IsolatedRun)
 
 
-@pytest.mark.slow_except("raise KeyError(key)-Get of a clerk raised KeyError")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("code", "message"),
     [
@@ -190,14 +187,12 @@ def test_hanging_operation_of_the_speed_test_is_named(tmp_path: Path) -> None:
         run("TestSpeed3A", service=str(tmp_path / "hangs.py"))
 
 
-@pytest.mark.slow
 def test_hanging_operation_shows_where_its_handler_waits(lab: Lab) -> None:
     service = SERVICES / "waits_for_ever.py"
     result = lab.run("-m", "3A", "-k", "TestManyPartitionsOneClient3A", "--sim", "--seed", 1, "--service", service)
     result.stdout.fnmatch_lines(["*has not returned", "*the threads at the end:*", "*server * in KVServer.commit, *"])
 
 
-@pytest.mark.slow
 def test_isolated_service_gets_a_cause_that_names_the_operation(lab: Lab) -> None:
     service = SERVICES / "executes_repeated_operations.py"
     args = "-m", "3A", "-k", "TestUnreliableOneKey3A", "--sim", "--isolate", "--seed", 1, "--service", service

@@ -107,7 +107,7 @@ def test_summary_without_fields_cannot_be_compared() -> None:
     assert summarize(Op()).matches(as_sent(Op())) is None
 
 
-@pytest.mark.slow_except("in one process")
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--isolate"]], ids=["in one process", "isolated"])
 def test_service_works_with_a_raft_without_kill(lab: Lab, options: list[str]) -> None:
     result = lab.run("-m", "3B", "-k", "SnapshotRPC", "--sim", "--seed", 1, "--paper", "--raft", WITHOUT_KILL, *options)

@@ -50,7 +50,7 @@ def runs() -> Iterator[object]:
             yield pytest.param(raft, test, id=f"{raft.stem}-{test}")
 
 
-@pytest.mark.slow_except(*(f"raft-{test}" for test in ISOLATED), *(f"{raft.stem}-TestReElection2A" for raft in RAFTS))
+@pytest.mark.slow
 @pytest.mark.parametrize(("raft", "test"), list(runs()))
 def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> None:
     lines: list[str] = []

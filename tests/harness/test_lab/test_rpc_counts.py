@@ -33,7 +33,7 @@ def run(kind: type[VirtualTimeRun], raft: Path, seed: int) -> None:
 NEEDS_FORK = pytest.mark.skipif(os.name != "posix", reason="isolated servers need fork")
 
 
-@pytest.mark.slow_except("VirtualTimeRun")
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [VirtualTimeRun, pytest.param(isolated.IsolatedRun, marks=NEEDS_FORK)])
 def test_raft_passes_unless_each_commit_sends_rpcs(tmp_path: Path, kind: type[VirtualTimeRun]) -> None:
     """Both Rafts start a thread for each RPC, so each command is committed before the test gets far with the next."""
@@ -114,7 +114,7 @@ SURPLUS = {
 }
 
 
-@pytest.mark.slow_except("announcements")
+@pytest.mark.slow
 @pytest.mark.parametrize(("methods", "said"), SURPLUS.values(), ids=SURPLUS)
 def test_surplus_rpcs_are_named_once(tmp_path: Path, methods: str, said: str) -> None:
     found = diagnose(write_raft(tmp_path, changed(PLAIN, methods=methods)), "TestCount2B", seed=1)

@@ -47,7 +47,6 @@ def test_ready_policy_is_as_documented_and_fits_a_slow_container(part: str) -> N
     assert total < autograder.SECONDS * (1 - autograder.RESERVE) * processors * speed
 
 
-@pytest.mark.slow
 def test_handout_with_a_ready_policy_ends_with_its_part(tmp_path: Path) -> None:
     assert main(["handout", str(tmp_path), "--policy", "2B", "--without-harness-tests"]) == 0
     assert sorted(file.name for file in (tmp_path / "tests").iterdir()) == ["test_2a.py", "test_2b.py"]
@@ -64,7 +63,7 @@ def test_handout_with_the_policy_for_all_of_lab_2_has_and_grades_its_four_parts(
     assert "begin with part" not in readme
 
 
-@pytest.mark.slow_except("--without-gradescope-")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "limits"),
     [
@@ -82,7 +81,6 @@ def test_handout_states_the_limits_of_gradescope(tmp_path: Path, options: str, l
     assert "Each part builds on those before it, so begin with part 2A." in readme
 
 
-@pytest.mark.slow
 def test_autograder_contains_the_ready_policy(tmp_path: Path) -> None:
     assert main(["gradescope", str(tmp_path / "autograder.zip"), "--policy", "2c"]) == 0
     with zipfile.ZipFile(tmp_path / "autograder.zip") as whole:

@@ -58,12 +58,10 @@ def test_own_test_runs_and_a_failed_assert_shows_its_values(course, how):
     assert "assert 3 == 4" in output
 
 
-@pytest.mark.slow
 def test_labs_tests_run_beside_own_tests(course):
     assert "5/30 tests collected" in run(course, "-m", "2A", "--collect-only")
 
 
-@pytest.mark.slow
 def test_part_runs_in_an_empty_folder(course, tmp_path):
     assert "3/28 tests collected" in run(course, "-m", "2A", "--collect-only", cwd=tmp_path)
 

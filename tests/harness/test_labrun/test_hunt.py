@@ -65,7 +65,6 @@ def run_hunt(lab: Lab, *args: object) -> tuple[pytest.RunResult, dict[str, Any]]
 # --- findings ---
 
 
-@pytest.mark.slow
 def test_hunt_finds_hidden_bug_and_writes_a_failing_test(lab: Lab) -> None:
     bug = BROKEN / "forgets_its_vote_in_a_crash.py"
     _, record = run_hunt(lab, "-m", "2C", "--hunt", "2000x", "--raft", bug, "--seed", 2)
@@ -78,7 +77,6 @@ def test_hunt_finds_hidden_bug_and_writes_a_failing_test(lab: Lab) -> None:
     assert (pasted["cause"], pasted["message"]) == ("paper", record["message"])
 
 
-@pytest.mark.slow
 def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
     raft = lab.solution((BROKEN / "half_the_votes_are_enough.py").read_text(), "my.py")
     lab.solution("from labrun.labs.lab2.hunt.parts import PLANS\nPLANS['2A'].fixed.clear()\n", "only_generated.py")
@@ -121,7 +119,6 @@ def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_scenario_that_a_release_stored_is_tried_with_any_options(lab: Lab) -> None:
     raft = lab.solution(changed(INHERITED, methods="    pass\n"))
     stored = lab.pytester.path / f".pytest_cache/v/lab/hunt/2A-{zlib.crc32(str(raft).encode()):08x}"
@@ -133,7 +130,6 @@ def test_scenario_that_a_release_stored_is_tried_with_any_options(lab: Lab) -> N
     run_pytest(lab, *command).stdout.no_fnmatch_line("*the last hunt*")
 
 
-@pytest.mark.slow
 def test_scenario_of_lab_3_is_not_tried_with_another_raft(lab: Lab) -> None:
     lab.solution("def Make(*args):\n    raise ValueError\n", "broken.py")
     lab.solution(changed(INHERITED, methods="    pass\n"))
@@ -159,7 +155,6 @@ def test_hunt_shows_where_the_solution_raised(lab: Lab, method: str) -> None:
     result.stdout.re_match_lines([r"  in look_up, .*raft\.py:12$", rf"  in {method}, .*raft\.py:10$"], consecutive=True)
 
 
-@pytest.mark.slow
 def test_each_xdist_worker_hunts_with_its_own_seed(lab: Lab) -> None:
     result = run_pytest(lab, "-m", "2A", "--hunt", "2x", "--seed", "5", "-n", "2", "--report", "out")
     result.assert_outcomes(passed=2)
@@ -170,7 +165,6 @@ def test_each_xdist_worker_hunts_with_its_own_seed(lab: Lab) -> None:
     ]
 
 
-@pytest.mark.slow
 def test_worker_that_finds_nothing_keeps_the_scenario_that_another_one_found(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -187,7 +181,6 @@ def test_worker_that_finds_nothing_keeps_the_scenario_that_another_one_found(
     run_pytest(lab, *command, "1x").stdout.fnmatch_lines(["  the scenario that failed in the last hunt passes now"])
 
 
-@pytest.mark.slow
 def test_hunt_finds_a_race_and_writes_a_failing_test(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, self.role == LEADER\n")
@@ -202,7 +195,6 @@ def test_hunt_finds_a_race_and_writes_a_failing_test(lab: Lab) -> None:
     assert record["message"] in again.stdout.str()
 
 
-@pytest.mark.slow
 def test_hunt_passes_with_a_warning_and_writes_a_test_for_it(lab: Lab) -> None:
     lab.solution(
         changed(
@@ -260,7 +252,6 @@ def test_hunt_marker_rejects_invalid_arguments_and_options(lab: Lab) -> None:
 # --- grading ---
 
 
-@pytest.mark.slow
 def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path) -> None:
     right = (SOLUTIONS / "styles/ticker.py").read_text()
     votes_twice = changed(
@@ -284,7 +275,6 @@ def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path) -> 
 # --- repeatability ---
 
 
-@pytest.mark.slow
 def test_same_seed_gives_same_scenarios_and_result(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(search, "MAX_SHRINK_RUNS", 20)
     first, second = (Hunt(target("2A", BROKEN / "forgets_vote.py"), 3, Amount(scenarios=500)) for _ in range(2))
@@ -331,7 +321,6 @@ WAITS = """
 """
 
 
-@pytest.mark.slow
 def test_correct_raft_passes_although_its_calls_hang(tmp_path: Path) -> None:
     """This Raft starts no election before all Calls of the last one have ended, which can take 7 s."""
     (tmp_path / "raft.py").write_text(changed(PLAIN, methods=WAITS))
@@ -368,7 +357,6 @@ def test_roles_stay_when_the_leader_changes() -> None:
     assert outcome.scenario.steps == steps
 
 
-@pytest.mark.slow
 def test_second_cast_gives_the_deposed_leader_the_next_role() -> None:
     first = (Step("wait", pause=1000), Step("assign_roles"), Step("disconnect", pause=2000), Step("assign_roles"))
     for seed in range(5):
@@ -383,7 +371,6 @@ def test_first_round_contains_each_pattern_unchanged() -> None:
     assert sorted(rounds.draw().steps[2:] for _ in patterns) == [(Step("wait", pause=ms),) for ms in range(20)]
 
 
-@pytest.mark.slow
 def test_scenario_of_an_earlier_hunt_does_not_change_the_next_ones() -> None:
     """Otherwise the printed command would not repeat a failure."""
     fresh, continued = (Hunt(target("2B"), 1, Amount(scenarios=8)) for _ in range(2))

@@ -73,7 +73,6 @@ def run_with_a_service(function, folder, monkeypatch):
     return execute(target, Scenario.of_fixed("3A", function.__name__), 1)
 
 
-@pytest.mark.slow
 def test_scenario_of_a_service_goes_on_after_a_wait_in_vain(tmp_path, monkeypatch):
     def waits_once(make_config):
         with make_config(3) as cfg, cfg.scenario as scenario:
@@ -84,7 +83,6 @@ def test_scenario_of_a_service_goes_on_after_a_wait_in_vain(tmp_path, monkeypatc
     assert (outcome.message, outcome.has_missed_a_state) == ("the last check", True)
 
 
-@pytest.mark.slow
 def test_waits_in_vain_never_reach_the_time_limit(tmp_path, monkeypatch):
     def waits_for_ever(make_config):
         with make_config(3) as cfg, cfg.scenario as scenario:
@@ -100,7 +98,6 @@ def truncates(lab):
     return PLANTED["always-truncates"].designs["with-heartbeats"](lab.pytester.path)
 
 
-@pytest.mark.slow
 def test_failure_names_its_situation_and_prints_a_test_that_fails_alike(lab, truncates):
     assert SITUATION in lab.run_as_given(*HUNT, "--report=out").stdout.str().partition("first failure")[2]
     (record,) = json.loads(Path("out/results.json").read_text())["trials"]
@@ -109,12 +106,10 @@ def test_failure_names_its_situation_and_prints_a_test_that_fails_alike(lab, tru
     lab.run_as_given("test_scenario.py").assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_hunt_of_a_policy_has_no_fixed_scenario(lab, truncates):
     lab.run_as_given(*HUNT, "--extended-rules=all").assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_check_lists_a_fixed_scenario_with_a_command_that_shows_it(lab):
     PLANTED["counts-old-votes"].designs["at-once"](lab.pytester.path)
     output = lab.run_as_given("-m2A", "--raft=myraft.py", "--check", "--seed=1").stdout.str()
@@ -122,7 +117,6 @@ def test_check_lists_a_fixed_scenario_with_a_command_that_shows_it(lab):
     assert "cfg.scenario as scenario" in lab.run_as_given(*shlex.split(command)[1:]).stdout.str()
 
 
-@pytest.mark.slow
 def test_design_that_rules_out_a_situation_passes(lab):
     result = lab.run_as_given("-m2A", f"--raft={SOLUTIONS}/right/prevote_by_method.py", "--hunt=2x", "--seed=1")
     result.assert_outcomes(passed=1)
@@ -164,13 +158,11 @@ BACKS_UP_BY_ONE = Variation(
 )
 
 
-@pytest.mark.slow
 def test_held_replies_do_not_keep_step_with_the_heartbeats(tmp_path: Path) -> None:
     target = finding.target_for("2C", write_raft(tmp_path, [IMPATIENT]))
     assert {finding.run(target, "long_way_back", seed) for seed in range(1, 9)} == {("", True)}
 
 
-@pytest.mark.slow
 def test_impatient_leader_must_still_back_up_quickly(tmp_path: Path) -> None:
     target = finding.target_for("2C", write_raft(tmp_path, [IMPATIENT, BACKS_UP_BY_ONE]))
     assert "has not repaired a follower's log" in finding.run(target, "long_way_back", seed=1).finding

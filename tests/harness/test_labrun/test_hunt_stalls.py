@@ -161,7 +161,6 @@ def test_stalls_do_not_add_up_to_a_call_that_hangs(tmp_path):
 # --- reports ---
 
 
-@pytest.mark.slow
 def test_saved_test_explains_its_stall_and_follows_the_line(tmp_path):
     raft = target(tmp_path, changed(PLAIN, TWO_SECTIONS))
     write_failing_test(tmp_path, raft)
@@ -220,7 +219,6 @@ def TestHunt2B(make_config):
 """
 
 
-@pytest.mark.slow
 def test_cause_names_the_stall_during_which_its_server_went_wrong(tmp_path):
     file = write_raft(tmp_path, changed(PLAIN, methods=PUTS_IN_TWO_THREADS))
     (tmp_path / "test_scenario.py").write_text(TWO_STALLS)
@@ -231,7 +229,6 @@ def test_cause_names_the_stall_during_which_its_server_went_wrong(tmp_path):
     assert cause.endswith("can another thread get ahead of it")
 
 
-@pytest.mark.slow
 def test_hunt_finds_a_second_section(tmp_path):
     hunt = Hunt(target(tmp_path, changed(PLAIN, TWO_SECTIONS)), 1, Amount(scenarios=100))
     for number in range(1, 100):
@@ -241,7 +238,6 @@ def test_hunt_finds_a_second_section(tmp_path):
     assert any('cfg.stalls.before("Raft.Start", ' in line and "nth=2" in line for line in hunt.found.first.lines)
 
 
-@pytest.mark.slow
 def test_shrinking_removes_a_stall_that_the_failure_does_not_need(tmp_path):
     raft = target(
         tmp_path,

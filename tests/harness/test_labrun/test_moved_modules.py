@@ -81,7 +81,6 @@ def test_old_path_runs_as_a_program(name: str) -> None:
     assert (done.returncode, done.stderr) == (0, b"")
 
 
-@pytest.mark.slow
 def test_old_path_runs_the_main_function_of_its_module() -> None:
     done = subprocess.run([sys.executable, "-m", "labrun.virtual_time"], cwd=REPOSITORY, capture_output=True, text=True)
     assert "main(sys.argv[1])" in done.stderr  # it has got no argument
@@ -90,7 +89,7 @@ def test_old_path_runs_the_main_function_of_its_module() -> None:
 WAYS = [[], ["--sim"], ["--isolate"], ["--sim", "--isolate"]]
 
 
-@pytest.mark.slow_except("")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", WAYS, ids="".join)
 def test_own_module_hides_a_moved_one_and_the_others_stay(lab: Lab, how: list[str]) -> None:
     lab.solution("PAUSE = 0.01", "raft/delays.py")
@@ -111,7 +110,7 @@ def TestStarts3A(make_config):
 """
 
 
-@pytest.mark.slow_except("--sim")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", WAYS, ids="".join)
 def test_service_of_a_handout_imports_its_own_common(lab: Lab, how: list[str]) -> None:
     service = shutil.copytree(REPOSITORY / "kvraft", lab.pytester.path / "ann/kvraft")

@@ -40,7 +40,7 @@ def assert_unnoticed(result: pytest.RunResult) -> None:
     assert not [word for word in OF_OURS if word in output]
 
 
-@pytest.mark.slow_except("-p no:cacheprovider -c other.ini")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "args",
     [[], ["-q"], ["-v"], ["--strict-markers"], ["-n", "1"], ["-p", "no:cacheprovider", "-c", "other.ini"]],
@@ -85,7 +85,6 @@ def test_conftest_in_a_subfolder_can_add_the_same_option(project: pytest.Pyteste
     run(project).assert_outcomes(passed=2)
 
 
-@pytest.mark.slow
 def test_conflicting_option_is_reported_in_lab_runs(project: pytest.Pytester) -> None:
     project.makeconftest('def pytest_addoption(parser):\n    parser.addoption("--seed")\n')
     result = run(project, "-m", "2A", "--sim", "--raft", f"{REPOSITORY}/raft/raft.py", "--seed", "7")
@@ -102,7 +101,6 @@ def test_make_config_fixture_of_a_project_takes_precedence(project: pytest.Pytes
     assert_unnoticed(result)
 
 
-@pytest.mark.slow
 def test_function_make_config_of_a_project_does_not_make_its_tests_lab_tests(project: pytest.Pytester) -> None:
     project.makepyfile(raft="class Node:\n    pass\n")
     project.makepyfile(
@@ -114,7 +112,7 @@ def test_function_make_config_of_a_project_does_not_make_its_tests_lab_tests(pro
     assert_unnoticed(result)
 
 
-@pytest.mark.slow_except("module")
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["raft.py", "raft/__init__.py"], ids=["module", "package"])
 def test_raft_module_of_a_project_takes_precedence(project: pytest.Pytester, file: str) -> None:
     (project.path / file).parent.mkdir(exist_ok=True)
@@ -126,7 +124,6 @@ def test_raft_module_of_a_project_takes_precedence(project: pytest.Pytester, fil
     assert_unnoticed(result)
 
 
-@pytest.mark.slow
 def test_copy_of_the_first_release_uses_its_own_plugin(project: pytest.Pytester) -> None:
     plugin = """
 import pytest
@@ -158,7 +155,6 @@ def test_former_name_of_the_plugin_is_accepted(project: pytest.Pytester) -> None
 # -- lab tests outside of the repository ----------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_labs_tests_run_from_an_empty_folder(pytester: pytest.Pytester) -> None:
     pytester.path.joinpath("my.py").write_text((REPOSITORY / "raft/raft.py").read_text())
     pytester.makeconftest("import raft.config\n\nCONFIG = raft.config.Config\n")
@@ -178,7 +174,7 @@ def test_custom_lab_test_runs_in_its_folder(pytester: pytest.Pytester) -> None:
     assert "Warning" not in result.stdout.str()
 
 
-@pytest.mark.slow_except("tests/harness")
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", ["raft", "tests/harness"])
 def test_part_can_be_selected_in_any_folder_of_the_lab(folder: str) -> None:
     options = "-m 2A --sim -p no:cacheprovider -p no:hypothesispytest"

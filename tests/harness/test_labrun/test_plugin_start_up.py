@@ -42,7 +42,6 @@ def run(program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.slow
 def test_virtual_run_works_without_posix_modules() -> None:
     """This imitates Windows. `--isolate` and grading need POSIX, and say so."""
     done = run(HIDE, "-m", "2A", "--sim", "-q", "-p", "no:cacheprovider", "-p", "no:faulthandler", "tests/test_2a.py")
@@ -56,7 +55,7 @@ print(*sys.modules)
 """
 
 
-@pytest.mark.slow_except("real")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [[], ["--sim"]], ids=["real", "sim"])
 def test_run_imports_only_needed_modules(how: list[str]) -> None:
     modules = set(run(IMPORTED, *how).stdout.rpartition("\n")[0].rpartition("\n")[2].split())
@@ -71,7 +70,6 @@ def test_run_imports_only_needed_modules(how: list[str]) -> None:
     assert not [name for name in modules if name.startswith("test_lab")]  # nor the tests of the harness
 
 
-@pytest.mark.slow
 def test_other_projects_do_not_import_the_lab(tmp_path: Path) -> None:
     (tmp_path / "test_other.py").write_text("def test_other(): pass\n")
     modules = set(run(IMPORTED, str(tmp_path)).stdout.rpartition("\n")[0].rpartition("\n")[2].split())
@@ -99,7 +97,6 @@ def test_lab_can_be_imported_by_a_path_with_dots() -> None:
     assert not done.stderr
 
 
-@pytest.mark.slow
 def test_check_starts_beside_a_solution_with_the_name_of_a_package(tmp_path: Path) -> None:
     """`python -m` searches the current folder first."""
     (tmp_path / "raft.py").write_text("def Make(*args): pass\n")

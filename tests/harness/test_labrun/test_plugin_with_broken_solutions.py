@@ -27,7 +27,6 @@ def fails(lab: Lab, *lines: str, args: list[str] | None = None) -> str:
     return result.stdout.str()
 
 
-@pytest.mark.slow
 def test_skeleton_fails_with_lab_message_and_line_of_test(lab: Lab) -> None:
     result = lab.run("-m", "2A", "--raft", "raft.skeleton", "-n", "1", "--sim")
     result.assert_outcomes(failed=3)
@@ -65,7 +64,7 @@ def test_syntax_error_is_reported_with_its_line(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow_except("1 / 0-ZeroDivisionError at import: division by zero")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("statement", "message"),
     [
@@ -128,7 +127,6 @@ def test_blocking_make_is_ended_by_timeout(lab: Lab) -> None:
     fails(lab, "E *Failed: Timeout (>1.0s) from pytest-timeout.", args=["--timeout=1", "-o=timeout_func_only=true"])
 
 
-@pytest.mark.slow
 def test_timeout_in_deadlocked_getstate_shows_threads(lab: Lab) -> None:
     lab.solution(
         changed(
@@ -153,7 +151,6 @@ def test_wrong_return_value_of_getstate_is_reported(lab: Lab) -> None:
     fails(lab, "GetState must return (currentTerm, isLeader), an int and a bool: server 0: True")
 
 
-@pytest.mark.slow
 def test_exception_in_rpc_handler_fails_with_its_line(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def RequestVote(self, args, reply):\n        raise KeyError('a bug')\n")
@@ -166,7 +163,6 @@ def test_exception_in_rpc_handler_fails_with_its_line(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_exception_in_ticker_thread_fails_with_its_line(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def ticker(self):\n        time.sleep(1)\n        self.no_such_attribute\n")
@@ -178,7 +174,6 @@ def test_exception_in_ticker_thread_fails_with_its_line(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_misspelt_rpc_method_fails_although_swallowed(lab: Lab) -> None:
     lab.solution(
         changed(
@@ -196,7 +191,6 @@ def test_misspelt_rpc_method_fails_although_swallowed(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_sending_a_lock_in_an_rpc_fails(lab: Lab) -> None:
     lab.solution(
         changed(
@@ -225,7 +219,7 @@ EXITS = {
 }
 
 
-@pytest.mark.slow_except("os._exit-here")
+@pytest.mark.slow
 @XDIST
 @pytest.mark.parametrize("how", EXITS.values(), ids=EXITS)
 def test_thread_that_calls_exit_fails_the_test(lab: Lab, how: str, xdist: list[str]) -> None:
@@ -260,7 +254,7 @@ LEAKY = {
 }
 
 
-@pytest.mark.slow_except("catches-here", "waits-here", "sleeps-here")
+@pytest.mark.slow
 @XDIST
 @pytest.mark.parametrize("body", LEAKY.values(), ids=LEAKY)
 def test_thread_running_after_kill_is_reported_and_harmless(lab: Lab, body: str, xdist: list[str]) -> None:
@@ -293,7 +287,6 @@ def test_time_left_for_others():
     )
 
 
-@pytest.mark.slow
 def test_coverage_is_saved_although_threads_never_end(lab: Lab) -> None:
     start = "threading.Thread(target=threading.Event().wait).start()"
     lab.solution(

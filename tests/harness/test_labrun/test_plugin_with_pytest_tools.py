@@ -35,7 +35,7 @@ def TestNext2A(make_config):
 """
 
 
-@pytest.mark.slow_except("--trials=1")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--trials=1", "--sim", "--isolate"])
 def test_timeout_method_thread_fails_one_test(lab: Lab, how: str) -> None:
     options = "--timeout=0.5 --timeout-method=thread --seed=1 --report=out"
@@ -139,20 +139,17 @@ def test_dist_each_goes_on_when_new_workers_overlap_or_crash(lab: Lab, crashing:
     assert records_of(lab) == [*crashes, *(("TestPasses2A", seed, "") for seed in (1, 2, 3))]
 
 
-@pytest.mark.slow
 def test_failure_in_one_worker_outweighs_a_pass_in_another(lab: Lab) -> None:
     source = f"{MARKED}import time\ndef TestDiffers2A(make_config, worker_id):\n    if worker_id == 'gw1':\n        time.sleep(0.5)\n        with make_config(1) as cfg: cfg.fail('only here')"
     lab.run_quick("-n2", "--dist=each", "--seed=1", "--report=out", source=source)
     assert records_of(lab) == [("TestDiffers2A", 1, "lab")]
 
 
-@pytest.mark.slow
 def test_table_names_the_trials_that_xdist_has_given_up(lab: Lab) -> None:
     result = lab.run_quick("-n1", "--max-worker-restart=0", "--trials=3", "--seed=1", source=CRASHES_ONCE)
     result.stdout.fnmatch_lines(["did not run: seed 3 of TestCrashes2A", "did not run: seeds 1 to 3 of TestPasses2A"])
 
 
-@pytest.mark.slow
 def test_table_names_the_trials_after_the_first_failure_with_x(lab: Lab) -> None:
     skipped = f"{MARKED}\n@pytest.mark.skip\ndef TestSkipped2A(make_config): pass\n"
     source = skipped + QUICK_TEST.replace("cfg.checkTerms()", "cfg.fail('no')")
@@ -173,7 +170,7 @@ def run_without_leader(lab: Lab, *options: str) -> str:
     return lab.run_quick("--raft=raft.py", "--sim", "--seed=7", *options, source=NO_LEADER).stdout.str()
 
 
-@pytest.mark.slow_except("--tb=native")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--tb=auto", "--tb=native", "-n1"])
 def test_junit_xml_has_cause_and_command_and_the_terminal_has_them_last(lab: Lab, how: str) -> None:
     output = run_without_leader(lab, how, "--junitxml=out.xml", "--report=out")
@@ -184,7 +181,7 @@ def test_junit_xml_has_cause_and_command_and_the_terminal_has_them_last(lab: Lab
     assert output.index("first failure") < output.index(CAUSE) < output.index(REPEAT)
 
 
-@pytest.mark.slow_except("--no-summary -q")
+@pytest.mark.slow
 @pytest.mark.parametrize("options", ["--no-summary -q", "--no-summary -q --trials=2", "--tb=short --show-capture=no"])
 def test_short_output_has_cause_and_command(lab: Lab, options: str) -> None:
     output = run_without_leader(lab, *options.split())

@@ -67,7 +67,6 @@ def test_report_contains_all_records_and_failure_logs(lab: Lab, processes: tuple
             assert trial["repeat"] in log
 
 
-@pytest.mark.slow
 def test_killed_run_keeps_records_of_finished_trials(lab: Lab) -> None:
     lab.solution(
         changed(
@@ -88,7 +87,6 @@ def test_killed_run_keeps_records_of_finished_trials(lab: Lab) -> None:
     assert all(trial["outcome"] == "passed" for trial in trials)
 
 
-@pytest.mark.slow
 def test_killed_worker_fails_its_trial(lab: Lab) -> None:
     lab.solution(changed(INHERITED, methods="    def boot(self):\n        os.abort()\n"))
     command = ["-m", "2A", "--sim", "--raft", "raft.py", "--trials", "2", "--seed", "1", "-k", "Initial", "-n", "1"]
@@ -107,7 +105,6 @@ def test_killed_worker_fails_its_trial(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_logs_are_bounded_in_size_and_number(lab: Lab) -> None:
     lab.solution(
         changed(

@@ -782,7 +782,7 @@ def test_computing_at_a_debugger_prompt_does_not_raise_spin(tmp_path: Path) -> N
     assert "worked\ntook 7.0" in output
 
 
-@pytest.mark.slow_except("time.sleep(1)")
+@pytest.mark.slow
 @pytest.mark.parametrize("wait", ["time.sleep(1)", "time.monotonic()", "threading.Event().is_set()", "time.sleep(0)"])
 def test_endless_program_is_stopped_at_the_time_limit(program: Open, wait: str) -> None:
     with program(f"def main():\n    while True: {wait}", limit=5) as (world, module):

@@ -111,7 +111,6 @@ def test_coverage_includes_lines_run_by_threads(folder: Path) -> None:
     assert re.search(r"script\.py +11 +0 ", report), report
 
 
-@pytest.mark.slow
 @needs("pytest_cov")
 def test_pytest_cov_measures_a_program_in_a_world(folder: Path) -> None:
     (folder / ".coveragerc").write_text(COVERAGE)
@@ -121,7 +120,6 @@ def test_pytest_cov_measures_a_program_in_a_world(folder: Path) -> None:
     assert re.search(r"test_program\.py +10 +0 ", result.stdout), result.stdout
 
 
-@pytest.mark.slow
 def test_pytest_runs_to_the_end_under_pdb(folder: Path) -> None:
     result = run(folder, "-m", "pdb", *PYTEST, answers="b program.py:17\nc\np 'sto' + 'pped'\ncl 1\nc\nq\n")
     assert "-> time.sleep(10)\n(Pdb) 'stopped'" in result.stdout

@@ -433,7 +433,7 @@ def test_failing_listener_is_removed_and_its_error_kept(journal: Journal) -> Non
     assert [type(failure) for failure in journal.failures] == [ZeroDivisionError]
 
 
-@pytest.mark.slow_except("TestManyElections2A")
+@pytest.mark.slow
 @pytest.mark.parametrize("test", ["TestManyElections2A", "TestPersist22C"])
 def test_journal_does_not_change_the_trial(test: str) -> None:
     """Compare all events of the two worlds: a journal takes no virtual time, and does not change the schedule."""

@@ -78,7 +78,7 @@ def examples() -> list[Any]:
     ]
 
 
-@pytest.mark.slow_except("students.md-0")
+@pytest.mark.slow
 @pytest.mark.parametrize(("page", "number", "command", "output"), examples())
 def test_console_example_prints_the_documented_output(
     page: str, number: int, command: str, output: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -102,7 +102,6 @@ def assert_output_matches(page: str, output: str, printed: str) -> None:
         rest = rest.partition(part)[2]
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the tutorial needs Linux")
 def test_grading_tutorial_prints_the_documented_output(tmp_path: Path) -> None:
     commands = run_tutorial(tmp_path)
@@ -145,7 +144,6 @@ def test_documented_options_exist() -> None:
     assert set(re.findall(r"`(?:pytest [^`]*)?(--[a-z-]+)", ALL)) <= known
 
 
-@pytest.mark.slow
 def test_documented_labgrade_commands_are_valid() -> None:
     commands = re.findall(r"python -m labgrade ([^`\n#]+)", ALL)
     assert {command.split()[0] for command in commands} >= {"grade", "explain", "handout", "gallery", "gradescope"}
@@ -192,7 +190,6 @@ def test_documented_policy_is_valid_and_complete(tmp_path: Path) -> None:
     assert described == set(Grading.__dataclass_fields__) - undocumented
 
 
-@pytest.mark.slow
 def test_documented_lab_test_passes(pytester: pytest.Pytester) -> None:
     (example,) = blocks("handouts.md", "python")
     pytester.makepyfile(test_mine=example)
@@ -202,7 +199,6 @@ def test_documented_lab_test_passes(pytester: pytest.Pytester) -> None:
     assert "Warning" not in result.stdout.str()
 
 
-@pytest.mark.slow
 def test_documented_hunt_scenario_fails(pytester: pytest.Pytester) -> None:
     (example,) = blocks("hunting.md", "python")
     pytester.makepyfile(test_scenario=example)

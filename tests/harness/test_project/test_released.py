@@ -209,7 +209,7 @@ def test_lab_test_can_use_the_whole_harness(lab: Lab) -> None:
     lab.run_quick("--sim", source=WHOLE_HARNESS).assert_outcomes(passed=1)
 
 
-@pytest.mark.slow_except("--trials 2 --seed 3 --sim --paper --columns")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
@@ -312,7 +312,6 @@ def policy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     return "policy.toml"
 
 
-@pytest.mark.slow
 def test_grading_accepts_the_released_policy_keys(policy: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["grade", "ann.py", "--out", "grades", "--policy", policy, "--late", "ann"]) == 0
     (row,) = csv.DictReader(Path("grades/grades.csv").read_text(encoding="utf-8-sig").splitlines())
@@ -338,7 +337,6 @@ def test_grading_accepts_the_released_policy_keys(policy: str, capsys: pytest.Ca
     assert "ann" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_grade_command_accepts_released_options(policy: str) -> None:
     options = """--sim --trials 1 --seed 2 -n 1 -m 2A --only ann --confirm 0 --sandbox none --timeout 60 --memory 1024
         --rule all --points TestReElection2A=5 --paper off --give-up 1 --hunt 0 --late ann --with test_own.py"""
@@ -361,7 +359,6 @@ def test_commands_of_the_first_release_are_accepted(
     assert capsys.readouterr().err.startswith("labgrade: -m '9A' selects no")
 
 
-@pytest.mark.slow
 def test_commands_for_handouts_accept_released_options(policy: str) -> None:
     how = ["--policy", policy, "--with", "test_own.py"]
     assert main(["handout", "lab", *how, "--part", "2B", "--without-harness-tests"]) == 0

@@ -158,7 +158,6 @@ def test_command_from_a_hunt_runs_the_scenario_before_shrinking(
     assert "ValueError: rare in a generated scenario" in output
 
 
-@pytest.mark.slow
 def test_dense_scenario_stalls_the_same_line(tmp_path: Path) -> None:
     output = failing_run(student_with("51d5a3f0", "stalled", tmp_path), "--hunt=1x", part="2B", raft="stalling.py")
     assert "the scenario that failed in the last hunt fails again" in output
@@ -168,7 +167,6 @@ def test_dense_scenario_stalls_the_same_line(tmp_path: Path) -> None:
     assert re.search(r"waited [\d.]+ s before stalling.py:103", output)
 
 
-@pytest.mark.slow
 def test_command_from_a_hunt_runs_the_dense_scenario_before_shrinking(tmp_path: Path) -> None:
     student = student_with("51d5a3f0", "stalled", tmp_path)
     delete_shrunk_scenario(student)
@@ -211,7 +209,6 @@ def test_check_repeats_the_failed_trials(tmp_path: Path, release: str, cache: st
     assert check_shows(student_with(release, cache, tmp_path), message)
 
 
-@pytest.mark.slow
 def test_check_repeats_an_older_seed_after_a_fix_for_the_newest(tmp_path: Path) -> None:
     student = student_with("25cf341", "trials", tmp_path)
     raft = student / "myraft.py"

@@ -212,7 +212,6 @@ def odd_course(
     return course
 
 
-@pytest.mark.slow_except("97a521f/canvas-Bos, Ada: 100 before, 80 now")
 @pytest.mark.parametrize(
     ("odd_course", "change"),
     [
@@ -297,7 +296,6 @@ def test_stored_failures_of_the_papers_rules_still_count_as_warnings(of_e33de1a:
     }
 
 
-@pytest.mark.slow
 def test_update_moves_the_rules_of_grading_from_the_readme_into_the_manifest(of_e33de1a: Path) -> None:
     tree = of_e33de1a / "handout"
     for _ in range(2):  # the second update reads the manifest
@@ -328,7 +326,6 @@ def test_grading_with_own_tests_keeps_its_names_and_scores(of_3e1d70c: Path) -> 
     assert "Raft lab, part 2A" in Path("finished/index.html").read_text()
 
 
-@pytest.mark.slow
 def test_grading_with_own_tests_goes_on_with_only_the_missing_trials(of_3e1d70c: Path) -> None:
     before = scores_of_tests()
     assert main(["grade", "subs/ann.py", "--out=finished", "--policy=policy.toml", "--trials=3"]) == 0
@@ -344,7 +341,6 @@ def test_record_finds_its_journal_and_the_journal_gives_a_picture(of_3e1d70c: Pa
     assert "<title>TestMethod2A" in page(Path("report", failure.journal).read_text().splitlines())
 
 
-@pytest.mark.slow
 def test_cache_of_failed_seeds_selects_the_same_trials(of_3e1d70c: Path) -> None:
     shutil.copy("test_course.py", "student")
     done = run_module("pytest", "--raft=../subs/ann.py", "--sim", "--seed=failed", "-v", cwd=of_3e1d70c / "student")

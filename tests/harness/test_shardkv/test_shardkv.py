@@ -94,7 +94,7 @@ def test_plain_piece_works_with_the_other_reference(package: str) -> None:
     assert run("TestSnapshot", **{package: PLAIN / package})[-1] == "  ... Passed"
 
 
-@pytest.mark.slow_except("TestMinimalAgain")
+@pytest.mark.slow
 @pytest.mark.parametrize("test", ["TestMinimalAgain", "TestMissChange"])
 def test_isolated_servers_pass(test: str) -> None:
     assert run(test, kind=IsolatedRun)[-1] == "  ... Passed"

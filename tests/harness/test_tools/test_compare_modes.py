@@ -24,7 +24,6 @@ def test_trials_are_added_only_while_rates_differ(every: tuple[int, int], trials
     assert (len(simulated), len(isolated), compare_modes.differ(simulated, isolated)) == (trials, trials, differ)
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(os.name != "posix", reason="isolated servers need fork")
 def test_tool_prints_the_rates_of_both_modes(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

@@ -15,14 +15,13 @@ LATE_SAVE = Variation("late-save", edits={"args.CandidateId\n            self.pe
 STRAY_TRACEBACK = Variation("stray-traceback", imports="import atexit", top="atexit.register(lambda: 1 / 0)")
 
 
-@pytest.mark.slow_except("sim-3")
+@pytest.mark.slow
 @pytest.mark.parametrize(("mode", "seed"), list(itertools.product(USUAL_MODES, SEEDS)))
 def test_generated_raft_has_no_fault(mode, seed):
     faults = Run(mode, seed).faults(draw(seed))
     assert faults == [], f"shrink it: python -m tests.harness.tools.correct_rafts --first {seed} --seeds 1"
 
 
-@pytest.mark.slow
 @needs_sandbox
 def test_generated_raft_gets_all_points():
     assert Run("sandbox", 6).faults(draw(6)) == []
@@ -44,7 +43,6 @@ def test_fault_shrinks_to_its_causes(causes):
     assert shrink(range(13), causes.issubset) == sorted(causes)
 
 
-@pytest.mark.slow
 def test_command_shows_a_finding_with_its_cause(monkeypatch, capsys):
     monkeypatch.setitem(VARIATIONS, LATE_SAVE.name, LATE_SAVE)
     arguments = ["--first=2", "--seeds=1", "--modes=hunt", "--scenarios=1", "--with", "ticks", "late-save"]
@@ -54,7 +52,6 @@ def test_command_shows_a_finding_with_its_cause(monkeypatch, capsys):
     assert "--with late-save\n" in output
 
 
-@pytest.mark.slow
 def test_stray_traceback_is_a_fault():
     [fault] = Run("real", 1).faults([STRAY_TRACEBACK])
     assert "ZeroDivisionError" in fault

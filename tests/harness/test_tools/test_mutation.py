@@ -240,7 +240,6 @@ def test_lead_of_the_output(named: str, lead: explanations.Nearness) -> None:
     assert explanations.nearness(steps.Finding("lab", output=(f"in f (raft.py:{number})",)), mutant) == lead
 
 
-@pytest.mark.slow
 def test_cause_in_a_hunt_points_to_the_changed_function(monkeypatch: pytest.MonkeyPatch) -> None:
     # The warning "snapshot saved alone" would end each hunt before its failure.
     monkeypatch.setattr("labrun.labs.lab2.rules.storage.SavedSnapshots._check_state", lambda *args: None)

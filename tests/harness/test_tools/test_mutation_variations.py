@@ -199,13 +199,11 @@ def test_seeds_run_until_a_majority_agrees_and_only_once(
         assert (", ".join(made), measured.is_caught(name)) == (calls, is_caught)
 
 
-@pytest.mark.slow
 def test_sample_has_30_changes_that_exist_and_are_not_harmless() -> None:
     mistakes = varied(REFERENCE, None).mutants.keys() - read_judgements("raft").keys()
     assert len(mistakes.intersection(varied_sample.read_sample())) == 30
 
 
-@pytest.mark.slow
 def test_command_measures_a_change_of_the_sample(tmp_path: Path) -> None:
     only = r"^RequestVote \| self.persist\(\) \| delete"
     options = ["--vary=fast-heartbeats", "--only", only, "--tests=Persist12C", "--seeds=1", "--results", tmp_path]
@@ -213,7 +211,6 @@ def test_command_measures_a_change_of_the_sample(tmp_path: Path) -> None:
     assert (status, "| fast-heartbeats | 1 of 1 (100 %) |" in output) == (0, True), output
 
 
-@pytest.mark.slow
 def test_command_writes_a_varied_raft_with_a_change(tmp_path: Path) -> None:
     status, output = run_tool("", "--vary=names", "--only=^Kill.*dead.set", "--write", tmp_path)
     assert (status, output) == (0, f"{tmp_path / 'raft.py'}\n")
@@ -223,7 +220,6 @@ def test_command_writes_a_varied_raft_with_a_change(tmp_path: Path) -> None:
     assert (status, (tmp_path / "raft.py").read_text()) == (1, source), output
 
 
-@pytest.mark.slow
 def test_command_measures_the_reached_situations() -> None:
     status, output = run_tool(".reach", "--only=by_flag", "--situations=many terms|hear nothing from", "--tries=10")
     assert (status, output.splitlines()[-1].split(" | ")[1:4]) == (0, ["1 of 1", "100 %", "2"]), output

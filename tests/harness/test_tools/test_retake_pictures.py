@@ -18,7 +18,6 @@ def test_tool_knows_each_picture_of_the_manual() -> None:
     assert retake_pictures.PICTURES.keys() == {file.name for file in (REPOSITORY / "docs").glob("*.png")}
 
 
-@pytest.mark.slow
 @needs_chromium
 def test_picture_shows_two_leaders_of_one_term_and_the_wrong_line(tmp_path: Path) -> None:
     """docs/students.md describes these leaders in its text."""
@@ -31,7 +30,6 @@ def test_picture_shows_two_leaders_of_one_term_and_the_wrong_line(tmp_path: Path
     assert "if self.votes >= len(self.peers) // 2:" in header
 
 
-@pytest.mark.slow
 @needs_chromium
 def test_tool_writes_only_the_named_picture(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.argv", ["retake_pictures", "picture.png", "--out", str(tmp_path)])

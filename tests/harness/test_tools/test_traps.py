@@ -20,7 +20,7 @@ def test_each_trap_of_the_assignments_is_planted_or_named_as_harmless():
     assert traps == {record.trap for record in (*PLANTED.values(), *HARMLESS)} - {""}
 
 
-@pytest.mark.slow_except("always-truncates", "waits-for-index-and-office")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [planted.name for planted in SAMPLE.values()])
 def test_each_scenario_finds_a_mistake(name):
     design = list(PLANTED[name].designs)[1]
@@ -43,7 +43,6 @@ def test_scenario_with_several_situations_finds_a_further_mistake(name, design):
     assert is_found, line
 
 
-@pytest.mark.slow
 def test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes(tmp_path):
     target = finding.target_for("4B", CORRECT["4B"]["queues+fetched+offered"](tmp_path))
     results = {name: finding.run(target, name, seed=1) for name in finding.scenarios_of(target)}
@@ -59,7 +58,6 @@ def test_correct_solution_reaches_each_situation_and_passes(part, design, tmp_pa
     assert {name: result for name, result in results.items() if result != ("", True)} == {}
 
 
-@pytest.mark.slow
 def test_log_in_two_parts_is_not_accused_of_removing_entries(tmp_path):
     raft = write_raft(tmp_path, named(["long-timeouts", "pipelining", "chunked-snapshots", "log-in-two-parts"]))
     assert not finding.run(finding.target_for("2D", raft), "snapshot_of_a_prefix", seed=1).finding

@@ -1,4 +1,4 @@
-"""Tests of grading and handing out an instructor's own lab. `.ci/wheel` also does it from a wheel."""
+"""Tests of grading and handing out an instructor's own lab. `.ci/course` also does it from a wheel."""
 
 import json
 import re
@@ -152,7 +152,6 @@ def test_copy_of_the_solution_is_noted_but_not_a_module_that_all_students_get(co
     assert alike(found, syllabus) == [[REFERENCE, "ann"]]
 
 
-@pytest.mark.slow
 @needs_sandbox
 def test_class_is_graded_without_a_word_about_raft(course, capsys):
     reads = f"assert open({str(course / 'counters/counter.py')!r}).read()\n"
@@ -179,7 +178,6 @@ def test_class_is_graded_without_a_word_about_raft(course, capsys):
     assert main(["grade", "ann.py", "--out", "out", "--policy", "2A"]) == 2  # not with another lab
 
 
-@pytest.mark.slow
 @needs_sandbox
 def test_changed_helper_of_the_tests_grades_again(course, capsys):
     write(course, {"ann.py": COUNTER})
@@ -190,7 +188,6 @@ def test_changed_helper_of_the_tests_grades_again(course, capsys):
     assert re.search(r"(?s)graded again, because checks\.py has changed.*ann +0/10", capsys.readouterr().out)
 
 
-@pytest.mark.slow
 @needs_sandbox
 def test_worker_of_a_cluster_needs_only_its_job(course):
     grading = read_policy(course)
@@ -211,7 +208,6 @@ def test_worker_of_a_cluster_needs_only_its_job(course):
     assert b'"outcome":"passed"' in b"".join(done.runs[0].values())
 
 
-@pytest.mark.slow
 @needs_sandbox
 def test_autograder_grades_without_the_solution(course):
     assert main(["gradescope", "autograder.zip", "--policy", "policy.toml"]) == 0
@@ -223,7 +219,6 @@ def test_autograder_grades_without_the_solution(course):
     assert json.loads((course / "root/results/results.json").read_text())["score"] == 15
 
 
-@pytest.mark.slow
 def test_handout_has_the_skeleton_and_its_own_readme(course, monkeypatch):
     assert main(["handout", "lab", "--policy", "policy.toml", "--part", "one"]) == 0
     lab = course / "lab"
@@ -257,7 +252,6 @@ def test_skeleton_in_a_folder_of_its_own_brings_its_modules(course):
     assert not (course / "lab/start").exists()
 
 
-@pytest.mark.slow
 def test_template_for_github_runs_the_tests_of_the_lab(course):
     assert main(["classroom", "template", "--policy", "policy.toml"]) == 0
     written = json.loads((course / "template/.github/policy.json").read_text())

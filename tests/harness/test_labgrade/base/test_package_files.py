@@ -52,7 +52,6 @@ def test_list_has_the_files_of_the_packages() -> None:
     assert names == set(LIST.read_text().splitlines()), f"after `git add`, run: {command}"
 
 
-@pytest.mark.slow
 def test_stray_files_stay_out_and_needed_ones_go_in(checkout: Path, tmp_path: Path) -> None:
     needed = {
         "raft/skeleton.py": "from . import given",

@@ -66,7 +66,6 @@ def graded(submissions: list[str], out: Path, *how: str) -> dict[str, Any]:
     return {submission["name"]: submission for submission in whole["submissions"]}
 
 
-@pytest.mark.slow
 def test_broken_rules_cost_no_points_by_default(
     submissions: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -86,7 +85,6 @@ def test_broken_rules_cost_no_points_by_default(
     assert [line.split(",")[column].partition(" ")[2] for line in table[1:] if line.startswith("twice")] == ["broken"]
 
 
-@pytest.mark.slow
 def test_paper_fail_costs_points_and_paper_off_skips_checks(submissions: list[str], tmp_path: Path) -> None:
     fail = graded(submissions[:2], tmp_path / "fail", "--paper", "fail")
     assert fail["right"]["score"] == 10.0
@@ -135,7 +133,6 @@ def test_extended_rules_cost_points_only_if_the_policy_says_so(
     assert (grade["score"], any("and again at" in remark for remark in grade["look"])) == (score, is_listed)
 
 
-@pytest.mark.slow
 def test_grading_of_an_earlier_release_goes_on_without_extended_rules(
     applies_again: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

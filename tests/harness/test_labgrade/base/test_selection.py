@@ -118,7 +118,6 @@ def test_failed_trials_are_repeated_alone(lab: Lab, workers: str) -> None:
         assert again.test in record.test
 
 
-@pytest.mark.slow
 def test_cases_have_their_own_random_streams_whatever_else_is_selected(lab: Lab) -> None:
     body = "    with make_config(1) as cfg:\n        cfg.fail(str(cfg.rng.random()))\n"
     cases = f'@pytest.mark.parametrize("k", [1, 2])\ndef test_cases(make_config, k):\n{body}'
@@ -141,7 +140,6 @@ def TestHunt2A(make_config):
 """
 
 
-@pytest.mark.slow
 def test_check_runs_each_saved_scenario(lab: Lab) -> None:
     for seed in (7, 8, 9):
         Path(f"test_scenario_{seed}.py").write_text(SCENARIO.format(seed=seed))
@@ -151,7 +149,6 @@ def test_check_runs_each_saved_scenario(lab: Lab) -> None:
 
 
 @needs_fork
-@pytest.mark.slow
 def test_commands_of_the_grader_accept_the_name_of_any_test(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     Path("test_mine.py").write_text(MARKED + define("test_x", {"n=3": False}))
     options = ["--sim", "--trials=1", "--sandbox=none", "-m", "mine", "--with", "test_mine.py"]
@@ -190,7 +187,6 @@ SKIPS_ITSELF = 'def test_lab(make_config):\n    pytest.skip("not today")\n    ma
 
 
 @needs_fork
-@pytest.mark.slow
 def test_test_that_skips_itself_costs_no_submission_its_points(lab: Lab) -> None:
     Path("test_mine.py").write_text(MARKED + SKIPS_ITSELF)
     options = ["--sim", "--trials=1", "--sandbox=none", "-m", "mine", "--with", "test_mine.py"]
@@ -212,7 +208,6 @@ def test_untidy(make_config, untidy):
 
 
 @needs_fork
-@pytest.mark.slow
 def test_pass_before_an_error_in_a_teardown_gives_no_points(lab: Lab) -> None:
     Path("test_mine.py").write_text(MARKED + BAD_TEARDOWN)
     options = ["--sim", "--trials=1", "--sandbox=none", "-m", "mine", "--with", "test_mine.py"]
@@ -222,14 +217,12 @@ def test_pass_before_an_error_in_a_teardown_gives_no_points(lab: Lab) -> None:
         assert grade["reason"] == "the test test_untidy has an error in its teardown: ValueError: no broom"
 
 
-@pytest.mark.slow
 def test_check_fails_after_an_error_in_a_teardown_as_pytest_does(lab: Lab) -> None:
     result = lab.run_quick("--check=900", "-n1", source=MARKED + BAD_TEARDOWN)
     assert result.ret == pytest.ExitCode.TESTS_FAILED
     assert "the test has an error in its teardown: ValueError: no broom" in result.outlines
 
 
-@pytest.mark.slow
 def test_check_names_the_tests_without_a_verdict_and_is_not_done(lab: Lab) -> None:
     result = lab.run_quick("--check=900", "-n1", source=MARKED + PLAIN + SKIPS_ITSELF)
     assert result.ret == pytest.ExitCode.INTERNAL_ERROR
@@ -257,13 +250,11 @@ def test_option_that_does_not_apply_says_so(lab: Lab, options: str, message: str
     pytest.LineMatcher([*result.outlines, *result.errlines]).fnmatch_lines([message])
 
 
-@pytest.mark.slow
 def test_missing_file_is_not_blamed_on_the_selection(tmp_path):
     with pytest.raises(GradingError, match="^the tests cannot be listed: .*test_gone.py"):
         collect(Grading(tests=[str(tmp_path / "test_gone.py")]))
 
 
-@pytest.mark.slow
 def test_full_disk_is_not_blamed_on_the_selection(tmp_path):
     (tmp_path / "test_mine.py").touch()
     (tmp_path / "conftest.py").write_text("def pytest_collection_finish(): raise OSError(28, 'No space')")

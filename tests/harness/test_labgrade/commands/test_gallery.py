@@ -39,9 +39,7 @@ def broken_solutions() -> Iterator[Any]:
             yield pytest.param(solution, entries.get(path), id=path.stem)
 
 
-@pytest.mark.slow_except(
-    "half_the_votes_are_enough", "replies_in_an_undeclared_field", "executes_repeated_operations", "balances_at_random"
-)
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize(("solution", "bug"), list(broken_solutions()))
 def test_broken_solution_is_caught_and_explained_as_its_docstring_says(
@@ -132,7 +130,6 @@ def test_gallery_command_rejects_unknown_selections(
     assert complaint in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_gallery_hunts_the_mistakes_of_later_labs(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["gallery", "--hunt", "--only", "repeats_changes", "--trials", "1"]) == 0
     assert capsys.readouterr().out.splitlines()[-1].split()[:5] == ["repeats_changes", "4A", "1", "of", "1"]
@@ -160,7 +157,6 @@ def test_incomplete_gallery_docstring_is_rejected(tmp_path: Path, old: str, new:
     assert "broken.py" in str(error.value)
 
 
-@pytest.mark.slow
 def test_gallery_command_rejects_a_docstring_that_names_no_test(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -293,7 +293,6 @@ def collect(grading):
     return dict.fromkeys(TESTS, "2A")
 
 
-@pytest.mark.slow
 def test_every_score_is_true_or_withheld(tmp_path, monkeypatch):
     judge_at_once(monkeypatch)
     monkeypatch.setattr(batch, "collect", collect)

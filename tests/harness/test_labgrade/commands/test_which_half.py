@@ -61,7 +61,6 @@ def test_pytest_names_the_half_that_fails(lab: Lab, raft: str, clerk: str, verdi
     result.stdout.no_fnmatch_line("add --which-half*")
 
 
-@pytest.mark.slow
 def test_failure_of_own_halves_mentions_the_option(lab: Lab) -> None:
     write_solution(lab.pytester.path / "mine", GOOD_RAFT, BAD_CLERK)
     lab.run_quick("--service=mine", "--sim", source=ONE_APPEND).stdout.fnmatch_lines(["add --which-half to learn *"])

@@ -63,7 +63,7 @@ def test_handout_of_lab_2_has_no_later_lab_and_only_two_of_our_tests(tree: Path)
     assert sorted(file.name for file in (tree / "tests/harness").rglob("*.py")) == ["test_labgob.py", "test_labrpc.py"]
 
 
-@pytest.mark.slow_except("package")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("own_test", "graded"),
     [("import kvraft.workload", {}), ("def TestMine3A(make_config): ...", {}), ("", {"TestBasic3A": "3A"})],
@@ -90,12 +90,10 @@ def test_update_adds_lab_3_around_the_files_of_the_student(tree: Path, tmp_path:
     assert (mine / "kvraft/workload.py.new").read_text() == "# half merged"
 
 
-@pytest.mark.slow
 def test_handout_explains_the_current_name_of_a_part_without_lab_3(tree: Path) -> None:
     assert "run: pytest -m 2A" in " ".join(run(tree, "-m", "3A").split())
 
 
-@pytest.mark.slow
 def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None:
     def version() -> str:
         command = [sys.executable, "-c", "from labrun.version import lab_version; print(lab_version())"]
@@ -113,7 +111,6 @@ def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None
     assert version() != lab_version()
 
 
-@pytest.mark.slow
 def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
     output = run(tree, "-m", "2A", "--sim")
     assert f"\nlab version {RELEASE}\nlab: --raft raft/raft.py " in output
@@ -122,7 +119,6 @@ def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
     assert "also in TestReElection2A, TestManyElections2A" in output
 
 
-@pytest.mark.slow
 def test_harness_tests_pass_in_the_handout(tree: Path) -> None:
     assert re.fullmatch(r"\d{3} passed(, \d skipped)? in .*", run(tree, "tests/harness", "-q").splitlines()[-1])
 
@@ -207,7 +203,6 @@ def test_handout_mentions_only_its_own_parts(last: str) -> None:
             assert anchor in [re.sub(r"[^\w -]", "", h).lower().replace(" ", "-") for h in headings], (name, anchor)
 
 
-@pytest.mark.slow
 def test_help_begins_with_the_options_of_students_and_omits_those_without_use(tree: Path) -> None:
     everyday, _, rest = run(tree, "--help").partition("\ngeneral:")
     assert re.findall(r"(?m)^  (--[\w-]+)", everyday) == [
@@ -255,14 +250,12 @@ def test_handout_rejects_an_existing_folder(tmp_path: Path) -> None:
     assert result.stderr.startswith("labgrade: ")
 
 
-@pytest.mark.slow
 def test_handout_says_how_to_leave_out_parts_that_are_not_graded(tmp_path, capsys):
     (tmp_path / "policy.toml").write_text('[tool.labgrade]\nparts = "2A"\n')
     assert main(["handout", str(tmp_path / "lab"), "--policy", str(tmp_path / "policy.toml")]) == 0
     assert "the policy grades nothing after 2A; --part 2A leaves out" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_handout_for_one_part_omits_later_parts(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "test_mine.py").write_text("# mine\n")
     (tmp_path / "policy.toml").write_text('[tool.labgrade]\nmode = "sim"\npoints = {TestReElection2A = 25}\n')
@@ -328,7 +321,6 @@ def test_handout_update_keeps_files_of_the_student(
     assert "--update needs a folder made by handout" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_interrupted_handout_update_can_be_repeated(
     tree: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -354,7 +346,6 @@ def test_interrupted_handout_update_can_be_repeated(
     assert not list(mine.rglob("*.new"))
 
 
-@pytest.mark.slow
 def test_handout_of_lab_3_keeps_its_parts_and_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     tree = tmp_path / "tree"
     assert main(["handout", str(tree), "--part", "3A"]) == 0
@@ -374,14 +365,12 @@ def test_handout_of_lab_3_keeps_its_parts_and_page(tmp_path: Path, capsys: pytes
     assert "removed" not in said
 
 
-@pytest.mark.slow
 def test_update_keeps_a_lab_3_of_the_course(tmp_path: Path) -> None:
     (tmp_path / "test_3a.py").write_text("# the course's own\n")
     Handout(tests=[tmp_path / "test_3a.py"], harness=False).make(tmp_path / "tree")
     assert Handout("2A").update(tmp_path / "tree")[1:] == ["nothing has changed"]
 
 
-@pytest.mark.slow
 def test_handout_update_keeps_the_choice_of_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     tree, own = tmp_path / "tree", tmp_path / "test_mine.py"
     own.write_text("# mine\n")
@@ -398,7 +387,6 @@ def test_handout_update_keeps_the_choice_of_tests(tmp_path: Path, capsys: pytest
     assert (tree / "tests/test_mine.py").read_text() == "# changed by the student\n"
 
 
-@pytest.mark.slow
 def test_handout_that_git_has_given_windows_line_ends_is_updated(
     tree: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -416,7 +404,6 @@ def test_handout_that_git_has_given_windows_line_ends_is_updated(
     assert not list(mine.rglob("*.new"))
 
 
-@pytest.mark.slow
 def test_update_replaces_a_test_with_windows_line_ends_from_an_earlier_release(tmp_path: Path) -> None:
     """Earlier releases wrote a digest of the unchanged bytes into the manifest."""
     own, student = tmp_path / "test_own.py", tmp_path / "student"
@@ -429,7 +416,6 @@ def test_update_replaces_a_test_with_windows_line_ends_from_an_earlier_release(t
     assert Handout(tests=[own], harness=False).update(student)[1:] == ["updated: tests/test_own.py"]
 
 
-@pytest.mark.slow
 def test_updates_keep_the_helper_of_a_course_test_that_the_student_has_changed(tmp_path: Path) -> None:
     source, tree = "import helper\ndef TestMine2A(make_config): pass\n", tmp_path / "lab"
     (tmp_path / "test_mine.py").write_text(source)

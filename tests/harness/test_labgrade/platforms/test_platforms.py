@@ -83,7 +83,6 @@ def rows_of(file: Path) -> list[dict[str, str]]:
     return list(csv.DictReader(file.open(encoding="utf-8-sig", newline="")))
 
 
-@pytest.mark.slow
 def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     judge_at_once(monkeypatch, except_for=HOSTILE)
     folder, out = tmp_path / "in", tmp_path / "out"

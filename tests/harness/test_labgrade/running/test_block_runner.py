@@ -81,14 +81,12 @@ def stored_causes(folder: Path) -> list[str]:
     return [record.cause for run in sorted(folder.glob("runs/*")) for record in run_folder.RunFolder(run).new_records()]
 
 
-@pytest.mark.slow
 def test_only_errors_before_or_outside_the_submission_are_excused(tmp_path: Path) -> None:
     causes = {"copy": "load", "fork": "load", "thread": "load", "judge": "load", "own": "died", "none": ""}
     run_trials(tmp_path, list(causes))
     assert stored_causes(tmp_path) == list(causes.values())
 
 
-@pytest.mark.slow
 def test_failure_with_a_full_temporary_folder_is_not_kept(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     free = {tempfile.gettempdir(): 0}
     monkeypatch.setattr(shutil, "disk_usage", lambda folder: SimpleNamespace(total=1e9, free=free.get(folder, 1e9)))

@@ -60,7 +60,6 @@ def records_of(folder: Path) -> list[dict[str, object]]:
     return sorted(found, key=lambda r: (r["test"], r["trial"]))
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_lost_worker_and_scheduler_do_not_change_grades(tmp_path: Path) -> None:
     """bench_cluster.py does the same with two hundred submissions."""
@@ -80,7 +79,6 @@ def test_lost_worker_and_scheduler_do_not_change_grades(tmp_path: Path) -> None:
         assert records_of(out / name) == records_of(undisturbed / name)
 
 
-@pytest.mark.slow
 def test_custom_tests_and_isolated_trials_run_on_a_cluster(
     tmp_path: Path, machines: Machines, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -97,7 +95,6 @@ def test_custom_tests_and_isolated_trials_run_on_a_cluster(
     assert (test["passed"], test["isolated_passed"], test["score"]) == (1, 2, 10)
 
 
-@pytest.mark.slow
 def test_missing_dask_is_reported_with_the_command_of_the_manual(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -162,7 +159,6 @@ def test_scheduler_that_is_lost_while_it_sends_a_result_is_reported(engine, bloc
         engine.run(block)
 
 
-@pytest.mark.slow
 def test_closed_client_is_reported_as_a_lost_scheduler(engine, block):
     engine.close()
     assert not logging.getLogger("distributed.client").isEnabledFor(logging.ERROR)
@@ -170,7 +166,6 @@ def test_closed_client_is_reported_as_a_lost_scheduler(engine, block):
         engine.run(block)
 
 
-@pytest.mark.slow
 def test_progress_says_that_the_cluster_has_no_worker(tmp_path, monkeypatch, capsys):
     import distributed
 
@@ -190,7 +185,6 @@ def test_progress_says_that_the_cluster_has_no_worker(tmp_path, monkeypatch, cap
     assert "now ann" not in printed
 
 
-@pytest.mark.slow
 def test_worker_without_the_lab_is_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "ann.py").write_text(GOOD)
     (tmp_path / "hidden").mkdir()

@@ -203,9 +203,9 @@ exec $BWRAP --cap-drop ALL "$@"
 KINDS = [  # a grading uses the forked ones; a hunt, the others
     "bwrap",
     "bwrap, forked",
-    pytest.param("bwrap, forked, Landlock", marks=pytest.mark.slow),
-    pytest.param("user", marks=pytest.mark.slow),
-    pytest.param("user, forked", marks=pytest.mark.slow),
+    "bwrap, forked, Landlock",
+    "user",
+    "user, forked",
 ]
 
 
@@ -661,7 +661,7 @@ def test_kill_ends_all_child_processes(box: SandboxedLab) -> None:
         assert ended(ours)
 
 
-@pytest.mark.slow_except("bwrap")
+@pytest.mark.slow
 def test_sandbox_ends_when_its_parent_is_killed(box: SandboxedLab) -> None:
     with a_pipe() as (ours, theirs):
         end = theirs.fileno()

@@ -145,7 +145,7 @@ def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callabl
     installed_modules.cache_clear()
 
 
-@pytest.mark.slow_except("from tables.big import x")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "line", ["import os, tables as t", "from tables.big import x", "try: import tables\nfinally: 0"]
 )

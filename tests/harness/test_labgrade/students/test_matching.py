@@ -18,7 +18,7 @@ POINTS = ", ".join(f"{test} = {points}" for test, points in TESTS.items())
 POLICY = f'[tool.labgrade]\nmode = "sim"\ntrials = 1\nlate_penalty = {PENALTY}\npoints = {{{POINTS}}}\n'
 
 
-@pytest.mark.slow_except("9", "12", "2")
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(80))
 def test_each_student_gets_the_right_score_or_a_question(
     course: SmallCourse, monkeypatch: pytest.MonkeyPatch, seed: int

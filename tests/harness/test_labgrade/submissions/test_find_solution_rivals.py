@@ -54,8 +54,8 @@ def test_archive_is_a_candidate_beside_a_piece_that_was_uploaded_file_by_file(tm
     assert submission.work["shardctrler"].candidates == ("server.py", "all/shardctrler/server.py")
 
 
-@needs_fork
 @pytest.mark.slow
+@needs_fork
 def test_submission_that_is_a_package_runs_with_its_later_piece(tmp_path):
     files = {"__init__.py": "from .node import Make\n", "node.py": RAFT} | below("shardctrler", CONTROLLER)
     options = ["-m", "4A", "--sim", "--trials=1", "--seed=1", "--sandbox=none", f"--out={tmp_path / 'out'}"]

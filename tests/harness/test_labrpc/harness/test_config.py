@@ -182,7 +182,7 @@ def short_patience(monkeypatch):
 
 
 def ways(*commands):
-    """Return the options of each command as a parameter. The slowest ones run only before a release."""
+    """Return the options of each command as a parameter. Isolated servers on real threads are slow."""
     marks = {"--isolate": [needs_fork, pytest.mark.slow], "--sim --isolate": [needs_fork]}
     marks["--race --isolate"] = marks["--isolate"]
     return [pytest.param(command.split(), id=command or "real", marks=marks.get(command, [])) for command in commands]
@@ -194,7 +194,7 @@ def run(lab, tests, *options):
     return lab.run_as_given("--seed=1", "-Werror", *options)
 
 
-@pytest.mark.slow_except("real")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ways("", "--sim", "--race", "--isolate", "--sim --isolate", "--race --isolate"))
 def test_each_way_of_running_has_the_same_servers_clients_and_groups(lab, how):
     run(lab, PASSING, *how).assert_outcomes(passed=5)
@@ -205,7 +205,7 @@ def test_only_the_own_thread_of_a_test_has_a_limit_for_calls(lab, how):
     run(lab, WAITS_LONG, *how).assert_outcomes(passed=1)
 
 
-@pytest.mark.slow_except("real")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ways("", "--sim", "--sim --isolate", "--isolate"))
 def test_call_that_never_returns_fails_with_its_threads_or_its_cause(lab, how):
     result = run(lab, FAILING if how else SHORT_PATIENCE + FAILING, *how)
@@ -219,7 +219,6 @@ def test_call_that_never_returns_fails_with_its_threads_or_its_cause(lab, how):
     )
 
 
-@pytest.mark.slow
 @needs_fork
 def test_isolated_server_gets_only_plain_values(lab):
     test = "def test_object(make_config):\n    with make_config(1) as cfg:\n        cfg.servers[0].learn(ends=object())"

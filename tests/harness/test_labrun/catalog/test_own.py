@@ -31,7 +31,7 @@ def run(lab, *args):
     return result
 
 
-@pytest.mark.slow_except("pytest")
+@pytest.mark.slow
 @pytest.mark.parametrize("command", COMMANDS)
 def test_example_passes_with_each_command_of_the_page(lab, folder, command):
     result = run(lab, *shlex.split(command)[1:])
@@ -71,7 +71,7 @@ def test_race_is_found(lab, folder):
     )
 
 
-@pytest.mark.slow_except("--sim")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "--sim --isolate"])
 def test_deadlock_is_explained_with_its_line(lab, folder, how):
     lab.solution(
@@ -85,7 +85,6 @@ def test_deadlock_is_explained_with_its_line(lab, folder, how):
     result.stdout.fnmatch_lines(["*mine.py:27*"])
 
 
-@pytest.mark.slow
 def test_exception_in_an_isolated_server_is_recorded_with_its_line(lab, folder):
     lab.solution(
         changed(FILES["backup.py"], {"if args.Version > self.version": "if args.Version > self.vresion"}), "mine.py"
@@ -95,7 +94,6 @@ def test_exception_in_an_isolated_server_is_recorded_with_its_line(lab, folder):
     assert re.match(r"mine\.py:40 \| if args.Version > self.vresion", code)
 
 
-@pytest.mark.slow
 def test_columns_show_the_delay_of_a_reply(lab, folder):
     result = run(lab, "-k", "lost", "--sim", "--seed=1", "--columns", "--watch=value")
     assert re.search(r"\d+ ms late", " ".join(re.findall(r"\w+", result.stdout.str())))

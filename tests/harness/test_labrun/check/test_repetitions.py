@@ -275,7 +275,6 @@ def test_quick_test_gets_further_seeds_because_an_edit_changes_the_schedule(tmp_
     assert {("tests", "TestX2A", seed) for seed in range(1000, 1020)} <= set(machine.trials())
 
 
-@pytest.mark.slow
 def test_failure_is_repeated_without_the_plugin_that_is_gone(lab):
     source = "import warnings\ndef test_warns(make_config):\n    warnings.warn('a mistake')\n"
     plugin = lab.solution("", "gone.py")
@@ -288,7 +287,7 @@ def test_failure_is_repeated_without_the_plugin_that_is_gone(lab):
     assert result.ret == 1
 
 
-@pytest.mark.slow_except("TestY2A --sim-3")
+@pytest.mark.slow
 @pytest.mark.parametrize("stories", [3, 10])
 @pytest.mark.parametrize("first", [place for place in PLACES if place[0] in ("TestY2A", "TestHunt2B")], ids=" ".join)
 def test_done_appears_only_after_the_last_fix(first, stories):

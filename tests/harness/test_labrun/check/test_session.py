@@ -43,7 +43,6 @@ def TestRare2A(make_config, request):
 """
 
 
-@pytest.mark.slow
 def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
     result = lab.run("--raft=raft.skeleton", "--seed=1", "--check", "-n2")
     assert result.ret == pytest.ExitCode.TESTS_FAILED
@@ -61,14 +60,12 @@ def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_failed_first_does_not_change_the_first_test_of_a_part(lab: Lab) -> None:
     lab.run("--raft=raft.skeleton", "-kTestManyElections2A", "--sim").assert_outcomes(failed=1)
     result = lab.run("--raft=raft.skeleton", "--ff", "--check", "-n2")
     result.stdout.fnmatch_lines(["*= 1. 2A, failure in TestInitialElection2A in virtual time =*"])
 
 
-@pytest.mark.slow
 def test_real_worker_repeats_an_earlier_failure_in_its_way(lab: Lab) -> None:
     source = f"""{MARKED}
 @pytest.fixture
@@ -93,13 +90,11 @@ def TestRare2A(make_config, unlucky):
     assert "only in this way" in ElementTree.parse("out.xml").findtext(".//failure")
 
 
-@pytest.mark.slow
 def test_failure_of_the_last_run_is_repeated(lab: Lab) -> None:
     lab.run_quick("--sim", "--seed=2", "--trials=2", source=FAILS_RARELY).assert_outcomes(passed=1, failed=1)
     lab.run_quick(*CHECK, source=FAILS_RARELY).stdout.fnmatch_lines(["pytest -m 2A -k TestRare2A * --seed 3"])
 
 
-@pytest.mark.slow
 def test_rare_failure_is_found_and_repeated_first_after_a_change(lab: Lab) -> None:
     result = lab.run_quick("--seed=1", *CHECK, source=FAILS_RARELY)
     result.stdout.fnmatch_lines(["only with one seed*", "pytest -m 2A -k TestRare2A * --seed 3", "Not done*"])
@@ -136,7 +131,6 @@ def ended(job: Job, workers: Workers, *arguments: str) -> RunningJob:
     return running
 
 
-@pytest.mark.slow
 def test_job_of_a_hunt_counts_its_scenarios_and_situations(workers: Workers) -> None:
     job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 900.0, is_first_hunt=True)
     with closing(ended(job, workers)) as running:
@@ -146,7 +140,6 @@ def test_job_of_a_hunt_counts_its_scenarios_and_situations(workers: Workers) -> 
         assert 0 < len(outcome.coverage) <= outcome.scenarios < 200
 
 
-@pytest.mark.slow
 def test_job_that_cannot_start_says_why(workers: Workers) -> None:
     job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 1.0)
     with closing(ended(job, workers, "--raft=missing.py")) as running:
@@ -154,7 +147,6 @@ def test_job_that_cannot_start_says_why(workers: Workers) -> None:
         assert "missing.py" in running.early_end().description
 
 
-@pytest.mark.slow
 def test_second_job_has_the_same_process_and_still_shows_the_values_of_an_assert(workers: Workers) -> None:
     body = "    make_config(1).end()\n    assert os.getpid() == 0\n"
     Path("test_pid.py").write_text(f"{MARKED}def TestPid2A(make_config):\n{body}")
@@ -167,7 +159,6 @@ def test_second_job_has_the_same_process_and_still_shows_the_values_of_an_assert
     assert re.search(r"assert \d+ == 0", messages[0])
 
 
-@pytest.mark.slow
 def test_second_job_finds_a_case_whose_id_is_escaped(workers: Workers) -> None:
     cases = r'@pytest.mark.parametrize("n", [1], ids=["\xe9"])'
     Path("test_id.py").write_text(f"{MARKED}{cases}\ndef TestId2A(make_config, n):\n    make_config(1).end()\n")
@@ -177,7 +168,6 @@ def test_second_job_finds_a_case_whose_id_is_escaped(workers: Workers) -> None:
             assert [outcome.record.passed for outcome in running.new_outcomes()] == [True]
 
 
-@pytest.mark.slow
 def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: Lab, workers: Workers) -> None:
     lab.solution(
         changed(REFERENCE, *(MISTAKES[name].edits["reference"] for name in ("old vote", "old entry"))), "my.py"
@@ -200,7 +190,6 @@ def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: La
     assert found[-1].record.repeat in result.outlines
 
 
-@pytest.mark.slow
 def test_listed_rule_ends_no_further_scenario(lab: Lab, workers: Workers) -> None:
     methods = """
     def persist(self, *args, **kwargs):
@@ -220,7 +209,6 @@ def test_listed_rule_ends_no_further_scenario(lab: Lab, workers: Workers) -> Non
     assert hunt.failures == hunt.scenarios
 
 
-@pytest.mark.slow
 def test_job_that_ends_in_a_hidden_run_leaves_its_failure(workers: Workers) -> None:
     source = """
 @pytest.fixture
@@ -294,7 +282,6 @@ def test_signal_shows_and_saves_the_results_and_leaves_nothing(check: subprocess
         os.kill(pid, 0)
 
 
-@pytest.mark.slow
 @needs_signals
 def test_killed_job_is_started_again_and_then_reported(check: subprocess.Popen) -> None:
     for _ in range(2):
@@ -316,7 +303,6 @@ def test_edit_stops_the_check(check: subprocess.Popen, file: str) -> None:
     assert "FAILED" not in output
 
 
-@pytest.mark.slow
 def test_failure_that_needs_real_threads_is_found(lab: Lab) -> None:
     source = f"""{MARKED}
 def TestReal2A(make_config, request):
@@ -328,7 +314,6 @@ def TestReal2A(make_config, request):
     result.stdout.fnmatch_lines(["*failure in TestReal2A on real threads*", "ValueError: only here*"])
 
 
-@pytest.mark.slow
 def test_handout_checks_the_graded_parts_and_estimates_the_points(tmp_path: Path) -> None:
     (tmp_path / "policy.toml").write_text('[tool.labgrade]\nmode = "sim"\npoints = {TestInitialElection2A = 25}\n')
     tree = tmp_path / "lab"

@@ -83,7 +83,7 @@ def test_note_for_a_service_test(pytester: pytest.Pytester, command: str, test: 
     assert (note and note.partition("run: ")[2]) == advice
 
 
-@pytest.mark.slow_except("-m 3C")
+@pytest.mark.slow
 @pytest.mark.parametrize("selection", ["-m 3C", "-k TestReElection3A", "-m 3A -k TestBasic3A --sim"])
 def test_note_is_printed_once(lab: Lab, selection: str) -> None:
     output = lab.run("-q", RAFT, *selection.split()).outlines

@@ -36,7 +36,7 @@ def configure(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Con
 # --- what is printed ---
 
 
-@pytest.mark.slow_except("plain")
+@pytest.mark.slow
 @pytest.mark.parametrize("args", [[], ["-n", "1"], ["-q"], ["-s"]], ids=["plain", "xdist", "quiet", "uncaptured"])
 def test_single_trial_prints_the_labs_lines(lab: Lab, args: list[str]) -> None:
     result = lab.run_quick(*args)
@@ -51,7 +51,6 @@ def test_verbose_run_prints_pytests_lines(lab: Lab) -> None:
     lab.run_quick("-v").stdout.fnmatch_lines(["*test_quick.py::TestQuick2A*", "*PASSED*"])
 
 
-@pytest.mark.slow
 def test_trials_option_prints_a_table_and_groups_failures(lab: Lab) -> None:
     check_table_of_trials(lab)
 
@@ -65,7 +64,6 @@ def test_quiet_run_prints_the_repeat_command(lab: Lab) -> None:
 # --- --seed ---
 
 
-@pytest.mark.slow
 def test_seed_repeats_random_numbers_of_harness_and_solution(lab: Lab) -> None:
     def drawn(*args: str) -> str:
         found = re.search(r"drew \S+ and \S+", lab.run_quick(*args, source=FAILS_WITH_SEED).stdout.str())
@@ -75,7 +73,6 @@ def test_seed_repeats_random_numbers_of_harness_and_solution(lab: Lab) -> None:
     assert drawn("--seed", "8") != drawn("--seed", "7") == drawn("--seed", "7")
 
 
-@pytest.mark.slow
 def test_seed_last_repeats_the_previous_run(lab: Lab) -> None:
     refused = lab.run_quick("--seed", "last")
     assert refused.ret == pytest.ExitCode.USAGE_ERROR
@@ -85,7 +82,6 @@ def test_seed_last_repeats_the_previous_run(lab: Lab) -> None:
     assert seed_of(lab.run_quick()) != seed_of(first)
 
 
-@pytest.mark.slow
 def test_seed_failed_repeats_the_failed_trials(lab: Lab) -> None:
     run = lab.run_quick("--trials", "7", "--seed", "5", source=FAILS_AT_TIMES)
     run.assert_outcomes(passed=12, failed=2)  # 6 and 9 divide by three
@@ -210,7 +206,6 @@ def test_same_exception_in_two_tests_is_shown_once(lab: Lab, isolate: list[str])
     assert output.count("FAILED test_quick.py::") == 2
 
 
-@pytest.mark.slow
 def test_frames_of_the_standard_library_are_hidden(lab: Lab) -> None:
     lab.solution(changed(INHERITED, methods=RAISES.replace("[][self.me]", "__import__('random').choice([])")))
     output = lab.run_quick("--sim", "--raft=raft.py", source=TERM_TEST).stdout.str()
@@ -253,7 +248,6 @@ def pytest_runtest_logreport(report):
     assert "the seed is 7\n" in output
 
 
-@pytest.mark.slow
 @pytest.mark.platform
 def test_seed_last_repeats_a_killed_run(lab: Lab) -> None:
     lab.solution("5", ".pytest_cache/v/lab/seed")
@@ -269,14 +263,12 @@ def test_hunt_option_can_be_followed_by_a_path(lab: Lab, words: list[str]) -> No
     result.stdout.re_match_lines([r".*items\.py::TestHunt2A"])
 
 
-@pytest.mark.slow
 def test_invalid_ini_value_is_rejected(lab: Lab) -> None:
     result = lab.run_quick(ini="trials = none")
     assert result.ret == pytest.ExitCode.INTERRUPTED  # the ini file is read when a lab test is collected
     result.stdout.fnmatch_lines(["*trials takes a whole number of at least 1, not 'none'*"])
 
 
-@pytest.mark.slow
 def test_command_line_overrides_ini_settings(lab: Lab) -> None:
     result = lab.run_quick(ini="trials = 2")
     result.assert_outcomes(passed=4)
@@ -492,7 +484,7 @@ CLASS = "@dataclass\n            class Hello:\n                Term: int = "
 REFUSED = "*PytestWarning: graders will refuse this solution: *define message classes at the top of a module*"
 
 
-@pytest.mark.slow_except("accepted")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("how", "statement", "refused"),
     [
@@ -511,7 +503,6 @@ def test_message_class_refused_in_grading_gives_a_warning(lab: Lab, how: str, st
         result.stdout.fnmatch_lines([REFUSED])
 
 
-@pytest.mark.slow
 @needs_fork
 def test_program_started_at_import_gets_the_verdict_of_a_grading(lab: Lab) -> None:
     lab.solution(
@@ -628,7 +619,7 @@ def test_q_at_a_breakpoint_in_an_rpc_handler_quits_the_run(lab: Lab, how: str) -
         assert result.stdout.count("(Pdb)") == 1, "other handlers have asked, too"
 
 
-@pytest.mark.slow_except("real")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "--trials=1", ISOLATE], ids=["virtual", "real", "isolated"])
 def test_nothing_is_written_next_to_the_solution(lab: Lab, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
     monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
@@ -639,7 +630,6 @@ def test_nothing_is_written_next_to_the_solution(lab: Lab, monkeypatch: pytest.M
     assert sorted(path.name for path in (lab.pytester.path / "mine").iterdir()) == ["helper.py", "raft.py"]
 
 
-@pytest.mark.slow
 def test_lab_3_runs_only_if_selected(lab: Lab) -> None:
     assert "TestBasic3A" not in collected()
     assert "TestBasic3A" in collected("-m", "3A")
@@ -648,7 +638,6 @@ def test_lab_3_runs_only_if_selected(lab: Lab) -> None:
     assert "TestBasic3A" in collected(f"--service={REPOSITORY}/kvraft")
 
 
-@pytest.mark.slow
 def test_lab_4_runs_only_if_selected(lab: Lab) -> None:
     assert not {"TestMulti", "TestJoinLeave"} & collected()
     assert collected("-m", "4A") == {"TestBasic", "TestMulti", "TestMinimalAgain"}
@@ -673,14 +662,13 @@ def test_long_2A(make_config):
 """
 
 
-@pytest.mark.slow
 def test_time_limit_of_the_project_does_not_end_a_test_in_virtual_time(lab: Lab) -> None:
     """A busy machine would fail such tests. A limit in the command counts."""
     lab.run_quick("--sim", source=LONG_TEST, ini="timeout = 0.1\n").assert_outcomes(passed=1)
     lab.run_quick("--sim", "--timeout=0.1", source=LONG_TEST).assert_outcomes(failed=1)
 
 
-@pytest.mark.slow_except("--sim")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--trials=1", "--sim", "--sim-check", ISOLATE])
 def test_lab_test_can_be_a_method(lab: Lab, how: str) -> None:
     result = lab.run_quick(how, source=METHOD)

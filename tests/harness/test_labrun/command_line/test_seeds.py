@@ -35,7 +35,7 @@ def test_last_failed_repeats_the_seeds_of_several_runs(lab, option):
     assert seeds_of(lab, "--lf", "--seed=50") == [50, 50, 51, 51]
 
 
-@pytest.mark.slow_except("--ff")
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--ff", "--sw", "--sw-skip"])
 def test_other_options_keep_the_seed_of_a_failure_until_it_has_passed(lab, option):
     assert seeds_of(lab, "-ktest_one", option, "--seed=7") == [7]
@@ -56,20 +56,17 @@ def test_failures_with_and_without_trials_are_repeated_together(lab, options):
     assert {7, 8, FAR} <= set(seeds_of(lab, *options.split()))
 
 
-@pytest.mark.slow
 def test_failed_first_adds_no_trial_to_a_command_with_a_seed(lab):
     seeds_of(lab, "-ktest_one", "--trials=2")
     assert seeds_of(lab, "-ktest_one", "--ff", "--seed=7") == [7]
 
 
-@pytest.mark.slow
 def test_seed_last_repeats_a_run_in_which_last_failed_had_nothing_to_repeat(lab):
     seeds_of(lab, "-ktest_one", "--seed=7")
     new_seeds = seeds_of(lab, "-ktest_two", "--lf")
     assert new_seeds == seeds_of(lab, "-ktest_two", "--seed=last") != [7]
 
 
-@pytest.mark.slow
 def test_seed_of_last_failed_survives_an_interrupted_run(lab):
     seeds_of(lab, "-ktest_one", "--seed=7")
     interrupted = f"{TESTS}\ndef setup_function():\n    raise KeyboardInterrupt\n"

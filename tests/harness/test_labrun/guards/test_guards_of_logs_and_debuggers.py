@@ -52,7 +52,7 @@ def libraries(tmp_path, monkeypatch):
     return tmp_path
 
 
-@pytest.mark.slow_except("--trials=2")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--trials=2", "--sim-check", ISOLATE])
 def test_repetition_of_a_failure_writes_no_log(lab, how):
     top = "import logging\nlogging.basicConfig(filename='raft.log', level='INFO')"
@@ -72,7 +72,7 @@ def test_hidden_run_logs_nothing_to_pytest(tmp_path, caplog):
     assert caplog.messages == ["afterwards"]
 
 
-@pytest.mark.slow_except("real")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "--trials=3"], ids=["virtual", "real"])
 def test_library_with_state_writes_each_line_once(lab, libraries, how):
     top = f"sys.path.append({str(libraries)!r})\nimport tinylog\ntinylog.add('raft.log')"

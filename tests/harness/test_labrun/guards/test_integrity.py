@@ -50,7 +50,7 @@ CHANGES = {
 }
 
 
-@pytest.mark.slow_except("a method-real", "a method's code-real", "a constant of the lab's-real")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [("--sim",), ()], ids=["virtual", "real"])
 @pytest.mark.parametrize("change", CHANGES)
 def test_solution_that_changes_the_harness_fails(lab: Lab, change: str, how: tuple[str, ...]) -> None:
@@ -61,7 +61,7 @@ def test_solution_that_changes_the_harness_fails(lab: Lab, change: str, how: tup
     result.stdout.fnmatch_lines([f"*LabFailure: the solution changed {name}*"])
 
 
-@pytest.mark.slow_except("a method's code-virtual")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [("--sim",), ()], ids=["virtual", "real"])
 @pytest.mark.parametrize("change", ["a method", "a method's code"])
 def test_changed_harness_is_restored_for_next_trial(lab: Lab, change: str, how: tuple[str, ...]) -> None:

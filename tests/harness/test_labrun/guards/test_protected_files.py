@@ -187,7 +187,7 @@ COUNTS_LINES = """
 """
 
 
-@pytest.mark.slow_except("--sim")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", ISOLATE])
 def test_servers_of_a_repetition_share_their_files_and_keep_the_log(lab, how):
     lab.solution(changed(INHERITED, methods=COUNTS_LINES, top=REMOVES_LOG))

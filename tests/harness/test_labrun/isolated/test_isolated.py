@@ -885,7 +885,7 @@ def test_server_process_that_ignores_signals_is_killed(servers: Servers, tmp_pat
             os.kill(int((tmp_path / f"pid{i}").read_text()), 0)
 
 
-@pytest.mark.slow_except("SIGSTOP")
+@pytest.mark.slow
 @pytest.mark.parametrize("blow", ["SIGKILL", "SIGSTOP"])
 def test_killed_or_stopped_fork_server_is_replaced(
     servers: Servers, monkeypatch: pytest.MonkeyPatch, blow: str
@@ -1079,7 +1079,6 @@ def test_state_that_servers_share_is_found(tmp_path: Path, what: str) -> None:
     assert re.match(rf"raft.py:\d+: {what}", line)
 
 
-@pytest.mark.slow
 def test_isolated_failure_shows_shared_state_and_repeat_command(lab: Lab) -> None:
     what = next(iter(SHARING))
     write_sharing_raft(lab.pytester.path, what)

@@ -116,7 +116,6 @@ def Make(*args):
 # --- the same results as in one process ------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_same_seed_prints_the_same_lines_in_every_run(lab: Lab) -> None:
     def lines() -> list[str]:
         result = lab.run("-k", "TestReElection2A", "--sim", "--isolate", "--seed", "7", "--raft", SHIPPED)
@@ -297,7 +296,7 @@ def garbage(data):
 """
 
 
-@pytest.mark.slow_except("uses a socket", "sends too much", "floods")
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:server . thread .* still runs")
 @pytest.mark.parametrize("what", FAILURES)
 def test_misbehaving_server_fails_its_trial_and_is_named(run: Run, what: str, monkeypatch: pytest.MonkeyPatch) -> None:

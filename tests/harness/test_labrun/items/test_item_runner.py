@@ -48,7 +48,6 @@ def test_first_failure_on_real_threads_gets_the_facts_of_virtual_time(lab):
     assert [(record["mode"], record["fact_seed"]) for record in records_of(lab)] == [("real", 4), ("real", None)]
 
 
-@pytest.mark.slow
 def test_worker_of_xdist_explains_the_first_failure(lab):
     assert OTHER_RUN in run(lab, RAISES, "-n2").partition("first failure, TestFirst2A")[2]
 
@@ -63,7 +62,6 @@ def test_ending_that_only_virtual_time_reaches_leaves_the_failure_alone(lab, end
     lab.run_quick(source=TESTS.replace("cfg.checkOneLeader()", body)).assert_outcomes(failed=2)
 
 
-@pytest.mark.slow
 @needs_fork
 def test_isolated_solution_stays_out_of_the_judges_process(lab):
     assert "another run" not in run(lab, RAISES, "--isolate")
@@ -154,7 +152,6 @@ def test_debugger_opens_in_the_solution_or_in_the_test(lab, methods, expression)
     assert "(Pdb) 77" in lab.pytester.run(*command, stdin=f"p {expression}\nq\n".encode()).stdout.str()
 
 
-@pytest.mark.slow
 def test_ctrl_c_during_a_deadlock_names_it(lab):
     twice = (
         "    def ticker(self):\n        with self.mu:\n            self.GetState()\n    def Kill(self):\n        pass\n"

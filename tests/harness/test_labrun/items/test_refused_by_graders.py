@@ -134,7 +134,6 @@ assert print.keywords and logging.getLogRecordFactory().func
 """
 
 
-@pytest.mark.slow
 def test_solution_may_set_up_builtins_and_logging_once(lab: Lab) -> None:
     write(lab, top=SET_UP)
     lab.run_quick("--raft=raft.py").assert_outcomes(passed=2)

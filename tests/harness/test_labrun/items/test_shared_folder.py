@@ -33,7 +33,7 @@ def TestInterrupted2A(make_config):
 OTHER_WAYS = ["--race", "--sim-check", "--isolate", "--isolate --sim", "--sim -n1"]
 
 
-@pytest.mark.slow_except("")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["", "--sim", *OTHER_WAYS])
 def test_ctrl_c_leaves_picture_and_columns(lab: Lab, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
     monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)

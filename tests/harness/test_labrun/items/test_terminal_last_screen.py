@@ -46,7 +46,7 @@ def visible(lines: list[str]) -> str:
     return "\n".join(lines[first:])
 
 
-@pytest.mark.slow_except("-x -q")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
@@ -67,7 +67,6 @@ def test_last_screen_has_the_first_failure(lab: Lab, options: list[str], monkeyp
     assert "second" not in end
 
 
-@pytest.mark.slow
 def test_last_screen_has_the_failure_of_a_hunt(lab: Lab) -> None:
     raft = lab.solution(changed(INHERITED, methods="    def GetState(self):\n        return 1, True"))
     screen = visible(lab.run("-m", "2A", "--hunt", "20x", "--seed", "1", "--raft", raft.name).outlines)
@@ -75,13 +74,11 @@ def test_last_screen_has_the_failure_of_a_hunt(lab: Lab) -> None:
     assert "shrunk from" not in screen.partition("first failure")[2]
 
 
-@pytest.mark.slow
 def test_no_last_screen_after_a_pass_or_without_tracebacks(lab: Lab) -> None:
     assert "first failure" not in lab.run_quick("--sim").stdout.str()
     assert "first failure" not in lab.run_quick("--sim", "--tb=no", source=FAILING_TESTS).stdout.str()
 
 
-@pytest.mark.slow
 @needs_fork
 def test_only_a_terminal_gets_wrapped_sentences(lab: Lab) -> None:
     options = ["--sim", "--seed", "5", "-k", "First", "--color=no", "--junitxml=junit.xml"]
@@ -127,7 +124,6 @@ def test_last_screen_has_the_branch_that_kept_something_from_happening(lab, keyw
     assert re.search(rf"\d \| +{excerpt}", screen, re.DOTALL), screen
 
 
-@pytest.mark.slow
 def test_failure_on_real_threads_is_told_by_the_run_that_its_command_repeats(lab):
     edits = {"self.votes > len": "self.votes > 2 * len"}
     real = last_screen(lab, edits, "-m2A", "-kInitial", "--report=out")
@@ -142,7 +138,6 @@ def test_failure_on_real_threads_is_told_by_the_run_that_its_command_repeats(lab
     assert "^ false" not in log.read_text()
 
 
-@pytest.mark.slow
 def test_code_and_values_have_colours_in_a_terminal(lab):
     raft = lab.solution(changed(without([]), BRANCHES["if"][0]))
     output = lab.run("--raft", raft.name, "--sim", "--seed=1", "-m2B", "-kBasicAgree", "--color=yes").stdout.str()
@@ -150,7 +145,6 @@ def test_code_and_values_have_colours_in_a_terminal(lab):
     assert re.search(r"\| \x1b\[31m\x1b\[1m +\^ false", output)
 
 
-@pytest.mark.slow
 def test_output_of_a_passed_test_ends_with_the_code_of_its_warning(lab):
     raft = lab.solution(Path(plain_raft.__file__).read_text().replace("HEARTBEAT = 0.1", "HEARTBEAT = 100"))
     lines = lab.run_as_given("-kTestInitialElection2A", f"--raft={raft.name}", "--sim", "--seed=1").outlines

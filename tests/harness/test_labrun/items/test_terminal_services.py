@@ -40,7 +40,7 @@ TRAPS = {
 }
 
 
-@pytest.mark.slow_except("deals-all-shards-again")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", TRAPS)
 def test_screen_leads_to_a_planted_trap(lab, last_screen, name):
     planted = PLANTED[name]

@@ -9,7 +9,7 @@ from screens import STORED, Failure
 FILES = {file.stem: file for file in sorted(STORED.glob("*.txt"))}
 
 
-@pytest.mark.slow_except("raft-GetState")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", FILES)
 def test_last_screen_is_the_stored_one(name):
     stored = Failure.read(FILES[name])

@@ -92,7 +92,7 @@ def test_one_folder_has_all_pieces_and_they_import_each_other(lab: Lab, how: str
     result.stdout.fnmatch_lines(["lab: --raft mine *"])
 
 
-@pytest.mark.slow_except("--trials=1")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "--trials=1"])
 def test_import_from_lab_3_is_refused(lab: Lab, how: str) -> None:
     folder(lab.pytester.path, piece("shardkv", "mine", client="\nfrom kvraft.common import OK\n"))
@@ -100,7 +100,6 @@ def test_import_from_lab_3_is_refused(lab: Lab, how: str) -> None:
     result.stdout.fnmatch_lines(["*client.py imports kvraft.common, but a sharded service runs without kvraft: copy *"])
 
 
-@pytest.mark.slow
 def test_pytest_compares_only_the_own_pieces(lab: Lab) -> None:
     folder(lab.pytester.path / "mine", {**piece("shardctrler", "a"), **piece("shardkv", "b", client=BAD_CLERK)})
     result = lab.run_quick("--shardkv=mine", "--sim", "--seed=3", "--which-half", source=ONE_JOIN)

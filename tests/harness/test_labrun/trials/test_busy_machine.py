@@ -191,7 +191,6 @@ def TestFails2A(make_config, real_runs):
 """
 
 
-@pytest.mark.slow
 def test_single_trial_names_the_machine_and_the_remedy(lab: Lab) -> None:
     lab.solution(PINGS, "mine.py")
     result = lab.run_quick("--raft=mine.py", source=FAILS_WHILE_STANDING_STILL)
@@ -231,7 +230,6 @@ def test_failure_stands_if_virtual_time_shows_it_too(lab: Lab, option: str) -> N
     assert (record.cause, record.message, record.excused) == ("lab", "no leader", ())
 
 
-@pytest.mark.slow
 def test_virtual_time_confirms_a_failed_subtest(lab: Lab) -> None:
     lab.solution(PINGS, "mine.py")
     source = FAILS_WHILE_STANDING_STILL.replace("if real_runs[-1]", "with subtests.test()")

@@ -38,7 +38,6 @@ def wrong_step_in(raft: Path) -> str:
     return f"wrong step at {raft.name}:{number}: *"
 
 
-@pytest.mark.slow
 def test_wrong_step_of_several_trials_is_listed_once_and_fails_none(lab: Lab) -> None:
     raft = lab.solution(changed(INHERITED, methods=FORGETS_VOTE), "mine.py")
     result = lab.run(*ELECTION, "--raft=mine.py", "--inspect", "--trials=2", "--report=out")
@@ -49,14 +48,13 @@ def test_wrong_step_of_several_trials_is_listed_once_and_fails_none(lab: Lab) ->
         assert ([finding["certainty"] for finding in trial["findings"]], trial["warnings"]) == (["proved"], [])
 
 
-@pytest.mark.slow
 def test_correct_raft_has_no_finding(lab: Lab) -> None:
     result = lab.run(*ELECTION, "--inspect")
     assert "no wrong step and no warning" in result.outlines
     assert "not checked" not in result.stdout.str()
 
 
-@pytest.mark.slow_except("time.sleep(0.01)-False")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wait", "is_named"),
     [("time.sleep(0.001)", True), ("threading.Event().wait(0.001)", True), ("time.sleep(0.01)", False)],
@@ -73,7 +71,7 @@ def test_loop_that_polls_too_often_is_named_with_the_gain_of_a_longer_sleep(
     assert bool(re.search(said, " ".join(result.stdout.str().split()))) == is_named
 
 
-@pytest.mark.slow_except("--sim-1")
+@pytest.mark.slow
 @pytest.mark.parametrize(("option", "runs"), [("--sim", 1), ("--inspect", 2)])
 def test_trial_that_passes_is_repeated_only_for_an_inspection(lab: Lab, option: str, runs: int) -> None:
     lab.solution(changed(INHERITED, methods="    import os\n    os.write(1, b'<loaded>')"), "mine.py")
@@ -94,7 +92,6 @@ def test_isolated_servers_are_refused(lab: Lab) -> None:
     lab.run("--inspect", "--isolate").stderr.fnmatch_lines(["ERROR: --inspect *: remove --isolate"])
 
 
-@pytest.mark.slow
 def test_check_lists_a_wrong_step_beside_a_failure_with_a_command_that_shows_it(lab: Lab) -> None:
     raft = lab.solution(changed(INHERITED, methods=FORGETS_VOTE), "mine.py")
     source = """

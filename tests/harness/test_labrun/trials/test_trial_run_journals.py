@@ -241,7 +241,6 @@ def journal_in(lab: Lab, name: str) -> list[dict[str, Any]]:
     return list(map(json.loads, (lab.pytester.path / name).read_text().splitlines()))
 
 
-@pytest.mark.slow
 def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", "1", "--trials", "5", "--report", "out")
@@ -284,7 +283,6 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     assert [text.partition(":")[0] for text in failed] == [header["message"]]
 
 
-@pytest.mark.slow
 def test_report_contains_journals_of_failed_tests_only(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     lab.run("-m", "2A", "-k", "Initial or ReElect", "--raft", raft, "--sim", "--seed", "1", "--report", "out")
@@ -292,7 +290,6 @@ def test_report_contains_journals_of_failed_tests_only(lab: Lab) -> None:
     assert {record.passed: bool(record.journal) for record in records} == {True: False, False: True}
 
 
-@pytest.mark.slow
 def test_journal_header_contains_races_with_their_times(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, self.role == LEADER\n")
@@ -303,7 +300,6 @@ def test_journal_header_contains_races_with_their_times(lab: Lab) -> None:
     assert 0 < header["races"][0]["t"] < events[-1]["t"]
 
 
-@pytest.mark.slow
 def test_repetition_for_the_journal_prints_nothing(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def GetState(self):\n        print('who', 'asks?')\n        raise ValueError\n")
@@ -357,7 +353,6 @@ def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) 
     assert record.warnings[0].startswith("the paper forbids this: servers ")
 
 
-@pytest.mark.slow
 def test_unexplained_broken_rule_has_its_own_section(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     result = lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", "1", "--trials", "2")
@@ -392,7 +387,6 @@ def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -
     assert any("PAPER: server" in line for line in lines)
 
 
-@pytest.mark.slow
 def test_columns_are_coloured_only_on_a_terminal(lab: Lab) -> None:
     args = ("-m", "2A", "-k", "ReElect", "--sim", "--raft", BROKEN / "half_the_votes_are_enough.py", "--seed", "1")
     shown = lab.run(*args, "--columns", "--color=yes", "--report", "out").stdout.str()
@@ -401,7 +395,6 @@ def test_columns_are_coloured_only_on_a_terminal(lab: Lab) -> None:
     assert "what happened" not in lab.run(*args).stdout.str()
 
 
-@pytest.mark.slow
 def test_run_continues_if_the_journal_cannot_be_written(lab: Lab) -> None:
     lab.pytester.makeconftest(
         "import labrun.items.trial_report as module, labwatch.views.text_timeline as timeline\n"

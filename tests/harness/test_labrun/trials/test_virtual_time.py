@@ -28,7 +28,6 @@ def sim(lab: Lab, *args: object) -> pytest.RunResult:
     return lab.run("-m", "2A", "--sim", "-p", "no:cacheprovider", *args)
 
 
-@pytest.mark.slow
 def test_sim_option_runs_trials_in_virtual_time(lab: Lab) -> None:
     result = sim(lab, "--trials", "5", "--seed", "1")
     result.assert_outcomes(passed=15)
@@ -42,7 +41,6 @@ def test_sim_option_runs_trials_in_virtual_time(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_failing_seed_gives_the_same_failure_in_every_run(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     """The message, virtual time, RPCs and bytes are the same for every PYTHONHASHSEED."""
     lab.solution(
@@ -65,7 +63,6 @@ def test_failing_seed_gives_the_same_failure_in_every_run(lab: Lab, monkeypatch:
     assert len(seen) == 1
 
 
-@pytest.mark.slow
 def test_repeat_command_contains_sim_option(lab: Lab) -> None:
     result = sim(lab, "--raft", "raft.skeleton", "--seed", "5", "-k", "TestReElection2A")
     result.stdout.fnmatch_lines(
@@ -78,7 +75,6 @@ def test_repeat_command_contains_sim_option(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_sim_check_passes_a_deterministic_solution(lab: Lab) -> None:
     result = lab.run("-m", "2A", "--sim-check", "-k", "TestInitialElection2A")
     result.assert_outcomes(passed=1)
@@ -127,7 +123,7 @@ VERDICTS = {
 }  # fmt: skip
 
 
-@pytest.mark.slow_except("asyncio")
+@pytest.mark.slow
 @pytest.mark.parametrize(("body", "lines"), VERDICTS.values(), ids=VERDICTS)
 def test_hanging_or_crashing_solution_fails_with_a_reason(lab: Lab, body: str, lines: list[str]) -> None:
     lab.solution(changed(INHERITED, methods=body))
@@ -136,7 +132,6 @@ def test_hanging_or_crashing_solution_fails_with_a_reason(lab: Lab, body: str, l
     result.stdout.fnmatch_lines(lines)
 
 
-@pytest.mark.slow  # it waits for 10 s on real threads
 def test_deadlock_has_the_same_message_on_real_threads_and_in_virtual_time(lab: Lab) -> None:
     lab.solution(
         changed(
@@ -151,7 +146,6 @@ def test_deadlock_has_the_same_message_on_real_threads_and_in_virtual_time(lab: 
     assert real.endswith("waiting for mu of server 0, which it holds itself")
 
 
-@pytest.mark.slow
 def test_loop_that_never_waits_is_named_although_the_test_passes(lab: Lab) -> None:
     lab.solution(
         changed(
@@ -193,7 +187,7 @@ def test_threads_running_after_kill_get_one_warning_for_their_line(lab: Lab, how
     assert result.stdout.str().count("still runs after Kill") == 1
 
 
-@pytest.mark.slow_except("--sim")
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [["--sim"], ["--sim", "--isolate"], []], ids=" ".join)
 def test_idle_thread_pool_is_no_leak(lab: Lab, options: list[str]) -> None:
     """Its threads end when nothing refers to the pool, and Python ends those of a global pool at exit."""
@@ -208,7 +202,6 @@ def test_idle_thread_pool_is_no_leak(lab: Lab, options: list[str]) -> None:
     lab.run(*options, "--raft", "raft.py", "-k", "TestInitialElection2A").assert_outcomes(passed=1, warnings=0)
 
 
-@pytest.mark.slow
 def test_timeout_in_an_rpc_handler_is_reported_as_timeout(lab: Lab) -> None:
     lab.solution(
         changed(
@@ -222,7 +215,6 @@ def test_timeout_in_an_rpc_handler_is_reported_as_timeout(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["--- FAIL: TestInitialElection2A*", "    Timeout (>0.5s) from pytest-timeout."])
 
 
-@pytest.mark.slow
 def test_timeout_interrupts_virtual_time(lab: Lab) -> None:
     lab.solution(changed(INHERITED, methods="    def GetState(self):\n        while True: pass\n"))
     result = sim(
@@ -248,7 +240,6 @@ def test_solution_in_several_files_passes(lab: Lab, what: str) -> None:
     sim(lab, "--raft", where, "--trials", "2").assert_outcomes(passed=6)
 
 
-@pytest.mark.slow
 def test_solution_elsewhere_does_not_change_pytest_rootdir(lab: Lab, tmp_path: Path) -> None:
     """Without the plugin, pytest would take the folder of a path after an unknown option as its rootdir."""
     path = lab.solution(changed(INHERITED, methods="    pass\n"))

@@ -266,7 +266,7 @@ NEEDED = {  # methods of the reference Raft that take its lock, and a lab test i
 }
 
 
-@pytest.mark.slow_except("RequestVote", "GetState", "replicate")
+@pytest.mark.slow
 @pytest.mark.parametrize("function", NEEDED)
 @pytest.mark.filterwarnings("ignore")
 def test_removed_lock_in_reference_raft_is_reported(tmp_path: Path, function: str) -> None:
@@ -276,7 +276,6 @@ def test_removed_lock_in_reference_raft_is_reported(tmp_path: Path, function: st
     assert races(tmp_path, NEEDED[function], 1)
 
 
-@pytest.mark.slow
 def test_race_report_shows_accesses_locks_and_advice(lab: Lab) -> None:
     lab.solution(
         changed(
@@ -333,7 +332,6 @@ def test_report_does_not_advise_to_hold_a_lock_during_a_call(call_writes: bool) 
     assert "Take the lock" not in report
 
 
-@pytest.mark.slow
 def test_module_of_a_package_is_instrumented(lab: Lab) -> None:
     lab.solution("", "mine/__init__.py")
     lab.solution(
@@ -344,7 +342,6 @@ def test_module_of_a_package_is_instrumented(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["DATA RACE on Raft.currentTerm of server *"])
 
 
-@pytest.mark.slow
 def test_race_and_lab_failure_are_both_shown(lab: Lab) -> None:
     lab.solution(changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, False\n"))
     result = lab.run("-m", "2A", "--race", "--raft", "raft.py", "-k", "Initial", "--seed", "1")
@@ -352,7 +349,6 @@ def test_race_and_lab_failure_are_both_shown(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["E * expected one leader, got none*", "DATA RACE on Raft.currentTerm of server *"])
 
 
-@pytest.mark.slow
 def test_same_race_in_several_trials_is_grouped(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, super().GetState()[1]\n")
@@ -375,7 +371,6 @@ def test_race_share_must_be_a_probability(lab: Lab, share: str) -> None:
     result.stderr.fnmatch_lines([f"ERROR: --race-share takes a number from 0 to 1, not {share!r}"])
 
 
-@pytest.mark.slow
 def test_repeat_command_of_a_race_contains_its_options(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, super().GetState()[1]\n")

@@ -157,7 +157,6 @@ real_time.noted_standstills = lambda: contextlib.nullcontext([(time.monotonic() 
 """
 
 
-@pytest.mark.slow
 def test_busy_loop_is_blamed_instead_of_the_machine(lab: Lab) -> None:
     lab.solution(SPINS, "mine.py")
     result = lab.run_quick("--raft=mine.py", source=STANDS_STILL + UNTIL_FOUND)
@@ -179,7 +178,6 @@ def TestWaits2A(make_config):
 """
 
 
-@pytest.mark.slow
 def test_no_stack_is_read_in_a_healthy_trial(lab: Lab) -> None:
     lab.solution(SPINS.replace("self.due = not self.dead", "threading.Event().wait(0.05)"), "mine.py")
     lab.run_quick("--raft=mine.py", source=READS_NO_FRAMES).assert_outcomes(passed=1)

@@ -261,7 +261,6 @@ def test_time_at_a_debugger_prompt_does_not_count(run: Run, monkeypatch: pytest.
     assert next(looks) > 50
 
 
-@pytest.mark.slow
 def test_loop_of_the_test_ends_after_the_time_limit(lab) -> None:
     source = """
 import time

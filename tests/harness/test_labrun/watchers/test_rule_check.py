@@ -34,7 +34,6 @@ def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: str) -> None
     result.stdout.no_fnmatch_line("the paper forbids this: *")  # the broken rule is an effect of that step
 
 
-@pytest.mark.slow
 def test_section_on_the_rules_does_not_repeat_the_cause(lab: Lab) -> None:
     raft = BROKEN / "never_resets_its_vote_count.py"
     result = lab.run("-m", "2A", "-k", "ReElection", "--raft", raft, "--seed", "1", "--sim", "--paper")
@@ -78,7 +77,7 @@ def applying_twice() -> str:
     return changed(PLAIN, {"in messages:": "in messages * 2:"})
 
 
-@pytest.mark.slow_except("--sim --trials 2")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim --trials 2", "--hunt 2x", "--sim --paper", "--race", "--isolate"])
 def test_unknown_field_is_reported_once_in_every_kind_of_run(lab: Lab, how: str) -> None:
     lab.solution(with_unknown_commit_field())
@@ -98,7 +97,7 @@ def test_paper_rules_off_says_nothing_about_unknown_fields(lab: Lab) -> None:
     result.stdout.no_fnmatch_line("*paper:*")
 
 
-@pytest.mark.slow_except("--sim")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "--race", "--sim --isolate"])
 def test_trials_warn_of_broken_rules_with_their_seeds(lab: Lab, how: str) -> None:
     lab.solution(applying_twice())
@@ -130,7 +129,7 @@ def test_last_line_counts_trials_with_warnings(lab: Lab, how: str, last_line: st
     )
 
 
-@pytest.mark.slow_except("off-False")
+@pytest.mark.slow
 @pytest.mark.parametrize(("rules", "warns"), [("off", False), ("warn", True)])
 def test_paper_rules_can_be_forgiven(lab: Lab, rules: str, warns: bool) -> None:
     _, trial = two_votes(lab, "--paper-rules", rules)

@@ -1065,7 +1065,7 @@ def _conflict(one: tuple[str, str, object], other: tuple[str, str, object]) -> b
     return part == other_part or (part != "structure" != other_part and "all" in (part, other_part))
 
 
-@pytest.mark.slow_except("random")
+@pytest.mark.slow
 @pytest.mark.parametrize("schedule", ["random", "pct"])
 def test_races_in_random_programs_match_the_definition(tmp_path: Path, schedule: Any) -> None:
     """Every variable that has a race is reported, and every pair of lines that is reported has raced."""

@@ -95,7 +95,7 @@ def _orders(steps: Steps, at: dict[str, int], gates: dict[str, int], logged: tup
         yield from _orders(steps, after, gates_after, (*logged, name) if verb == "log" else logged)
 
 
-@pytest.mark.slow_except("threads that are started by threads")
+@pytest.mark.slow
 @pytest.mark.parametrize("steps", PROGRAMS.values(), ids=PROGRAMS)
 def test_world_draws_exactly_the_possible_schedules(steps: Steps, tmp_path: Path) -> None:
     (tmp_path / "program.py").write_text(PROGRAM)

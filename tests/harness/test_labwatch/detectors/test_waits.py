@@ -380,7 +380,6 @@ def test_loop_that_waits_for_a_call_is_named_if_the_server_sends_too_little(tmp_
 # --- in a Raft ---
 
 
-@pytest.mark.slow
 def test_leader_that_commits_without_notify_is_told_so(tmp_path):
     commit = "            self.commitIndex = majority\n"
     raft = write_raft(tmp_path, changed(REFERENCE, {f"{commit}            self.applying.notify()\n": commit}))

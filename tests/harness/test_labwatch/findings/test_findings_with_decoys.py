@@ -92,7 +92,6 @@ def test_decoys_do_not_change_the_explanation_of_a_students_mistake(tmp_path, ra
     check_decoys(tmp_path, text, re.search(r"^Test: (Test\w+)", text, re.MULTILINE)[1], [1])
 
 
-@pytest.mark.slow
 def test_sleep_in_which_no_thread_stood_is_not_blamed(tmp_path):
     text = (REPOSITORY / "raft/raft.py").read_text()
     start = '        self.go("ticker", self.ticker)\n'
@@ -105,7 +104,6 @@ def test_sleep_in_which_no_thread_stood_is_not_blamed(tmp_path):
     assert any("no line calls or starts ticker" in line for line in unrecorded)
 
 
-@pytest.mark.slow
 def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
     """The Raft has the same file name, and a condition on every line."""
     service = shutil.copytree(REPOSITORY / "kvraft", tmp_path / "kv")

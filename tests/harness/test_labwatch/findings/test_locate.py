@@ -283,7 +283,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
 }
 
 
-@pytest.mark.slow_except("a field that does not exist yet", "a wrong answer of GetState", "an exception")
+@pytest.mark.slow
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_facts_name_the_line_whatever_the_fields_are_called(raft: Path, mistake: str) -> None:
     old, new, test, fact = MISTAKES[mistake]
@@ -326,7 +326,7 @@ STYLE_MISTAKES = {  # a style of Raft, and then as in MISTAKES
 }
 
 
-@pytest.mark.slow_except("a condition behind the one that fails")
+@pytest.mark.slow
 @pytest.mark.parametrize("mistake", STYLE_MISTAKES)
 def test_facts_name_the_line_in_other_styles(tmp_path: Path, mistake: str) -> None:
     style, old, new, test, fact = STYLE_MISTAKES[mistake]
@@ -352,7 +352,6 @@ def test_exception_in_a_helper_names_the_handler(raft: Path) -> None:
     assert re.search(rf"raised the exception.* in term .* from has .* from AppendEntries \(myraft.py:{number}\)", facts)
 
 
-@pytest.mark.slow
 def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Path) -> None:
     decorator = "def locked(method):\n    def wrapper(self):\n        with self.mu:\n            return method(self)\n"
     edit(raft, "class Raft:", f"{decorator}    return wrapper\n\n\nclass Raft:")
@@ -444,7 +443,6 @@ def test_facts_follow_the_operation_of_a_service(tmp_path: Path, old: str, new: 
     assert "without passing it to Start" not in output
 
 
-@pytest.mark.slow
 def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
     result = lab.run("-m", "2A", "-k", "Many", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "2", "--sim")
     result.assert_outcomes(passed=1)
@@ -453,13 +451,11 @@ def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_facts_follow_the_message_of_a_hunt(lab: Lab) -> None:
     result = lab.run("-m", "2A", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "1", "--hunt", "50x")
     result.stdout.fnmatch_lines(["--- FAIL: TestHunt2A*", "* in RequestVote, on *", "*^ votedFor: ? -> None*"])
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="--isolate needs fork")
 def test_trial_without_a_recording_says_how_to_get_one(lab: Lab) -> None:
     lab.solution(changed(INHERITED, methods="    def ticker(self):\n        pass\n"))

@@ -122,7 +122,6 @@ def diverging_logs() -> list[Change]:
     ]
 
 
-@pytest.mark.slow
 def test_click_on_a_server_shows_its_fields_and_log_with_their_lines(chromium, tmp_path):
     shown = open_changes(chromium, tmp_path, diverging_logs())
     click_lane(shown, 1, 7)
@@ -156,7 +155,7 @@ def test_logs_stand_one_above_the_other_in_the_colours_of_their_terms(chromium, 
     assert shown.complaints == []
 
 
-@pytest.mark.slow_except("7-15-#side")
+@pytest.mark.slow
 @pytest.mark.parametrize(("servers", "clients", "place"), [(3, 0, "header"), (5, 5, "#side"), (7, 15, "#side")])
 def test_lanes_and_logs_fit_into_a_laptops_window_beside_a_long_explanation(
     chromium, tmp_path, servers, clients, place
@@ -178,7 +177,6 @@ def test_lanes_and_logs_fit_into_a_laptops_window_beside_a_long_explanation(
     assert shown.complaints == []
 
 
-@pytest.mark.slow
 def test_long_logs_show_ranges_and_the_panel_their_end(chromium, tmp_path):
     log = tuple(entry(1 if n < 900 else 2, n) for n in range(1000))
     shown = open_changes(chromium, tmp_path, [change(1, "log", log[: 1000 - n], server=n) for n in range(3)])
@@ -191,7 +189,6 @@ def test_long_logs_show_ranges_and_the_panel_their_end(chromium, tmp_path):
     assert rows(shown, "log")[0] == "800 more"
 
 
-@pytest.mark.slow
 def test_changes_inside_dicts_sets_and_objects(chromium, tmp_path):
     changes = [
         change(1, "peers", {1: Object("Peer", {"match": 0}), 2: Object("Peer", {"match": 0})}),
@@ -242,7 +239,6 @@ def test_log_has_each_applied_command_at_its_index(chromium, tmp_path, raft):
     assert shown.complaints == []
 
 
-@pytest.mark.slow
 def test_server_of_lab_3_has_the_fields_of_its_service(chromium, tmp_path):
     shown = open_trial(chromium, tmp_path, REFERENCE, "TestPut3A")
     evaluate(shown, "picture.choose({ server: 0, time: trial.end })")
@@ -266,7 +262,6 @@ def test_log_is_what_start_adds_to_whatever_its_names(placeholder):
     assert layout == (("book", "rows"), "epoch", bool(placeholder), [(item(4), 31)])
 
 
-@pytest.mark.slow
 def test_page_says_how_to_get_fields_that_were_not_recorded(chromium, tmp_path):
     shown = open_changes(chromium, tmp_path, None)
     click_lane(shown, 0, 5)
@@ -280,7 +275,6 @@ def test_page_says_how_to_get_fields_that_were_not_recorded(chromium, tmp_path):
     assert rows(shown, "server") == []
 
 
-@pytest.mark.slow
 def test_too_many_changes_keep_their_end_and_the_values_before_it(chromium, tmp_path, monkeypatch):
     monkeypatch.setattr(picture, "MAX_FIELDS", 5000)
     draw = random.Random(1).random

@@ -60,7 +60,6 @@ def click(shown: Page, seconds: float, y: str) -> None:
     shown.click(*evaluate(shown, f"[{box}.left + painter.x({seconds * 1e6}), {box}.top + {y}]"))
 
 
-@pytest.mark.slow
 def test_folded_lane_shows_leader_outages_and_calls_to_other_groups(show):
     shown = show(three_groups())
     assert open_groups(shown) == []
@@ -75,7 +74,6 @@ def test_folded_lane_shows_leader_outages_and_calls_to_other_groups(show):
     } <= set(texts(shown))
 
 
-@pytest.mark.slow
 def test_click_opens_a_group_and_its_button_folds_it(show):
     shown = show(three_groups())
     click(shown, 0.25, "painter.laneY(6)")
@@ -88,7 +86,6 @@ def test_click_opens_a_group_and_its_button_folds_it(show):
     assert "RequestVote 8 → 6" not in arrows(shown)
 
 
-@pytest.mark.slow
 def test_keys_choose_open_and_fold_a_group(show):
     shown = show(three_groups())
     for key in ("ArrowDown", "ArrowDown"):
@@ -105,7 +102,6 @@ def test_keys_choose_open_and_fold_a_group(show):
     assert open_groups(shown) == ["group 0"]
 
 
-@pytest.mark.slow
 def test_search_opens_the_group_of_a_message(show):
     shown = show(three_groups())
     shown.press("/")
@@ -114,7 +110,7 @@ def test_search_opens_the_group_of_a_message(show):
     assert open_groups(shown) == ["group 2"]
 
 
-@pytest.mark.slow_except("by a cause and by the marked track")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("header", "expected"),
     [

@@ -173,7 +173,7 @@ def test_events_after_end_of_trial_are_not_drawn():
     assert fake.roles(0) == ["unknown 0"]
 
 
-@pytest.mark.slow_except("TestManyElections2A")
+@pytest.mark.slow
 @pytest.mark.parametrize("test", ["TestManyElections2A", "TestFigure82C"])
 def test_drawn_leaders_of_reference_raft_match_getstate(test):
     w = observe_trial(RAFT, test, 3)
@@ -452,7 +452,6 @@ def test_too_large_trial_loses_its_earliest_events(monkeypatch):
     assert data["begin"] > 0
 
 
-@pytest.mark.slow
 def test_page_of_the_longest_lab_test_is_below_2_mb():
     w = observe_trial(RAFT, "TestReliableChurn2C", 1)
     made = page(w.journal.lines(test="TestReliableChurn2C"))

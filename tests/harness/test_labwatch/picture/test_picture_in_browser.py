@@ -79,7 +79,6 @@ def test_page_draws_without_errors_or_network_requests(chromium, pages, dark, wi
     assert shown.value("document.documentElement.scrollWidth") <= width
 
 
-@pytest.mark.slow
 def test_page_opens_at_the_failure_and_preceding_elections(chromium, pages):
     shown = chromium.open(pages / "no_leader.html")
     begin, end, failed = evaluate(shown, "[painter.begin, painter.end, trial.failed]")
@@ -106,7 +105,6 @@ def test_page_of_a_passed_test_shows_broken_rules(chromium, pages):
     assert all(evaluate(shown, "trial.alarms.map((alarm) => alarm.time > painter.begin && alarm.time < painter.end)"))
 
 
-@pytest.mark.slow
 def test_page_opens_at_last_two_elections_if_a_server_leads(chromium, tmp_path):
     fake = PictureTrial(message="only 0 decided for index 1; wanted 3")
     for term in (1, 2, 3):
@@ -119,7 +117,6 @@ def test_page_opens_at_last_two_elections_if_a_server_leads(chromium, tmp_path):
     assert evaluate(shown, "trial.elections.filter((e) => e.time >= painter.begin).map((e) => e.term)") == [2, 3]
 
 
-@pytest.mark.slow
 def test_page_says_if_the_test_failed_only_by_a_paper_rule(chromium, tmp_path):
     fake = PictureTrial(message=RULE, cause="paper", broken=[{"message": RULE, "t": 0.004}])
     write(tmp_path / "page.html", page(fake.lines()))
@@ -142,7 +139,6 @@ def test_broken_rule_that_is_a_likely_cause_is_shown_once(chromium, tmp_path, ve
     ] == [1] * 4
 
 
-@pytest.mark.slow
 def test_page_with_ten_thousand_messages_can_be_moved(chromium, tmp_path):
     write(tmp_path / "many.html", page(many_messages(10_000)))
     shown = chromium.open(tmp_path / "many.html")
@@ -295,7 +291,6 @@ def test_dragging_moves_and_wheel_zooms_at_the_pointer(chromium, pages):
     assert evaluate(shown, "view.left * view.scale") == pytest.approx(before + 100)
 
 
-@pytest.mark.slow
 def test_page_can_be_used_with_the_keyboard_alone(chromium, pages):
     shown = chromium.open(pages / "two_votes.html")
     for _ in range(40):  # to the picture, past the buttons

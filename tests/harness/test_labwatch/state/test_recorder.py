@@ -358,7 +358,7 @@ def test_recorded_run_has_the_same_events(raft: Path | str, test: str, race_shar
     assert traces[0] == traces[1]
 
 
-@pytest.mark.slow_except("None")
+@pytest.mark.slow
 @pytest.mark.parametrize("race_share", [None, 0.02])
 def test_voters_in_a_defaultdict_and_the_lines_that_ran_are_recorded(tmp_path, race_share):
     text = (REPOSITORY / "raft/raft.py").read_text()

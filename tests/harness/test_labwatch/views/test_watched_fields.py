@@ -49,7 +49,7 @@ def watched(changes: list[Change], *names: str) -> list[str]:
     return [line.split("  ")[3] for line in Watch(Recording(changes=changes), names).lines()]
 
 
-@pytest.mark.slow_except("passes-")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "options"),
     [
@@ -70,7 +70,7 @@ def test_changes_are_printed_once_with_their_lines(lab: Lab, source: str, option
     assert result.ret == (source == FAILS)
 
 
-@pytest.mark.slow_except("passes")
+@pytest.mark.slow
 @pytest.mark.parametrize("source", [ASKS_TWICE, FAILS], ids=["passes", "fails"])
 def test_columns_have_the_changes_between_the_events(lab: Lab, source: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "130")
@@ -79,7 +79,6 @@ def test_columns_have_the_changes_between_the_events(lab: Lab, source: str, monk
     result.stdout.fnmatch_lines(["*- what happened -*", *rows])
 
 
-@pytest.mark.slow
 def test_fields_of_a_service_and_unknown_names(lab: Lab) -> None:
     result = lab.run_quick("--sim", "--seed=1", "--watch", "data,voted_for", source=ONE_PUT)
     result.assert_outcomes(passed=1)
@@ -92,7 +91,6 @@ def test_fields_of_a_service_and_unknown_names(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_hunt_shows_the_changes_of_its_shrunk_scenario(lab: Lab) -> None:
     lab.solution(changed(INHERITED, methods="    def GetState(self):\n        self.asked = 7\n        return 1, True"))
     result = lab.run("-m", "2A", "--hunt", "20x", "--seed", "1", "--raft", "raft.py", "--watch", "asked")

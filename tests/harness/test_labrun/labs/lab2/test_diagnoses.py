@@ -50,7 +50,7 @@ def _quiet(monkeypatch: pytest.MonkeyPatch) -> None:
 SAVED = '        self.readPersist()\n        self.go("ticker", self.ticker)\n'
 
 
-@pytest.mark.slow_except("a docstring is no Call")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "test", "said"),
     [
@@ -253,7 +253,7 @@ VARIANTS = {
 }  # fmt: skip
 
 
-@pytest.mark.slow_except("reads an empty state", "a pool keeps an exception", "GetState says too little")
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_variant_of_reference_raft_gets_its_diagnosis(tmp_path: Path, variant: str) -> None:
@@ -294,7 +294,7 @@ UNUSUAL = {
 """Changes of the plainest Raft that leave it correct, and a test in which an observation could mislead."""
 
 
-@pytest.mark.slow_except("one entry in a message, in fields of its own")
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("style", UNUSUAL)
 def test_correct_raft_in_an_unusual_style_gets_no_diagnosis(tmp_path: Path, style: str) -> None:
@@ -512,7 +512,6 @@ def test_passed_trial_has_no_likely_causes(lab: Lab) -> None:
     assert record["causes"] == []
 
 
-@pytest.mark.slow
 def test_term_change_warning_is_explained_and_counted(lab: Lab) -> None:
     raft = SOLUTIONS / "student_mistakes/leader_keeps_its_timer.py"
     arguments = ("-m", "2A", "-k", "Initial", "--raft", raft, "--sim")
@@ -552,7 +551,6 @@ def run_with_plugin(lab: Lab, plugin: str, *arguments: str) -> pytest.RunResult:
     return result
 
 
-@pytest.mark.slow
 def test_error_in_a_diagnosis_is_reported_with_the_failure(lab: Lab) -> None:
     plugin = """
 from labrun.labs.lab2.diagnoses import DETECTORS

@@ -86,7 +86,7 @@ def first_failure(name: str) -> tuple[Target, Outcome]:
     return target, next(outcome for seed in range(20) if (outcome := execute(target, scenario(part, steps), seed)).kind)
 
 
-@pytest.mark.slow_except("replicators_end_at_step_down")
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MISTAKES)
 def test_only_a_duty_shows_the_mistake(name: str) -> None:
     target, failed = first_failure(name)
@@ -116,7 +116,6 @@ def test_explanation_of_a_neglected_duty_names_the_line(name: str, cause: str, w
     assert any(word in fact and f"({name}.py:" in fact for fact in explanation.facts)
 
 
-@pytest.mark.slow
 def test_hunt_shrinks_a_neglected_duty_and_writes_a_test_for_it(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(search, "MAX_SHRINK_RUNS", 15)
     raft = broken("replicators_end_at_step_down")
@@ -186,7 +185,7 @@ STICKY_WITH_UNEQUAL_TIMERS = """
 """
 
 
-@pytest.mark.slow_except("no-op")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "design",
     ["leases", "prevote_by_flag", "prevote_by_method", NO_OP, STICKY_WITH_UNEQUAL_TIMERS + NO_OP],
@@ -245,7 +244,7 @@ def test_operation_that_stays_with_a_cut_off_leader_is_explained(name: str, kind
 # --- grading ---
 
 
-@pytest.mark.slow_except("off")
+@pytest.mark.slow
 @pytest.mark.parametrize("extended_rules", ["off", "list", "count", "all"])
 def test_hunt_checks_duties_only_with_a_setting_that_no_earlier_release_had(extended_rules: ExtendedRules) -> None:
     hunt = Hunt(Target(solutions(), "2A", extended_rules=extended_rules), 1, Amount(scenarios=4))
@@ -255,7 +254,6 @@ def test_hunt_checks_duties_only_with_a_setting_that_no_earlier_release_had(exte
     assert any(checked) == (extended_rules == "all")
 
 
-@pytest.mark.slow
 def test_grading_that_began_without_duties_keeps_its_rules(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     raft, policy, out = tmp_path / "once.py", tmp_path / "policy.toml", tmp_path / "out"
 
@@ -275,7 +273,6 @@ def test_grading_that_began_without_duties_keeps_its_rules(tmp_path: Path, capsy
     assert "extended_rules was 'count', not 'all'" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_command_that_repeats_a_hunt_without_duties_says_so(lab: Lab) -> None:
     options = "--seed", "1", "--extended-rules", "count", "--report", "out"
     run_module("pytest", "-m", "2A", "--hunt", "1x", *options, cwd=lab.pytester.path)

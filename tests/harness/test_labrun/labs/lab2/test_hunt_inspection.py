@@ -88,7 +88,6 @@ def test_event_loop_that_polls_and_slices_its_log_has_no_symptom(tmp_path, patte
     assert list(symptoms(write_raft(tmp_path, changed(STYLES["events"], edits)), "2D", pattern)) == []
 
 
-@pytest.mark.slow
 def test_follower_that_gets_only_snapshots_must_reset_its_timer(tmp_path):
     raft = write_raft(tmp_path, changed(REFERENCE, NO_RESET))
     assert "needless election: " in symptoms(raft, "2D", lambda rng: (), 3, extensions.one_kind_of_request, seeds=20)
@@ -102,7 +101,6 @@ def test_policy_keeps_its_scenarios_unless_it_counts_all_rules(monkeypatch, exte
     assert bool(extended) == is_extended
 
 
-@pytest.mark.slow
 def test_hunt_lists_a_wrong_step_and_passes(lab):
     lab.solution(changed(REFERENCE, MISTAKES["candidate stays"].edits["reference"]), "my.py")
     result = lab.run("-m2A", "--hunt=8x", "--inspect", "--raft=my.py", "--seed=1")

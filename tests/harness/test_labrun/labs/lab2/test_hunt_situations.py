@@ -89,7 +89,6 @@ def test_step_knows_whether_a_follower_got_an_entry(tmp_path: Path, is_held: boo
     assert (outcome.message, outcome.has_missed_a_state) == ("", is_held)
 
 
-@pytest.mark.slow
 def test_long_scenario_of_a_slow_raft_ends_within_the_time_limit(tmp_path: Path) -> None:
     scenario = Scenario("2A", 3, (Step("wait", timeouts=10),) * 10)
     assert execute(target_with(tmp_path, SLOW_ELECTIONS, "2A"), scenario, 1).message == ""
@@ -136,7 +135,6 @@ def test_first_round_begins_with_the_patterns_that_are_new_in_its_part() -> None
     assert (is_late["late_votes"], is_late["older_snapshot"]) == (True, False)
 
 
-@pytest.mark.slow
 def test_hunt_names_the_situations_that_it_never_reached(lab: Lab) -> None:
     """This Raft ignores Snapshot, which only the lab's tests notice."""
     lab.solution(changed(INHERITED, methods="    def Snapshot(self, index, snapshot):\n        pass\n"))
@@ -167,7 +165,6 @@ def test_probe_shows_the_traits(tmp_path: Path, design: str, changes: dict[str, 
     assert redesigned(tmp_path, design, changes).profile.lacks == lacks
 
 
-@pytest.mark.slow
 def test_situation_that_the_design_rules_out_is_not_missed(lab: Lab) -> None:
     raft = SOLUTIONS / "right/prevote_by_flag.py"
     done = run_module("pytest", "-m", "2A", "--hunt", "1x", "--raft", raft, "--seed", 1, cwd=lab.pytester.path)
@@ -273,7 +270,6 @@ def test_shrinking_ends_in_time(monkeypatch: pytest.MonkeyPatch, amount: Amount,
     assert (len(runs), found.is_out_of_time) == (end, True)
 
 
-@pytest.mark.slow
 def test_printed_waits_repeat_the_failure_exactly(lab: Lab) -> None:
     target = target_with(lab.pytester.path, {"if index > self.lastIndex() or": "if index > self.lastIndex() + 1 or"})
     failed = next(run for run in runs_of(target, pattern_for(Boundary("log end", -1)), 20) if run.kind)

@@ -193,9 +193,7 @@ MISTAKES = {  # a Raft, its edits, a test, and the kind of the finding at the li
 }  # fmt: skip
 
 
-@pytest.mark.slow_except(
-    "a voter keeps its term", "an event loop without locks discards its whole log", "Start does not save"
-)
+@pytest.mark.slow
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_invariant_blames_the_line_of_a_mistake(tmp_path, mistake):
     source, edits, test, kind = MISTAKES[mistake]
@@ -225,7 +223,6 @@ def test_saving_is_not_required_before_part_2c(tmp_path):
     assert wrong_steps(*record(raft, "TestInitialElection2A")) == set()
 
 
-@pytest.mark.slow
 def test_raft_under_a_service_is_inspected(tmp_path):
     raft = write_raft(tmp_path, changed(PLAIN, UNSAVED_VOTE))
     line = marked_line(raft)
@@ -237,7 +234,6 @@ def test_raft_under_a_service_is_inspected(tmp_path):
 # --- the first wrong step of a failure ---
 
 
-@pytest.mark.slow
 def test_first_wrong_step_stands_above_the_facts_of_its_effect(tmp_path):
     raft = write_raft(tmp_path, changed(*MISTAKES["a snapshot removes one entry too few"][:2]))
     line = marked_line(raft)
@@ -248,7 +244,6 @@ def test_first_wrong_step_stands_above_the_facts_of_its_effect(tmp_path):
     assert any("discardUpTo" not in fact for fact in found.facts[1:])  # the step's own facts are all there
 
 
-@pytest.mark.slow
 def test_wrong_step_without_an_effect_explains_no_failure(tmp_path):
     raft = write_raft(tmp_path, changed(PLAIN, UNSAVED_VOTE | {"    rf.go(rf.applier)\n": ""}))
     line = marked_line(raft)
@@ -376,11 +371,7 @@ CORRECT = {  # edits of the plain Raft, and the variables that must be confirmed
 }  # fmt: skip
 
 
-@pytest.mark.slow_except(
-    "counts from 0 in its messages-TestPersist12C",
-    "appends no-ops, which its service does not see-TestPersist12C",
-    "saves no vote, and does not vote in a restored term-TestPersist12C",
-)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "test", ["TestPersist12C", "TestRejoin2B"]
 )  # fmt: skip

@@ -41,7 +41,6 @@ def test_correct_raft_passes_with_isolate_option(lab: Lab, clock: str) -> None:
     )
 
 
-@pytest.mark.slow
 def test_call_with_the_lock_held_is_named_with_isolated_servers(lab: Lab) -> None:
     broken = SOLUTIONS / "broken/calls_while_holding_the_lock.py"
     result = lab.run("-m", "2A", "-k", "TestReElection2A", "--raft", broken, "--sim", "--isolate", "--seed", 1)
@@ -52,7 +51,7 @@ def test_call_with_the_lock_held_is_named_with_isolated_servers(lab: Lab) -> Non
     result.stdout.fnmatch_lines(["*likely causes*", cause], consecutive=True)
 
 
-@pytest.mark.slow_except("7")
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [2, 7, 1637011656])
 def test_lock_taken_twice_is_found_with_isolated_servers(seed: int) -> None:
     """The tickers of all servers wait for a lock that they hold. Some servers are asked for it again after their Kill."""

@@ -227,7 +227,7 @@ MATCH_FROM_0 = {
 }
 
 
-@pytest.mark.slow_except("matchIndex begins at 0")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("edits", "texts"),
     [

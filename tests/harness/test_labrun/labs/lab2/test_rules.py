@@ -1300,11 +1300,7 @@ TESTS = [
 ]
 
 
-@pytest.mark.slow_except(
-    "fills the term in before it follows-TestPersist12C",
-    "leaves the term out of a success-TestPersist12C",
-    "sends min(commitIndex, matchIndex)-TestPersist12C",
-)
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("test", TESTS)
 @pytest.mark.parametrize("variant", VARIANTS)
@@ -1321,7 +1317,7 @@ UNCHECKED = {
 }
 
 
-@pytest.mark.slow_except("TestPersist12C-leases", "TestPersist12C-prevote_by_method", "TestPersist12C-prevote_by_flag")
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize(
     ("test", "name"),

@@ -150,7 +150,6 @@ def failure_of(trial: VirtualTimeRun) -> Failure:
 # --- hangs ---
 
 
-@pytest.mark.slow
 def test_hang_names_the_owner_its_answer_and_the_refused_transfer(tmp_path):
     mine = service(tmp_path, REFUSING)
     failure = failure_of(trial_of(tmp_path, "TestMove", shardkv=mine))
@@ -166,7 +165,6 @@ def test_hang_names_the_owner_its_answer_and_the_refused_transfer(tmp_path):
     assert failure.threads.count("Raft.ticker") == 1
 
 
-@pytest.mark.slow
 def test_hang_behind_a_lock_names_its_holder_and_does_not_blame_the_raft(tmp_path):
     failure = failure_of(trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, LOCKED_QUERY)))
     assert failure.kinds == ("wait with a lock held",)
@@ -205,7 +203,6 @@ def test_object_has_the_number_of_the_server_whose_persister_it_holds():
         assert number_of(server) == 7
 
 
-@pytest.mark.slow
 def test_exception_names_its_server_and_blames_no_raft_for_what_follows(tmp_path):
     failure = failure_of(trial_of(tmp_path, "TestJoinLeave", shardkv=service(tmp_path, DYING)))
     assert "thread 'poller 1' died: KeyError: 3: at server 7 of group 101, in poll" in failure.message
@@ -216,7 +213,6 @@ def test_exception_names_its_server_and_blames_no_raft_for_what_follows(tmp_path
 # --- wrong results ---
 
 
-@pytest.mark.slow
 def test_value_that_is_executed_twice_is_followed_through_both_groups(tmp_path):
     broken = BROKEN / "shard_travels_without_its_table.py"
     trials = (trial_of(tmp_path, "TestUnreliable2", seed, shardkv=broken) for seed in range(1, 10))
@@ -233,7 +229,6 @@ def fails(trial: VirtualTimeRun) -> bool:
     return False
 
 
-@pytest.mark.slow
 def test_changed_configuration_is_shown_with_the_line_that_changes_it(tmp_path):
     failure = failure_of(trial_of(tmp_path, "TestBasic", shardctrler=BROKEN / "configurations_share_their_groups.py"))
     assert re.search(r"configs\[1\].Groups\[2\]: absent -> .* \(configurations_share_their_groups.py:", failure.facts)
@@ -243,7 +238,6 @@ def test_changed_configuration_is_shown_with_the_line_that_changes_it(tmp_path):
 # --- inspections ---
 
 
-@pytest.mark.slow
 def test_inspection_names_the_line_that_changes_a_command_in_the_log(tmp_path):
     findings = findings_of(trial_of(tmp_path, "TestMove", shardkv=BROKEN / "state_shares_dicts_with_the_log.py"))
     assert {finding.kind for finding in findings} == {"changes a command"}
@@ -252,27 +246,23 @@ def test_inspection_names_the_line_that_changes_a_command_in_the_log(tmp_path):
     assert "Does that line run?" not in findings[0].text
 
 
-@pytest.mark.slow
 def test_inspection_warns_of_a_call_with_a_lock_that_handlers_need(tmp_path):
     mine = service(tmp_path, LOCKED_TRANSFER.format("mu"))
     (finding,) = findings_of(trial_of(tmp_path, "TestMove", shardkv=mine))
     assert (finding.kind, finding.place) == ("Call with a lock held", line_with("# the Call", mine))
 
 
-@pytest.mark.slow
 def test_lock_that_no_handler_needs_gets_no_warning(tmp_path):
     assert (
         findings_of(trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, LOCKED_TRANSFER.format("sending")))) == ()
     )
 
 
-@pytest.mark.slow
 def test_plain_solution_gets_no_finding(tmp_path):
     pieces = {name: SOLUTIONS / "plain_shards" / name for name in ("shardctrler", "shardkv")}
     assert findings_of(trial_of(tmp_path, "TestJoinLeave", **pieces)) == ()
 
 
-@pytest.mark.slow
 def test_wrong_step_of_a_raft_in_one_group_has_the_numbers_of_the_trial(tmp_path):
     """Only group 101 gets a leader with a log, and only such a leader takes back its vote."""
     raft = tmp_path / "myraft.py"

@@ -34,7 +34,6 @@ def run_pattern(hunted, steps, seed):
     return execute(hunted, Scenario(hunted.part, 3, tuple(steps(Random(seed)))), seed)
 
 
-@pytest.mark.slow
 def test_impossible_steps_are_left_out_and_the_faults_are_repaired():
     steps = [
         Step("start_clients"),
@@ -97,7 +96,6 @@ def test_printed_scenario_fails_in_the_same_way(lab, part, name, steps):
     assert outcome.message in result.stdout.str()
 
 
-@pytest.mark.slow
 def test_slow_solution_catches_up_with_the_most_changes_of_a_scenario():
     changes = [Step(kind, roles=6) for _ in range(MAX_CHANGES) for kind in ("join", "leave")]
     steps = (*patterns.first_steps(1, -1), Step("crash", roles=EVERY_GROUP), *changes)
@@ -106,7 +104,6 @@ def test_slow_solution_catches_up_with_the_most_changes_of_a_scenario():
     assert sum("join" in line or "leave" in line for line in outcome.lines) == MAX_CHANGES
 
 
-@pytest.mark.slow
 def test_fetching_solution_passes_each_pattern():
     hunted = target("4B", SOLUTIONS / "plain_shards/shardkv")
     for pattern in dict.fromkeys(patterns.PATTERNS):
@@ -131,7 +128,7 @@ def test_pattern_finds_a_mistake_that_the_tests_rarely_catch(name, steps, messag
     assert any(message in run_pattern(hunted, steps, seed).message for seed in range(MAX_SEEDS))
 
 
-@pytest.mark.slow_except("balances_at_random-a configuration has changed")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "message"),
     [
@@ -173,7 +170,6 @@ def TestWithoutChecks(make_config):
 """
 
 
-@pytest.mark.slow
 def test_inspections_read_both_histories_of_a_passing_trial(lab):
     source = "from shardkv.client import *\nfrom shardkv.server import StartServer\n\nClerk.Append = Clerk.Put\n"
     options = f"--shardkv={lab.solution(source, 'mine.py')}", f"--shardctrler={BROKEN / 'deals_all_shards_again.py'}"

@@ -1,0 +1,74 @@
+# The frame of .ci/run and .ci/release: a copy of the commit in a temporary folder, timed steps, and a summary.
+cd "$(dirname "$0")/.."
+unset PYTHONDONTWRITEBYTECODE # some containers set it, and then each of the many short runs compiles all modules
+
+checkout=$PWD
+work=$(mktemp -d)
+# The steps write so many files that some disks need minutes to delete them. So keep them in memory, if we may mount.
+mount -t tmpfs raft-lab-ci "$work" 2>/dev/null || echo "The temporary files are on the disk."
+trap 'wait; umount --lazy "$work" 2>/dev/null || true; rm -rf "$work"' EXIT
+chmod 755 "$work" # some sandboxes run the lab as another user
+export TMPDIR=$work/tmp
+mkdir -m 1777 "$TMPDIR"
+
+# copy_commit FOLDER: copy only committed files, so that the steps neither see nor change the checkout.
+copy_commit() { mkdir "$1" && git -C "$checkout" archive HEAD | tar -x -C "$1"; }
+
+copy_commit "$work/tree"
+cd "$work/tree"
+
+# step NAME COMMAND...: run a command, and keep its output, its time and its result for the summary.
+# The script goes on after a failure, so that one run shows all failures.
+step() {
+    local name=$1 began=$SECONDS result=""
+    shift
+    echo "=== $name"
+    set +e # and not `|| ...`, with which bash would ignore the failures inside a function
+    (set -e && "$@") </dev/null 2>&1 | tee "$work/$name.log"
+    [ "${PIPESTATUS[0]}" = 0 ] || result=": FAILED"
+    set -e
+    printf '%5d s  %s%s\n' $((SECONDS - began)) "$name" "$result" | tee -a "$work/times"
+}
+
+# summarise: print the steps' times and what they have not tested. Exit with 1 if a step has failed.
+summarise() {
+    echo "=== Summary after $SECONDS s"
+    cat "$work/times"
+    sed -n -e '/^NOT TESTED/p' -e 's/^SKIPPED/NOT TESTED:/p' "$work"/*.log
+    printf 'NOT TESTED: %s\n' "$@"
+    stop_after_failure
+    echo "PASSED"
+}
+
+stop_after_failure() {
+    if grep -q FAILED "$work/times"; then
+        echo "FAILED"
+        exit 1
+    fi
+}
+
+apt_install() { { apt-get -qq update && apt-get -qq install -y --no-install-recommends "$1"; } >/dev/null || true; }
+
+# require PROGRAM PACKAGE: install a program without which pytest would skip tests.
+require() {
+    command -v "$1" >/dev/null || apt_install "$2"
+    command -v "$1" || { echo "FAILED: $1 is missing; install $2"; return 1; }
+}
+
+install_programs() {
+    require bwrap bubblewrap
+    require chromium chromium
+}
+
+# Install the lab in $work/env with the system's own Python, as many graders do. The sandbox `user` needs it, too.
+install_environment() {
+    /usr/bin/python3 -c 'import ensurepip' || apt_install python3-venv
+    if ! { /usr/bin/python3 labrun/check_python.py && /usr/bin/python3 -m venv "$work/env"; }; then
+        echo "NOT TESTED: the system's own Python"
+        python3 -m venv --clear "$work/env"
+    fi
+    "$work/env/bin/pip" install -q -c .ci/constraints.txt -e ".[dev]"
+}
+
+# run_level LEVEL: run the project's tests of one level. Many of them wait, so there are more workers than cores.
+run_level() { "$work/env/bin/pytest" -q -n 4 --dist worksteal tests/harness -m "$1" -rfEs --durations 10; }

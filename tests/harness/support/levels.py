@@ -1,0 +1,142 @@
+"""Choose the level of each case of the project's tests. docs/contributing.md says when each level runs.
+
+Each case gets exactly one of three markers, so `pytest tests/harness -m LEVEL` selects a level:
+
+    quick      the unit tests in QUICK_FILES, and the whole runs in QUICK_RUNS
+    ci         all other cases, except most cases of a function with the marker `slow`
+    release    the remaining cases of slow functions
+
+An entry of the tables is a folder, a file, a function or a case, written as pytest does, relative to tests/harness.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+
+import pytest
+
+from tools.public_names import RELEASES
+
+HARNESS = Path(__file__).parents[1]
+
+QUICK_FILES = (
+    # the lab itself, and its checks
+    "test_labgob",
+    "test_labrpc",
+    "test_raft",
+    "test_kvraft",
+    "test_shardctrler",
+    "test_shardkv",
+    "test_lab",
+    # virtual time and races
+    "test_labsim/modules/test_importer.py",
+    "test_labsim/modules/test_threading_patches.py",
+    "test_labsim/race",
+    "test_labsim/scheduler",
+    "test_labsim/test_world.py",
+    # the journal, and what it shows
+    "test_labwatch/detectors/test_slips.py",
+    "test_labwatch/findings/test_findings.py",
+    "test_labwatch/source",
+    "test_labwatch/state",
+    "test_labwatch/test_groups.py",
+    "test_labwatch/test_journal.py",
+    "test_labwatch/views",
+    # the plugin
+    "test_labrun/catalog",
+    "test_labrun/items/test_terminal.py",
+    "test_labrun/layout",
+    "test_labrun/solution",
+    "test_labrun/test_known_failures.py",
+    "test_labrun/test_trial_id.py",
+    # the verdict of a trial
+    "test_labrun/guards",
+    "test_labrun/isolated",
+    "test_labrun/items/test_refused_by_graders.py",
+    "test_labrun/labs/lab2/test_model_learning.py",
+    "test_labrun/labs/lab2/test_model_recognition.py",
+    "test_labrun/labs/lab2/test_rules.py",
+    "test_labrun/labs/lab2/test_rules_extended.py",
+    "test_labrun/labs/lab2/test_rules_unscored.py",
+    "test_labrun/labs/lab2/test_rules_warnings.py",
+    "test_labrun/labs/lab4/test_ownership.py",
+    "test_labrun/trials/test_busy_machine.py",
+    "test_labrun/trials/test_virtual_time_races.py",
+    "test_labrun/watchers",
+    # scores
+    "test_labrun/check/test_estimate.py",
+    "test_labrun/test_scoring.py",
+    "test_labrun/test_tally.py",
+    "test_labgrade/base/test_policy.py",
+    "test_labgrade/commands/test_grade.py",
+    "test_labgrade/commands/test_grade_again.py",
+    "test_labgrade/commands/test_grade_cheating.py",
+    "test_labgrade/commands/test_grade_corrections.py",
+    "test_labgrade/platforms",
+    "test_labgrade/results",
+    "test_labgrade/store",
+    "test_labgrade/students",
+    "test_labgrade/submissions",
+    "test_labgrade/test_autograder.py",
+)
+"""The tests in these files are quick, unless they are marked `slow` or start pytest with the fixture `lab`."""
+
+QUICK_RUNS = (
+    # the main paths of a student
+    "test_lab/test_correct_solutions.py",
+    "test_kvraft/test_kvraft.py::test_reference_service_passes",
+    "test_labrun/command_line/test_options.py::test_single_trial_prints_the_labs_lines",
+    "test_labrun/layout/test_sections_stored_screens.py",
+    "test_labrun/trials/test_virtual_time_races.py::test_race_report_shows_accesses_locks_and_advice",
+    "test_labrun/watchers/test_rule_check.py::test_paper_option_fails_on_two_votes_in_one_term",
+    "test_labrun/test_hunt.py::test_hunt_finds_hidden_bug_and_writes_a_failing_test",
+    "test_labrun/check/test_session.py::test_part_that_is_not_written_ends_with_its_first_test",
+    # those of a grader and an instructor
+    "test_labgrade/platforms/test_platforms.py::test_moodle_class_is_graded_and_exported",
+    "test_labgrade/handout/test_handout.py::test_skeleton_in_the_handout_fails_part_2a",
+    # verdicts that only a whole run of pytest shows
+    "test_labrun/guards/test_integrity.py",
+    "test_labrun/items/test_pytest_outcome.py",
+    "test_labrun/trials/test_busy_machine.py::test_trial_runs_again_after_a_busy_moment",
+    "test_labrun/trials/test_busy_machine.py::test_failure_stands_if_virtual_time_shows_it_too",
+)
+"""These tests are quick although they start pytest or the grader. Of a slow function, only the first case is."""
+
+EVERY_CASE_IN_CI = (
+    "test_labrun/layout/test_sections_stored_screens.py",
+    "test_labgrade/commands/test_gallery.py",
+    "test_project/test_released.py",
+    f"test_project/test_released_folders.py::test_handout_is_updated[{RELEASES[-1]}]",  # the oldest is its first case
+)
+"""Slow cases that must pass before any change lands."""
+
+STRIDE = 13
+"""The level `ci` has the first case of a slow function, and each 13th after it.
+
+The number is prime, so that the sample has different values of each parameter if a function combines several.
+"""
+
+
+def level_of(case: pytest.Function, position: int) -> str:
+    """Return the level of a case. `position` is its place among all cases of its function, from 0."""
+    name = f"{case.path.relative_to(HARNESS).as_posix()}::{case.nodeid.partition('::')[2]}"
+    is_slow = case.get_closest_marker("slow") is not None
+    starts_pytest = "pytester" in case.fixturenames
+    if is_listed(name, QUICK_RUNS) and (not is_slow or position == 0):
+        return "quick"
+    if is_listed(name, QUICK_FILES) and not is_slow and not starts_pytest:
+        return "quick"
+    if not is_slow or position % STRIDE == 0 or is_listed(name, EVERY_CASE_IN_CI):
+        return "ci"
+    return "release"
+
+
+def may_have_quick_cases(file: Path) -> bool:
+    files_of_runs = [entry.partition("::")[0] for entry in QUICK_RUNS]
+    return is_listed(file.relative_to(HARNESS).as_posix(), [*QUICK_FILES, *files_of_runs])
+
+
+def is_listed(name: str, entries: Iterable[str]) -> bool:
+    """Return whether `name` is one of the entries, or lies in one."""
+    return any(name == entry or name.startswith((f"{entry}/", f"{entry}::", f"{entry}[")) for entry in entries)

@@ -1,0 +1,74 @@
+"""Tests of the levels of the project's tests, on the real collection."""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from conftest import REPOSITORY
+from support.levels import EVERY_CASE_IN_CI, QUICK_FILES, QUICK_RUNS, is_listed
+from tools.public_names import RELEASES
+
+KEEP_LEVELS = """
+import json, pathlib
+
+def pytest_collection_finish(session):
+    levels = {
+        item.nodeid.removeprefix("tests/harness/"): [name for name in ("quick", "ci", "release") if item.get_closest_marker(name)]
+        for item in session.items
+    }
+    pathlib.Path(__file__).with_suffix(".json").write_text(json.dumps(levels))
+"""
+
+
+def collect(folder: Path, *arguments: str) -> dict[str, str]:
+    """Return the level of each case that the arguments select."""
+    (folder / "keep_levels.py").write_text(KEEP_LEVELS)
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-qq", "-pkeep_levels", *arguments]
+    subprocess.run(command, cwd=REPOSITORY, env=os.environ | {"PYTHONPATH": str(folder)}, check=True)
+    markers = json.loads((folder / "keep_levels.json").read_text())
+    assert [case for case, names in markers.items() if len(names) != 1] == [], "only levels.py may choose a level"
+    return {case: level for case, (level,) in markers.items()}
+
+
+@pytest.fixture(scope="module")
+def levels(tmp_path_factory):
+    return collect(tmp_path_factory.mktemp("levels"), "tests/harness")
+
+
+def function_of(case):
+    return case.partition("[")[0]
+
+
+def test_each_function_has_a_case_that_runs_before_a_change_lands(levels):
+    before_landing = {function_of(case) for case, level in levels.items() if level != "release"}
+    assert before_landing == {function_of(case) for case in levels}
+
+
+def test_each_entry_of_the_tables_names_existing_cases(levels):
+    quick = [case for case, level in levels.items() if level == "quick"]
+    for entries, cases in ((QUICK_FILES + QUICK_RUNS, quick), (EVERY_CASE_IN_CI, levels)):
+        assert [entry for entry in entries if not any(is_listed(case, [entry]) for case in cases)] == []
+
+
+def test_screens_gallery_names_and_outermost_releases_run_before_a_change_lands(levels):
+    left = [case for case, level in levels.items() if level == "release"]
+    assert left
+    for words in ("test_last_screen_is_the_stored_one", "test_gallery.py", "test_public_names.py"):
+        assert any(words in case for case in levels)
+        assert [case for case in left if words in case] == []
+    folders = [case for case in left if "test_released_folders.py" in case]
+    assert [case for case in folders if RELEASES[0] in case or RELEASES[-1] in case] == []
+
+
+def test_quick_run_leaves_out_no_file_with_a_quick_case(levels, tmp_path):
+    quick = {case: level for case, level in levels.items() if level == "quick"}
+    assert collect(tmp_path, "tests/harness", "-m", "quick") == quick
+
+
+def test_case_keeps_its_level_if_it_is_selected_alone(levels, tmp_path):
+    case = next(case for case, level in levels.items() if level == "release")
+    assert collect(tmp_path, f"tests/harness/{case}") == {case: "release"}
