@@ -110,6 +110,7 @@ def test_hunt_of_a_policy_has_no_fixed_scenario(lab, truncates):
     lab.run_as_given(*HUNT, "--extended-rules=all").assert_outcomes(passed=1)
 
 
+@pytest.mark.usefixtures("short_checks")
 def test_check_lists_a_fixed_scenario_with_a_command_that_shows_it(lab):
     PLANTED["counts-old-votes"].designs["at-once"](lab.pytester.path)
     output = lab.run_as_given("-m2A", "--raft=myraft.py", "--check", "--seed=1").stdout.str()

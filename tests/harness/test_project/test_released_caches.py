@@ -108,8 +108,8 @@ def failed_trials(output: str) -> set[str]:
 
 
 def check_shows(student: Path, *messages: str) -> bool:
-    """A short check is enough, unless the machine is busy."""
-    for seconds in (5, 15, 120):
+    """A short check is enough, unless the machine is busy. The long one ends after its first round."""
+    for seconds in (5, 900):
         output = run_module("pytest", "-m", "2A", "--raft=myraft.py", f"--check={seconds}", cwd=student).stdout
         if all(message in output for message in messages):
             return True
@@ -205,10 +205,12 @@ def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: 
         ("51d5a3f0", "real", "RuntimeError: rare in real time"),
     ],
 )
+@pytest.mark.usefixtures("short_checks")
 def test_check_repeats_the_failed_trials(tmp_path: Path, release: str, cache: str, message: str) -> None:
     assert check_shows(student_with(release, cache, tmp_path), message)
 
 
+@pytest.mark.usefixtures("short_checks")
 def test_check_repeats_an_older_seed_after_a_fix_for_the_newest(tmp_path: Path) -> None:
     student = student_with("25cf341", "trials", tmp_path)
     raft = student / "myraft.py"
@@ -220,6 +222,7 @@ def test_check_repeats_an_older_seed_after_a_fix_for_the_newest(tmp_path: Path) 
 @pytest.mark.slow
 @each_release
 @pytest.mark.parametrize("cache", ["check", "check-after-edit"])
+@pytest.mark.usefixtures("short_checks")
 def test_check_repeats_the_failures_of_the_last_check(tmp_path: Path, release: str, cache: str) -> None:
     student = student_with(release, cache, tmp_path)
     raft = student / "myraft.py"

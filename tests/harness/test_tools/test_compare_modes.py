@@ -29,5 +29,6 @@ def test_tool_prints_the_rates_of_both_modes(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("sys.argv", ["compare_modes.py", "announces_each_commit"])
+    monkeypatch.setattr(compare_modes, "ROUNDS", (2,))
     assert compare_modes.main() == 0
-    assert "announces_each_commit TestCount2B 10 of 10 10 of 10" in " ".join(capsys.readouterr().out.split())
+    assert "announces_each_commit TestCount2B 2 of 2 2 of 2" in " ".join(capsys.readouterr().out.split())

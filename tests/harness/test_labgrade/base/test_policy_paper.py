@@ -83,6 +83,8 @@ def test_broken_rules_cost_no_points_by_default(
     table = (tmp_path / "out/grades.csv").read_text("utf-8-sig").splitlines()
     column = table[0].split(",").index("paper")
     assert [line.split(",")[column].partition(" ")[2] for line in table[1:] if line.startswith("twice")] == ["broken"]
+    for file in ("feedback.txt", "feedback.html"):  # says once which rules were not checked
+        assert (tmp_path / "out/names" / file).read_text().count("is recognised as CandidateId; use this name") == 1
 
 
 def test_paper_fail_costs_points_and_paper_off_skips_checks(submissions: list[str], tmp_path: Path) -> None:
@@ -93,13 +95,6 @@ def test_paper_fail_costs_points_and_paper_off_skips_checks(submissions: list[st
     off = graded(submissions[1:2], tmp_path / "off", "--paper", "off", "--trials", "1")
     assert (off["twice"]["score"], off["twice"]["look"]) == (10.0, [])
     assert "paper" not in (tmp_path / "off/grades.csv").read_text("utf-8-sig").splitlines()[0]
-
-
-@pytest.mark.slow
-def test_feedback_says_once_which_rules_were_not_checked(submissions: list[str], tmp_path: Path) -> None:
-    graded(submissions[2:], tmp_path / "out")
-    for file in ("feedback.txt", "feedback.html"):
-        assert (tmp_path / "out/names" / file).read_text().count("is recognised as CandidateId; use this name") == 1
 
 
 @pytest.fixture

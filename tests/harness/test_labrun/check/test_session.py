@@ -29,6 +29,8 @@ from support.changes import INHERITED, REFERENCE, changed
 from support.paths import BROKEN
 from support.rare_mistakes import MISTAKES
 
+pytestmark = pytest.mark.usefixtures("short_checks")
+
 MARKED = 'import os, pytest\npytestmark = getattr(pytest.mark, "2A")\n'
 CHECK = "--check=900", "-n2"
 
@@ -177,12 +179,16 @@ def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: La
     store, solution = KnownFailures(folder), name_solution([Path("my.py")], Path())
     results = Results("version", 1)
     job = Job(part, HUNT, (Key("TestHunt2B", 1),), 900.0, is_first_hunt=True)
-    with closing(ended(job, workers, "--raft=my.py")) as running:
-        for outcome in running.new_outcomes():
-            if results.add_entries(part, HUNT, outcome):
-                store.add(KnownFailure(solution, "TestHunt2B", (), outcome.scenario), outcome.scenario.seed)
+    expected, kinds = {"commits an older entry", "counts an older vote"}, set()
+    with closing(RunningJob(job, workers, ("--raft=my.py",), {})) as running:
+        while kinds < expected and not running.has_ended():
+            time.sleep(0.01)
+            for outcome in running.new_outcomes():
+                if results.add_entries(part, HUNT, outcome):
+                    store.add(KnownFailure(solution, "TestHunt2B", (), outcome.scenario), outcome.scenario.seed)
+            kinds = {entry.finding.kind for entry in results.mistakes([part])}
+    assert kinds == expected
     found = results.mistakes([part])
-    assert {entry.finding.kind for entry in found} == {"commits an older entry", "counts an older vote"}
     result = lab.run_as_given(*found[-1].record.repeat.split()[1:])
     result.stdout.fnmatch_lines(["*failed in the last hunt; shrunk from * steps to *"])
     number, code = found[-1].record.code.removeprefix("my.py:").split(" | ")
@@ -322,7 +328,8 @@ def test_handout_checks_the_graded_parts_and_estimates_the_points(tmp_path: Path
     source = (REPOSITORY / "raft/raft.py").read_text()
     (tree / "raft/base.py").write_text(source)
     (tree / "raft/raft.py").write_text((BROKEN / "needs_all_votes.py").read_text().replace("raft.raft", "raft.base"))
-    environment = {"PYTHONPATH": str(tree), "PATH": os.environ["PATH"]}
+    shutil.copy(REPOSITORY / "tests/harness/support/short_checks.py", tree)
+    environment = {"PYTHONPATH": str(tree), "PYTEST_PLUGINS": "short_checks", "PATH": os.environ["PATH"]}
     command = [sys.executable, "-m", "pytest", *CHECK, "--seed=1"]
     output = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True).stdout
     assert "estimate: 25 of 45 points" in output

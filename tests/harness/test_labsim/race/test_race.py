@@ -26,7 +26,9 @@ def find(tmp_path: Path) -> Find:
 
     def find(source: str, seed: object = 0, others: dict[str, str] | None = None, **options: Any) -> list[Race]:
         for name, text in {"program.py": source, **(others or {})}.items():
-            (tmp_path / name).write_text(dedent(text))
+            file = tmp_path / name
+            if not file.exists() or file.read_text() != dedent(text):  # an unchanged file is instrumented only once
+                file.write_text(dedent(text))
         options = {"fresh": [tmp_path], "watch": lambda path: path.startswith(str(tmp_path)), "limit": 100, **options}
         with World(f"seed {seed}", **options) as world:
             world.run(world.load("program", tmp_path / "program.py").main)
@@ -368,6 +370,7 @@ def test_construct_races_only_without_the_lock(find: Find, construct: str) -> No
         for race in races:
             sides_seen = {i for a in (race.first, race.second) for i, side in enumerate(sides) if _lines(a) & {*side}}
             assert sides_seen == {0, 1}
+    for seed in range(SEEDS):
         assert find(locked, seed) == []
 
 
