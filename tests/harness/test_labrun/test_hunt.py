@@ -21,7 +21,7 @@ from labrun.hunt.execute import Target, execute
 from labrun.hunt.plan import Outcome, Pattern, hunts_of
 from labrun.hunt.rounds import Rounds
 from labrun.hunt.search import Hunt
-from labrun.hunt.shrink import smaller
+from labrun.hunt.shrink import candidates_for, smaller
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Scenario, Step
 from labrun.items.hunt_runner import from_saved, to_saved
 from labrun.known_failures.store import SavedScenario
@@ -442,6 +442,14 @@ def test_shrunk_scenarios_are_smaller() -> None:
     assert scenario not in tried
     assert len(tried) == len(set(tried))
     assert all(len(other.steps) <= len(scenario.steps) and other.servers <= scenario.servers for other in tried)
+
+
+def test_shrinking_goes_on_at_its_position_and_then_tries_the_earlier_reductions() -> None:
+    scenario = Scenario("2C", 5, (Step("crash1"), Step("disconnect"), Step("start1")))
+    reductions = list(smaller(scenario, plan("2C")))
+    candidates = candidates_for(Outcome(scenario, 7, False), plan("2C"), seeds=2, start=3)
+    positions = [*range(3, len(reductions)), 0, 1, 2]
+    assert list(candidates) == [(position, reductions[position], seed) for position in positions for seed in (7, 8)]
 
 
 @pytest.mark.parametrize(

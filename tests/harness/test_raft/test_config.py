@@ -832,3 +832,13 @@ def test_invalid_apply_msg_fails(cluster: Cluster, message: ApplyMsg, error: str
     wait_for_failure(cfg)
     with raises(error):
         cfg.check()
+
+
+@pytest.mark.parametrize("again", [1, 2])
+def test_service_with_snapshots_refuses_an_index_that_it_has_applied(cluster: Cluster, again: int) -> None:
+    cfg = cluster.make(1, snapshot=True)
+    for index in (1, 2, again):
+        cluster.raft(0).applyCh.put(ApplyMsg(CommandValid=True, Command=index, CommandIndex=index))
+    wait_for_failure(cfg)
+    with raises(f"apply error: server 0 apply out of order, expected index 3, got {again}"):
+        cfg.check()

@@ -46,6 +46,25 @@ def test_every_text_is_escaped(tmp_path: Path) -> None:
     assert f"{m} <code>{m}</code>" in html.unescape(pages["index.html"])
 
 
+def test_anonymous_pages_have_no_code_or_file_of_a_student(tmp_path: Path) -> None:
+    (tmp_path / "ada").mkdir()
+    private = {
+        "code": "mine.py:7 | secret_code()",
+        "causes": ["secret_cause"],
+        "log": "secret.log",
+        "picture": "secret.html",
+    }
+    for file in (private["log"], private["picture"]):
+        (tmp_path / "ada" / file).write_text("secret_text")
+    failure = Failure("no leader", [1], "pytest --raft mine.py", **private)
+    grade = Grade("ada", "ada.py", 0, 10, tests=[TestGrade("TestX2A", 0, 1, 0, 10, [failure])])
+    pages = written(tmp_path, [grade], Agenda())
+    assert "secret_code" in pages["ada/feedback.html"]
+    anonymous = "".join(page for name, page in pages.items() if name.startswith("anonymous"))
+    assert "no leader" in anonymous
+    assert not re.findall(r"secret\S*|mine\.py", anonymous)
+
+
 def test_styles_and_scripts_fit_the_hashes_in_the_page(tmp_path: Path) -> None:
     grade = Grade("ada", "ada.py", 10, 10, tests=[TestGrade("TestX2A", 1, 1, 10, 10, [])])
     page = written(tmp_path, [grade], Agenda())["index.html"]

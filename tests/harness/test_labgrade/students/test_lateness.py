@@ -30,6 +30,15 @@ def test_deadline_includes_its_minute_everywhere(tmp_path: Path, time: str, dela
         assert with_lateness(exported, Roster(table.encode(), "class.csv").students).late == late
 
 
+@pytest.mark.parametrize(
+    ("adas_day", "bens_day", "late"), [("01", "01", False), ("01", "02", True), ("02", "01", True), ("02", "02", True)]
+)
+def test_submission_of_a_group_is_late_if_one_of_its_rows_is(adas_day: str, bens_day: str, late: bool) -> None:
+    table = f"Name,Due,Submitted\nAda,2026-12-01,2026-12-{adas_day} 10:00\nBen,2026-12-01,2026-12-{bens_day} 10:00"
+    members = Roster(table.encode(), "class.csv").students
+    assert with_lateness(Submission(Path("team.py"), "team"), members).late == late
+
+
 def grade_with_dates(course: SmallCourse, file: str, dates: str) -> str:
     course.write("class.csv", f"Name,Due,Extension,Submitted\nAda Bos,{dates}\nBen Eng,2026-12-01,,2026-12-01\n")
     course.write(f"in/{file}", PASSES)

@@ -282,6 +282,8 @@ def test_command_line_overrides_ini_settings(lab: Lab) -> None:
         ("", "pytest -m 2A -k TestDraws2A --seed 7"),
         ("--sim --sim-check", "pytest -m 2A -k TestDraws2A --sim-check --seed 7"),
         ("--sim --schedule pct", "pytest -m 2A -k TestDraws2A --sim --schedule pct --seed 7"),
+        ("--paper --extended-rules off", "pytest -m 2A -k TestDraws2A --paper --extended-rules off --seed 7"),
+        ("--extended-rules off", "pytest -m 2A -k TestDraws2A --seed 7"),
         ("-o trials=3", "pytest -m 2A -k TestDraws2A -o trials=3 --trials 1 --seed 7"),
         pytest.param("--isolate", "pytest -m 2A -k TestDraws2A --isolate --seed 7", marks=needs_fork),
         ("test_quick.py", "pytest test_quick.py -m 2A -k TestDraws2A --seed 7"),

@@ -137,6 +137,15 @@ def test_click_on_a_server_shows_its_fields_and_log_with_their_lines(chromium, t
     assert shown.complaints == []
 
 
+@pytest.mark.parametrize(("start", "left"), [(0, ["b", "c"]), (1, ["a", "c"]), (2, ["a", "b"])])
+def test_removal_from_a_list_keeps_its_other_elements(chromium, tmp_path, start, left):
+    waiting = ("a", "b", "c")
+    removal = change(2, "waiting", (), (waiting[start],), start=start, length=2)
+    shown = open_changes(chromium, tmp_path, [change(1, "waiting", waiting), removal])
+    click_lane(shown, 0, 3)
+    assert [name for name in waiting if f"'{name}'" in rows(shown, "server")[0]] == left
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("width", [1400, 380])
 def test_logs_stand_one_above_the_other_in_the_colours_of_their_terms(chromium, tmp_path, width):

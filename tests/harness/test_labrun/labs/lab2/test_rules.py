@@ -975,6 +975,15 @@ def test_unsaved_vote_breaks_a_rule(trial: FakeTrial) -> None:
     assert "server 1 voted for 0 in term 1" in trial.broken[0]
 
 
+@pytest.mark.parametrize(("state", "rules"), [(b"before", ["vote not saved"]), (b"after", [])])
+def test_save_counts_only_if_it_changes_the_saved_state(trial: FakeTrial, state: bytes, rules: list[str]) -> None:
+    trial.journal.saved(1, 1, b"before", b"")
+    trial.send(0, 2, RequestVoteArgs(1, 0), RequestVoteReply)  # from now on, a server may know term 1
+    trial.journal.saved(1, 1, state, b"")
+    trial.vote(0, 1, 1, saves=False)
+    assert trial.rules == rules
+
+
 def test_vote_saved_at_the_first_request_is_allowed(trial: FakeTrial) -> None:
     lost = trial.send(0, 1, RequestVoteArgs(1, 0), RequestVoteReply)
     trial.arrive(lost)

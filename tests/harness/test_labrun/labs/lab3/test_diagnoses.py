@@ -186,6 +186,13 @@ def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mis
     pytest.fail(f"none of the first failures has the diagnosis {said!r}")
 
 
+def test_new_clerk_with_the_id_of_the_clients_last_one_is_named(tmp_path):
+    """In this test, one client gets a new clerk for each round."""
+    failure = first_failure(write_service(tmp_path, "kvraft", {"random.getrandbits(62)": "1"}), "TestBasic3A")
+    assert failure.causes[0].startswith("two clerks have the same id")
+    assert "the test had given this client a new clerk" in failure.causes[0]
+
+
 def test_clerks_with_different_ids_of_bytes_are_not_called_equal(tmp_path):
     changes = {
         "random.getrandbits(62)": "random.randbytes(8)",
