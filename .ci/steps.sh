@@ -30,22 +30,33 @@ step() {
     printf '%5d s  %s%s\n' $((SECONDS - began)) "$name" "$result" | tee -a "$work/times"
 }
 
-# summarise: print the steps' times and what they have not tested. Exit with 1 if a step has failed.
+# start_beside NAME COMMAND...: run a step in the background. `finish_beside` waits for it, and prints its output.
+start_beside() {
+    step "$@" >"$work/beside.txt" &
+    beside_pid=$! beside_name=$1
+}
+
+finish_beside() {
+    wait "$beside_pid" || echo "    ? s  $beside_name: FAILED, because it was killed" >>"$work/times"
+    cat "$work/beside.txt"
+}
+
+# summarise WHAT...: print the steps' times, and what was not tested. Exit with 1 if a step has failed.
 summarise() {
     echo "=== Summary after $SECONDS s"
     cat "$work/times"
     sed -n -e '/^NOT TESTED/p' -e 's/^SKIPPED/NOT TESTED:/p' "$work"/*.log
     printf 'NOT TESTED: %s\n' "$@"
-    stop_after_failure
-    echo "PASSED"
-}
-
-stop_after_failure() {
-    if grep -q FAILED "$work/times"; then
+    if has_failed; then
         echo "FAILED"
         exit 1
     fi
+    echo "PASSED"
 }
+
+has_failed() { grep -q FAILED "$work/times"; }
+
+stop_after_failure() { if has_failed; then summarise "the later steps"; fi; }
 
 apt_install() { { apt-get -qq update && apt-get -qq install -y --no-install-recommends "$1"; } >/dev/null || true; }
 

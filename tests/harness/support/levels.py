@@ -6,7 +6,7 @@ Each case gets exactly one of three markers, so `pytest tests/harness -m LEVEL` 
     ci         all other cases, except most cases of a function with the marker `slow`
     release    the remaining cases of slow functions
 
-An entry of the tables is a folder, a file, a function or a case, written as pytest does, relative to tests/harness.
+An entry of the tables is a folder, a file, a function or a case, written as a node id of pytest, relative to tests/harness.
 """
 
 from __future__ import annotations
@@ -95,6 +95,8 @@ QUICK_RUNS = (
     # those of a grader and an instructor
     "test_labgrade/platforms/test_platforms.py::test_moodle_class_is_graded_and_exported",
     "test_labgrade/handout/test_handout.py::test_skeleton_in_the_handout_fails_part_2a",
+    # the README's environment is the only one with the newest pytest
+    "test_labrun/command_line/test_pytest_internals.py",
     # verdicts that only a whole run of pytest shows
     "test_labrun/guards/test_integrity.py",
     "test_labrun/items/test_pytest_outcome.py",
@@ -106,6 +108,12 @@ QUICK_RUNS = (
 EVERY_CASE_IN_CI = (
     "test_labrun/layout/test_sections_stored_screens.py",
     "test_labgrade/commands/test_gallery.py",
+    "test_project/test_docs.py",
+    # each case is another way to cheat or to disturb the grader
+    "test_labrun/guards/test_integrity.py",
+    "test_labrun/isolated/test_isolated_virtual.py::test_misbehaving_server_fails_its_trial_and_is_named",
+    "test_labgrade/sandbox",
+    # compatibility
     "test_project/test_released.py",
     f"test_project/test_released_folders.py::test_handout_is_updated[{RELEASES[-1]}]",  # the oldest is its first case
 )

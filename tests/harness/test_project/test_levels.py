@@ -30,7 +30,7 @@ def collect(folder: Path, *arguments: str) -> dict[str, str]:
     command = [sys.executable, "-m", "pytest", "--collect-only", "-qq", "-pkeep_levels", *arguments]
     subprocess.run(command, cwd=REPOSITORY, env=os.environ | {"PYTHONPATH": str(folder)}, check=True)
     markers = json.loads((folder / "keep_levels.json").read_text())
-    assert [case for case, names in markers.items() if len(names) != 1] == [], "only levels.py may choose a level"
+    assert [case for case, names in markers.items() if len(names) != 1] == [], "each case needs exactly one level"
     return {case: level for case, (level,) in markers.items()}
 
 
@@ -54,7 +54,7 @@ def test_each_entry_of_the_tables_names_existing_cases(levels):
         assert [entry for entry in entries if not any(is_listed(case, [entry]) for case in cases)] == []
 
 
-def test_screens_gallery_names_and_outermost_releases_run_before_a_change_lands(levels):
+def test_screens_gallery_names_and_oldest_and_newest_folders_are_not_left_to_the_release(levels):
     left = [case for case, level in levels.items() if level == "release"]
     assert left
     for words in ("test_last_screen_is_the_stored_one", "test_gallery.py", "test_public_names.py"):

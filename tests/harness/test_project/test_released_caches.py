@@ -57,8 +57,9 @@ SERVICES = {
     "4B": ["--shardctrler=myctrler", "--shardkv=myshardkv"],
 }
 
-each_release = pytest.mark.parametrize("release", list(FAILED_TRIALS))
-each_release_with_all_hunts = pytest.mark.parametrize("release", ["c632e59", "51d5a3f0"])
+# The newest release comes first: .ci/run has the first case of a slow test, and most students have its caches.
+each_release = pytest.mark.parametrize("release", list(reversed(FAILED_TRIALS)))
+each_release_with_all_hunts = pytest.mark.parametrize("release", ["51d5a3f0", "c632e59"])
 
 
 def student_with(release: str, cache: str, folder: Path) -> Path:
@@ -108,8 +109,8 @@ def failed_trials(output: str) -> set[str]:
 
 
 def check_shows(student: Path, *messages: str) -> bool:
-    """A short check is enough, unless the machine is busy. The long one ends after its first round."""
-    for seconds in (5, 900):
+    """A short check is enough, unless the machine is busy. The long one ends soon after it has found a failure."""
+    for seconds in (5, 120):
         output = run_module("pytest", "-m", "2A", "--raft=myraft.py", f"--check={seconds}", cwd=student).stdout
         if all(message in output for message in messages):
             return True
@@ -196,13 +197,13 @@ def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: 
 @pytest.mark.parametrize(
     ("release", "cache", "message"),
     [
+        ("51d5a3f0", "trials", "IndexError: rare in a second seed"),
+        ("51d5a3f0", "real", "RuntimeError: rare in real time"),
         ("f1393c3", "trials", "KeyError: 'rare in tests'"),
         ("25cf341", "trials", "IndexError: rare in a second seed"),
         ("25cf341", "real", "RuntimeError: rare in real time"),
         ("c632e59", "trials", "IndexError: rare in a second seed"),
         ("c632e59", "real", "RuntimeError: rare in real time"),
-        ("51d5a3f0", "trials", "IndexError: rare in a second seed"),
-        ("51d5a3f0", "real", "RuntimeError: rare in real time"),
     ],
 )
 @pytest.mark.usefixtures("short_checks")
