@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from support import levels
+import levels
 from support.fork_server import run_module
 
 REPOSITORY = Path(__file__).parents[2]
@@ -90,7 +90,7 @@ def lab(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Lab:
 def short_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let each `pytest --check` that the test starts end soon after its last new mistake."""
     monkeypatch.setenv("PYTHONPATH", str(REPOSITORY))
-    monkeypatch.setenv("PYTEST_PLUGINS", "tests.harness.support.short_checks")
+    monkeypatch.setenv("PYTEST_PLUGINS", "tests.harness.short_checks")
 
 
 @pytest.fixture(autouse=True, scope="session")

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from support.levels import EVERY_CASE_IN_CI, QUICK_FILES, QUICK_RUNS, is_listed
+from levels import EVERY_CASE_IN_CI, QUICK_FILES, QUICK_RUNS, is_listed
 from tools.public_names import RELEASES
 
 KEEP_LEVELS = """

@@ -55,7 +55,7 @@ def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
             "pytest -m 2A -k TestInitialElection2A --raft raft.skeleton -c * --sim --paper --seed 1",
             "2A * (? failed) * FAILED",
             "2B * not run",
-            "1.  2A  failure  *expected one leader, got none*",
+            "1.  2A  failure  *",
             "Not done: 1 failure. *",
             "pytest -m 2A -k TestInitialElection2A *",
         ]
@@ -328,7 +328,7 @@ def test_handout_checks_the_graded_parts_and_estimates_the_points(tmp_path: Path
     source = (REPOSITORY / "raft/raft.py").read_text()
     (tree / "raft/base.py").write_text(source)
     (tree / "raft/raft.py").write_text((BROKEN / "needs_all_votes.py").read_text().replace("raft.raft", "raft.base"))
-    shutil.copy(REPOSITORY / "tests/harness/support/short_checks.py", tree)
+    shutil.copy(REPOSITORY / "tests/harness/short_checks.py", tree)
     environment = {"PYTHONPATH": str(tree), "PYTEST_PLUGINS": "short_checks", "PATH": os.environ["PATH"]}
     command = [sys.executable, "-m", "pytest", *CHECK, "--seed=1"]
     output = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True).stdout

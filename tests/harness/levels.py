@@ -18,7 +18,7 @@ import pytest
 
 from tools.public_names import RELEASES
 
-HARNESS = Path(__file__).parents[1]
+HARNESS = Path(__file__).parent
 
 QUICK_FILES = (
     # the lab itself, and its checks
