@@ -16,7 +16,7 @@ from labwatch.findings.finding import EXCEPTION, Detector, Family, Finding
 from labwatch.findings.highlights import Highlight, find_highlights
 from labwatch.findings.links import are_linked
 from labwatch.findings.locate import functions_of, locate
-from labwatch.findings.stalls import STALLED, explain_by_stall
+from labwatch.findings.stalls import STALLED, explain_by_stall, list_stalled_lines
 from labwatch.source import Line
 from labwatch.source.lines import describe
 
@@ -33,7 +33,7 @@ def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
     found = _find(trial, detectors)
     findings = [finding for finding in found if finding.is_linked is not False]
-    findings[:0] = _run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial)
+    findings = _with_stalls(findings, trial)
     remarks = [finding.after(UNRELATED) for finding in found if finding.is_linked is False]
     worded = [finding for finding in (*findings, *remarks) if finding.observation]
     shown = [finding for n, finding in enumerate(worded) if n < MAX_CAUSES or finding.family is Family.SLIP]
@@ -111,6 +111,14 @@ def _name_mistake(findings: Sequence[Finding], trial: AnyModel) -> Mistake:
     )
     line = next(filter(None, lines), None)
     return Mistake(main.kind, str(line) if line else "")
+
+
+def _with_stalls(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
+    """Put a suspect stall before the findings. Without one, a list of the stalled lines follows them."""
+    blamed = list(_run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial))
+    if blamed:
+        return [*blamed, *findings]
+    return [*findings, *_run(Detector(list_stalled_lines, "stalled lines", Family.HINT), trial)]
 
 
 def _find(trial: Model, detectors: Sequence[Detector[Model]]) -> list[Finding]:

@@ -1,9 +1,10 @@
 """Explain a failure by a thread that has stalled, and has then acted on what it knew before.
 
 A trial may have hundreds of stalls, and most are harmless: the thread had not looked at anything yet, nothing changed
-meanwhile, or the thread looked again. A stall is suspect if a field that the thread had used changed meanwhile, and the
-thread did not test that field afterwards. Of these, the report shows the one that is closest to the failure: the thread
-continued just before a wrong step or the failure, or else was stalled during one.
+meanwhile, or the thread looked again. A stall is suspect only if the thread had read a field before it, that field
+changed meanwhile, and the thread did not test it afterwards. Of the suspect stalls, the report blames the one that is
+closest to the failure: the thread continued just before a wrong step or the failure, or else was stalled during one.
+Without a suspect stall, the report only lists the stalled lines.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from labrpc.harness.stacks.source_files import head_of, name_of
-from labrpc.harness.wording import joined
+from labrpc.harness.wording import joined, listed
 from labwatch import journal as j
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
@@ -28,6 +29,7 @@ from labwatch.state.values import ABSENT, path_text, value_text
 
 STALLED = "stalled thread"  # the kind of the finding
 MAX_FIELDS = 2  # that the cause names
+MAX_LINES = 5  # in the list of stalled lines
 MAX_EFFECT_TIME = 0.005  # s from the end of a stall to an effect that another thread or server shows
 MAX_SERVICE_TIME = 0.1  # s that a slow service takes to reject a message
 
@@ -46,15 +48,26 @@ def explain_by_stall(trial: AnyModel, findings: Sequence[Finding]) -> Iterator[F
     if state is None:
         return
     moments = list(_moments([*findings, *trial.evidence.of_rules], state))
-    stalls = [stall for stall in _stalls_in(state) if needs_stalls or (stall.ends_at(moments) and stall.outdated)]
+    suspects = [stall for stall in _stalls_in(state) if (needs_stalls or stall.ends_at(moments)) and stall.outdated]
 
-    def rank(stall: _Stall) -> tuple[bool, bool, bool, bool, float]:
+    def rank(stall: _Stall) -> tuple[bool, bool, float]:
         is_linked = stall.ends_at(moments) or stall.contains(moments)
         order = -stall.begin if is_linked else stall.begin  # the first wrong step, or else the stall nearest to it
-        return bool(stall.changes), bool(stall.outdated), stall.ends_at(moments), is_linked, order
+        return stall.ends_at(moments), is_linked, order
 
-    if stalls:
-        yield max(stalls, key=rank).as_finding()
+    if suspects:
+        yield max(suspects, key=rank).as_finding()
+
+
+def list_stalled_lines(trial: AnyModel) -> Iterator[Finding]:
+    """Name the lines at which threads have stalled, if the failure needs its stalls. It accuses none of them."""
+    if not trial.evidence.needs_stalls or trial.state is None:
+        return
+    lines = list(dict.fromkeys(str(stall.line) for stall in _stalls_in(trial.state)))
+    if lines:
+        yield Finding(
+            f"this run fails only if threads wait, as real ones can; they waited at {listed(lines, MAX_LINES)}"
+        )
 
 
 def _moments(findings: Sequence[Finding], state: StateIndex[Any]) -> Iterator[Moment]:
@@ -165,28 +178,42 @@ class _Stall:
 
     @functools.cached_property
     def outdated(self) -> list[Variable]:
-        """The changed fields that the thread had used before, and did not test afterwards."""
-        if not self._before:
+        """The changed fields that the thread had read before, and did not test afterwards."""
+        if not self._before or not self.changes:
             return []
         code = self._state.code
         used = {variable[0] for decision in self._before for variable in code.variables_read(decision.line)}
-        used |= {variable[0] for line in self._origin.stack for variable in code.variables_in_function(line)}
-        after = self._decided(self._origin.ident, self.end, self.end + MAX_TRANSITION_TIME)
-        used -= {variable[0] for decision in after for variable in code.variables_read(decision.line)}
+        used |= {variable[0] for line in self._origin.stack for variable in code.variables_read_up_to(line)}
+        used -= {variable[0] for decision in self._checks() for variable in code.variables_read(decision.line)}
         return [variable for variable in self.changes if variable[0] in used]
 
+    def _checks(self) -> list[Decision]:
+        """Return the decisions with which the thread may have checked again after its stall.
+
+        A helper's decision does not count if the thread has changed a field before it: that check comes too late.
+        """
+        thread, changes = self._origin.ident, self._state.recording.changes
+        functions = {line.function for line in self._origin.stack}
+        begin = self._state.position_at(self.begin)
+        checks = []
+        for decision in self._decided(thread, self.end, self.end + MAX_TRANSITION_TIME):
+            origins = (change.origin for change in changes[begin : decision.changes])
+            has_acted = any(origin.ident == thread and origin.time > self.begin for origin in origins)
+            if decision.line.function in functions or not has_acted:
+                checks.append(decision)
+        return checks
+
     def as_finding(self) -> Finding:
+        """Describe a stall that has `outdated` fields."""
         line, state = self.line, self._state
-        shown = [self.changes[variable] for variable in (self.outdated or list(self.changes))[:MAX_FIELDS]]
+        shown = [self.changes[variable] for variable in self.outdated[:MAX_FIELDS]]
         thread = "a thread" if self._server is None else f"a thread of server {self._server}"
         waited = f"waited {self.end - self.begin:.2f} s"
-        observation = f"{thread} {waited} before {line}, as a real thread can"
-        if shown:
-            observation += f", and meanwhile {joined(map(_describe, shown))}"
-        owner = self._before[-1].owner if self._before else shown[0][0].owner if shown else None
-        facts = [Fact(self.begin, owner, f"{waited} here", self._origin.stack, heading="stall")]
-        tests = (d for d in reversed(self._before) if shown and self._reads(d, shown[0][0]))
-        facts += [*map(state.decided, list(tests)[:1]), *(state.fact(changes[0]) for changes in shown)]
+        changed = joined(map(_describe, shown))
+        observation = f"{thread} {waited} before {line}, as a real thread can, and meanwhile {changed}"
+        facts = [Fact(self.begin, self._before[-1].owner, f"{waited} here", self._origin.stack, heading="stall")]
+        tests = [decision for decision in self._before if self._reads(decision, shown[0][0])]
+        facts += [*map(state.decided, tests[-1:]), *(state.fact(changes[0]) for changes in shown)]
         return Finding(
             observation,
             _question(state.source.statement(line)),

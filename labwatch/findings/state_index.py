@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 from typing import Any, Generic
 
+from labrpc import IDLE_NAME
 from labrpc.harness.wording import counted
 from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
@@ -259,6 +260,8 @@ class StateIndex(Generic[CallType]):
 
     def start_of(self, origin: Origin) -> Origin | None:
         """Where the solution started the thread of an origin; None if the lab did."""
+        if origin.thread == IDLE_NAME:  # one of the solution's Calls has started it, and it runs many handlers
+            return None
         start = self.recording.starts.get(origin.ident)
         return start if start and start.stack else None
 

@@ -180,6 +180,14 @@ class Code:
         """The fields that a line's function uses itself."""
         return list(dict.fromkeys(filter(None, map(self._variable, self._nodes_of_function(line)))))
 
+    def variables_read_up_to(self, line: Line) -> list[Variable]:
+        """The fields that a line's function reads in this line and above it."""
+        found: dict[Variable, None] = {}
+        for node in self._nodes_of_function(line):
+            if isinstance(node, ast.stmt) and not isinstance(node, ast.FunctionDef) and node.lineno <= line.number:
+                found |= dict.fromkeys(self.variables_read(self._lines[node]))
+        return list(found)
+
     def names_read(self, line: Line) -> list[str]:
         """The local variables that a line reads."""
         nodes = _nodes_in_head(self._statement(line))

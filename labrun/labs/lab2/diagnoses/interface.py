@@ -62,6 +62,9 @@ def wrong_term_from_start(trial: RaftModel) -> Iterator[Finding]:
         terms = trial.terms[took.server]
         if took.leads and terms and took.term not in shown[took.server]:
             term = next((term for time, term, _ in reversed(terms) if time <= took.time), 0)
+            begun = {other for server in trial.servers for time, other, _ in trial.terms[server] if time <= took.time}
+            if took.term in begun and took.term > term:  # the server may have adopted it without showing it
+                continue
             yield Finding(
                 f"Start{where(trial.source.head('Start'))} of server {took.server} returned term {took.term} at "
                 f"{time_of(took)}, but the server was in term {term}",
