@@ -1,4 +1,4 @@
-"""Slips that the source alone shows. They appear with any failure, cost no points, and never fail a test.
+"""Slips that the source alone shows. Each is a remark of one line in a failure's report, and costs no points.
 
 Each detector accepts only code that no correct program needs. So it needs no symptom in the trial, and it is silent
 where the code could have a purpose.
@@ -12,13 +12,12 @@ from itertools import pairwise
 
 from labrpc.harness.stacks.source_files import name_of
 from labrpc.harness.wording import clipped
-from labwatch.detectors.waits import ALL_DELAYS
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import SLIP, Finding, detects
 from labwatch.source import Source
 from labwatch.source.index import N
 
-MAX_CODE = 50  # characters of a quoted expression
+MAX_CODE = 30  # characters of a quoted expression
 TARGET_POSITIONS = {"Thread": 1, "Timer": 1, "submit": 0}  # of the function among the arguments
 WAITS = ("join", "result", "wait")
 
@@ -33,6 +32,8 @@ def useless_statement(trial: AnyModel) -> Iterator[Finding]:
         is_subject = statement.col_offset != value.col_offset  # of a `match`; see labwatch.source.match_statements
         if is_subject or isinstance(parent, ast.Try):  # it may test whether the expression raises
             continue
+        if isinstance(value, ast.Attribute) and _is_property(value.attr, source):
+            continue
         is_comparison = isinstance(value, ast.Compare)
         acts = any(isinstance(node, ast.Call | ast.NamedExpr | ast.Yield | ast.Await) for node in ast.walk(value))
         if is_comparison or (isinstance(value, ast.Attribute | ast.Name | ast.BinOp | ast.UnaryOp) and not acts):
@@ -40,9 +41,13 @@ def useless_statement(trial: AnyModel) -> Iterator[Finding]:
             yield Finding(f"`{_code(value)}` at {line} has no effect", blamed=line)
         elif isinstance(value, ast.Attribute) and value.attr == "start":
             line = source.lines[statement]
-            yield Finding(
-                f"`.start` at {line} has no parentheses, so the thread never starts", blamed=line, is_linked=True
-            )
+            yield Finding(f"`.start` at {line} lacks its parentheses", blamed=line)
+
+
+def _is_property(name: str, source: Source) -> bool:
+    """Whether reading an attribute runs one of the solution's functions."""
+    decorators = (decorator for function, _ in source.functions(name) for decorator in function.decorator_list)
+    return any(name_of(decorator) in ("property", "cached_property") for decorator in decorators)
 
 
 @detects("unused local", SLIP)
@@ -55,15 +60,18 @@ def unused_local(trial: AnyModel) -> Iterator[Finding]:
         cls = next((node for node in source.around(method) if isinstance(node, ast.ClassDef)), None)
         if others or cls is None or not isinstance(target, ast.Name) or target.id in _names_used(method):
             continue
-        is_leftover = ast.unparse(assignment.value) in (f"self.{target.id}", f"len(self.{target.id})")
-        if target.id in _fields_of(cls) and not is_leftover:
+        copies_field = ast.unparse(assignment.value) in (f"self.{target.id}", f"len(self.{target.id})")
+        if target.id in _fields_of(cls) and not copies_field and not _is_placeholder(assignment, method):
             line = source.lines[assignment]
-            yield Finding(
-                f"{line} assigns the local variable `{target.id}`, which no line reads",
-                f"should it be `self.{target.id}`?",
-                blamed=line,
-                fields=[target.id],
-            )
+            yield Finding(f"{line} sets a local `{target.id}`; is `self.` missing?", blamed=line)
+
+
+def _is_placeholder(assignment: ast.Assign, method: ast.FunctionDef) -> bool:
+    """Whether a method gives one of its results a default, as the skeleton's Start does with `term = -1`."""
+    value = assignment.value.operand if isinstance(assignment.value, ast.UnaryOp) else assignment.value
+    results = [node.value for node in _outside_functions([method]) if isinstance(node, ast.Return)]
+    returns_a_tuple = any(isinstance(result, ast.Tuple) for result in results)
+    return isinstance(value, ast.Constant) and assignment in method.body and returns_a_tuple
 
 
 def _names_used(function: ast.FunctionDef) -> set[str]:
@@ -89,19 +97,28 @@ def late_binding(trial: AnyModel) -> Iterator[Finding]:
     source = trial.evidence.source
     for_later = (node.elt for node in _in_functions(source, ast.ListComp) if isinstance(node.elt, ast.Lambda))
     for target in (*(target for _, target in _targets_of_threads(source)), *for_later):
-        loops = [loop for inner, loop in pairwise(source.around(target)) if _repeats(loop, inner)]
+        loops = _loops_around(target, source)
         inside = (node for loop in loops for node in ast.walk(loop))
         named = (node for node in inside if isinstance(node, ast.FunctionDef) and node.name == name_of(target))
         function = target if isinstance(target, ast.Lambda) else next(named, None)
         waits = any(isinstance(node, ast.Call) and name_of(node.func) in WAITS for node in _outside_functions(loops))
         if function and not waits and (variables := _free_variables(function) & _changing_variables(loops)):
             line = source.lines[function]
-            yield Finding(
-                f"the thread's function at {line} reads `{min(variables)}` when it runs, after the loop may have "
-                "changed it: pass it as an argument",
-                blamed=line,
-                is_linked=True,
-            )
+            yield Finding(f"a thread at {line} may read a later `{min(variables)}`; put it in `args`", blamed=line)
+
+
+def _loops_around(node: ast.AST, source: Source) -> list[ast.AST]:
+    """Return the loops that repeat a node, the innermost first.
+
+    Each call of a function has its own variables, so the loops around the node's function do not count.
+    """
+    loops = []
+    for inner, outer in pairwise(source.around(node)):
+        if isinstance(outer, ast.FunctionDef | ast.Lambda):
+            break
+        if _repeats(outer, inner):
+            loops.append(outer)
+    return loops
 
 
 def _changing_variables(loops: list[ast.AST]) -> set[str]:
@@ -148,7 +165,7 @@ def _free_variables(function: ast.Lambda | ast.FunctionDef) -> set[str]:
     return {name.id for name in names} - {name.id for name in names if _is_store(name)} - parameters
 
 
-@detects("called target", SLIP, explains=("Call with a lock held", "lock taken twice", *ALL_DELAYS))
+@detects("called target", SLIP)
 def called_target(trial: AnyModel) -> Iterator[Finding]:
     """`Thread(target=f(x))` calls `f` before the thread starts. That is right only if `f` returns a function."""
     source = trial.evidence.source
@@ -159,12 +176,7 @@ def called_target(trial: AnyModel) -> Iterator[Finding]:
         functions = [function for function, _ in source.functions(name)]
         if (functions or name == "Call") and not any(map(_may_return_a_function, functions)):
             line = source.lines[call]
-            advice = f"write `target={name}, args=(...)`" if name_of(call.func) == "Thread" else "pass it uncalled"
-            yield Finding(
-                f"the thread at {line} does not run {name}: `{name}(...)` calls it at once; {advice}",
-                blamed=line,
-                is_linked=True,
-            )
+            yield Finding(f"{line} calls `{name}` at once, not in the thread", blamed=line)
 
 
 def _may_return_a_function(function: ast.FunctionDef) -> bool:
@@ -176,7 +188,7 @@ def _may_return_a_function(function: ast.FunctionDef) -> bool:
     return False
 
 
-@detects("unstarted thread", SLIP, explains=ALL_DELAYS)
+@detects("unstarted thread", SLIP)
 def unstarted_thread(trial: AnyModel) -> Iterator[Finding]:
     """A line creates a Thread or a Timer, and no line can start it."""
     source = trial.evidence.source
@@ -184,7 +196,7 @@ def unstarted_thread(trial: AnyModel) -> Iterator[Finding]:
     for call in _in_functions(source, ast.Call):
         if name_of(call.func) in classes and (call.keywords or call.args) and _is_unused(call, source):
             line = source.lines[call]
-            yield Finding(f"no line starts the {name_of(call.func)} that {line} creates", blamed=line, is_linked=True)
+            yield Finding(f"no line starts the {name_of(call.func)} that {line} creates", blamed=line)
 
 
 def _is_unused(thread: ast.Call, source: Source) -> bool:

@@ -21,8 +21,9 @@ from labwatch.source import Line
 from labwatch.source.lines import describe
 
 UNRELATED = "perhaps unrelated"  # the preamble of a finding without a link to the failure
+REMARK = "remark"  # the preamble of a slip
 
-MAX_CAUSES = 3  # and any slips
+MAX_CAUSES = 3  # the slips follow them
 MAX_CODE = 140  # characters of a quoted line
 MAX_FUNCTIONS = 3  # that one cause names; more of them would point nowhere
 
@@ -31,18 +32,21 @@ Model = TypeVar("Model", bound=AnyModel)
 
 def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
-    found = _find(trial, detectors)
+    of_trial = [detector for detector in detectors if detector.family is not Family.SLIP]
+    found = list(without_consequences(trial, of_trial))
     findings = [finding for finding in found if finding.is_linked is not False]
     findings = _with_stalls(findings, trial)
-    remarks = [finding.after(UNRELATED) for finding in found if finding.is_linked is False]
-    worded = [finding for finding in (*findings, *remarks) if finding.observation]
-    shown = [finding for n, finding in enumerate(worded) if n < MAX_CAUSES or finding.family is Family.SLIP]
+    unrelated = [finding.after(UNRELATED) for finding in found if finding.is_linked is False]
+    worded = [finding for finding in (*findings, *unrelated) if finding.observation]
+    slips = _find_slips(trial, detectors)
     try:
         explanation = _facts_and_code(findings, trial)
+        if not explanation.highlights:
+            explanation = replace(explanation, highlights=find_highlights(slips[:1], (), trial))
     except Exception as e:
         explanation = Explanation((no_facts(e),))
     causes = []
-    for finding in shown:
+    for finding in (*worded[:MAX_CAUSES], *slips):
         try:
             causes.append(Cause(finding, word(finding, trial), _briefly(finding, explanation.highlights, trial)))
         except Exception as e:
@@ -121,22 +125,17 @@ def _with_stalls(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
     return [*findings, *_run(Detector(list_stalled_lines, "stalled lines", Family.HINT), trial)]
 
 
-def _find(trial: Model, detectors: Sequence[Detector[Model]]) -> list[Finding]:
-    """Return the findings to report. Those without a link to the failure have `is_linked` set to False.
+def _find_slips(trial: Model, detectors: Sequence[Detector[Model]]) -> list[Finding]:
+    """Return the first slip of each kind, as a remark.
 
-    A slip knows nothing of the trial. So the other detectors run first, and a slip needs a link to their result.
+    A slip knows nothing of the trial, and may be harmless. So it hides no other finding, and it does not name the
+    mistake by which failures are grouped.
     """
-    others = [detector for detector in detectors if detector.family is not Family.SLIP]
-    found = list(without_consequences(trial, others))
-    linked = [finding for finding in found if finding.is_linked is not False]
-    own = next(filter(_is_exception, linked), None) or _main_finding(linked)
     slips: list[Finding] = []
-    for detector in (detector for detector in detectors if detector.family is Family.SLIP):
-        of_kind = (_with_link(slip, own, trial) for slip in _run(detector, trial))
-        slips += sorted(of_kind, key=lambda slip: slip.is_linked is False)[:1]
-    certain = (slip for slip in slips if slip.is_linked is not False and _has_happened(slip, trial))
-    explained = {consequence for slip in certain for consequence in slip.consequences}
-    return [*slips, *(finding for finding in found if explained.isdisjoint((finding.kind, finding.family)))]
+    for detector in detectors:
+        if detector.family is Family.SLIP:
+            slips += [slip.after(REMARK) for slip in islice(_run(detector, trial), 1)]
+    return slips
 
 
 def without_consequences(trial: Model, detectors: Iterable[Detector[Model]]) -> Iterator[Finding]:

@@ -76,9 +76,11 @@ def test_finding_without_a_link_follows_as_a_remark_and_explains_nothing():
     assert explanation.mistake.kind == "b"
 
 
-@pytest.mark.parametrize(("field", "kinds"), [("log", "ab"), ("timer", "ba")])
-def test_slip_leads_only_if_it_shares_a_field_with_the_failure(field, kinds):
-    assert explain(finds("a", SLIP, fields=[field]), finds("b", SYMPTOM, fields=["log"])).kinds == tuple(kinds)
+def test_slip_is_a_remark_that_hides_nothing_and_names_no_mistake():
+    slip = finds("a", SLIP, ("b",), fields=["log"])
+    explanation = explain(slip, finds("b", SYMPTOM, fields=["log"]))
+    assert (explanation.causes, explanation.mistake.kind) == (("saw b", "remark: saw a"), "b")
+    assert explain(slip).mistake.kind == ""
 
 
 def test_slip_is_shown_beside_any_number_of_causes():

@@ -373,7 +373,7 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
             "        for peer in self.others:\n            self.go(f\"candidate to {peer}\", self.askForVote, peer, args)\n",
             "        for ask in [lambda: self.askForVote(peer, args) for peer in self.others]:\n            self.go('', ask)\n",
             "TestManyElections2A",
-            r"reads `peer` when it runs",
+            r"remark: .* may read a later `peer`",
         ),
         ("d.Decode(int | None)", "d.Decode(int)", "TestPersist22C", r"order of Encode, .* `Decode\(int \| None\)`"),
         (
@@ -390,8 +390,9 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
 def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str, cause: str) -> None:
     edit(raft, old, new)
     edit(raft, "e.Encode(self.votedFor)", "e.Encode(None)" if "None" in old else "e.Encode(self.votedFor)")
-    found = explain_first_failure(raft, test).causes[0]
-    assert re.search(cause, found)
+    first, *others = explain_first_failure(raft, test).causes
+    remarks = [other for other in others if other.startswith("remark: ")]
+    assert any(re.search(cause, found) for found in (first, *remarks))
 
 
 @pytest.mark.slow

@@ -3,6 +3,8 @@
 `target=f(x)` runs f at once, here while the ticker holds the lock.
 
 Test: TestReElection2A
+Cause: lock taken twice
+Cause: Call with a lock held
 Cause: called target
 """
 
