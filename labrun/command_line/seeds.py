@@ -70,13 +70,14 @@ def _name_of(trial: TrialId) -> str:
 
 
 def last_failed(config: pytest.Config) -> list[str]:
-    """Return the node ids that --lf, --ff or --sw repeats; none without these options.
+    """Return the node ids that --lf, --ff or --sw repeats; none without these options."""
+    return list(config.cache.get("cache/lastfailed", {})) if _repeats_failures(config) else []
 
-    --ff and --sw are often among a project's settings, so they leave a command with --seed as it is.
-    """
+
+def _repeats_failures(config: pytest.Config) -> bool:
+    """--ff and --sw are often among a project's settings, so they leave a command with --seed as it is."""
     is_first = any(config.getoption(option, False) for option in FAILURES_FIRST)
-    is_repeating = config.getoption("lf", False) or (is_first and get_option(config, "--seed") is None)
-    return list(config.cache.get("cache/lastfailed", {})) if is_repeating else []
+    return bool(config.getoption("lf", False)) or (is_first and get_option(config, "--seed") is None)
 
 
 def read_seeds(config: pytest.Config) -> Seeds:
@@ -87,10 +88,12 @@ def read_seeds(config: pytest.Config) -> Seeds:
     seed = get_option(config, "--seed")
     if seed is None:
         new = config.stash.setdefault(_RANDOM_SEED, random.SystemRandom().randrange(MAX_SEED))
-        if not last_failed(config):
+        if not _repeats_failures(config):
             return Seeds(new)
+        # pytest forgets a failure after a pass with any seed, and then runs all tests. The lab still has its seed.
         failed_seeds = config.cache.get(FAILED_SEEDS, None)
-        if failed_seeds is None and config.getoption("lf", False):  # releases up to 1.4 kept only the last run's seed
+        if failed_seeds is None and config.getoption("lf", False) and last_failed(config):
+            # Releases up to 1.4 kept only the last run's seed.
             return Seeds(config.cache.get(SAVED_SEED, new))
         return Seeds(new, failed=failed_seeds or {})
     if isinstance(seed, int):

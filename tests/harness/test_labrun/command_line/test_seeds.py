@@ -73,3 +73,10 @@ def test_seed_of_last_failed_survives_an_interrupted_run(lab):
     output = lab.run_quick("test_quick.py", "--sim", "-ktest_two", "--lf", source=interrupted).stdout.str()
     (seed,) = seeds_of(lab, "-ktest_two", "--seed=last")
     assert f"--seed {seed} " in output
+
+
+def test_pass_with_another_seed_does_not_end_the_repetition_of_a_failure(lab):
+    assert seeds_of(lab, "-ktest_one", "--seed=7") == [7]
+    lucky = TESTS.replace('cfg.fail("a mistake")', "cfg.end()")
+    assert seeds_of(lab, "-ktest_one", "--seed=8", source=lucky) == [8]
+    assert seeds_of(lab, "-ktest_one", "--lf") == [7]
