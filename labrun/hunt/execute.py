@@ -133,8 +133,10 @@ def execute(
             return execute(target, scenario, seed, wait_for_calls=True, depth=depth, activity=activity)
     else:
         outcome = trial.outcome()
-    if activity is not None and trial.stalls:
-        activity.lines.update(trial.stalls.visits)
+    if trial.stalls:
+        outcome.unreached_stalls = trial.stalls.unreached
+        if activity is not None:
+            activity.lines.update(trial.stalls.visits)
     if trial.rules:
         outcome.warnings = trial.rules.warnings | outcome.warnings
         if target.is_graded:  # shrinking would only cost the grader's time

@@ -88,6 +88,7 @@ class UserHunt(HuntRunner):
 
     def _try_known_failures(self) -> bool:
         """Run the scenario that the command names, and those of earlier hunts. Return whether the hunt is over."""
+        lost_stall = ""
         for failure in self._known_failures():
             saved = failure.scenario
             assert saved is not None
@@ -100,7 +101,13 @@ class UserHunt(HuntRunner):
                 return saved.is_shrunk
             elif saved.is_shrunk:  # --check repeats the original scenario, too
                 self._store.drop(failure)
-        if self.hunt.last and not (self.hunt.warned or self.explained.findings):
+            lost_stall = lost_stall or self.lost_stall
+        if lost_stall:
+            self.print_line(
+                f"  cannot repeat the scenario that failed in the last hunt: it stalls threads before {lost_stall}, "
+                "which your code no longer has. Only a new search can show whether the mistake is gone"
+            )
+        elif self.hunt.last and not (self.hunt.warned or self.explained.findings):
             self.print_line("  the scenario that failed in the last hunt passes now")
         return False
 

@@ -84,6 +84,7 @@ class HuntRunner(ItemRunner):
         self.hunt = Hunt(self.target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
         self.hunt.inspect = self.inspect_scenario if s.inspect else None
         self.origin: SavedScenario | None = None  # the known failure that ran last
+        self.lost_stall = ""  # a line at which the last known failure stalls, and which the solution no longer has
         self.error: Exception | None = None  # of `execution`
         self._has_kept_failure = False
         self._progress_time = 0.0  # when progress was last shown
@@ -192,8 +193,11 @@ class HuntRunner(ItemRunner):
     def try_saved(self, saved: SavedScenario) -> Outcome:
         self.hunt.try_scenario(from_saved(saved, self.hunt.target.plan), saved.seed)
         self._progress(self.hunt)
-        assert self.hunt.last is not None
-        return self.hunt.last
+        outcome = self.hunt.last
+        assert outcome is not None
+        files = self.target.solutions.modules()
+        self.lost_stall = next((shown(str(line)) for line in outcome.unreached_stalls if not line.exists_in(files)), "")
+        return outcome
 
     def save(self, outcome: Outcome, number: int) -> SavedScenario:
         """Return the stored form of a scenario. `number` is 0 for a known failure, which keeps its command."""

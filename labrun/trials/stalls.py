@@ -18,12 +18,14 @@ line is no scheduling point, so counting the lines does not change a run.
 
 from __future__ import annotations
 
+import contextlib
 import inspect
 import linecache
 import sys
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from pathlib import Path
 from random import Random
 from types import CodeType, FrameType
 from typing import NamedTuple
@@ -64,13 +66,32 @@ class StallLine(NamedTuple):
 
     @classmethod
     def of(cls, frame: FrameType) -> StallLine:
-        code = frame.f_code
-        lines = linecache.getlines(code.co_filename)[code.co_firstlineno - 1 : frame.f_lineno]
-        texts = [line.partition(" #")[0].strip() for line in lines] or [""]
-        return cls(code.co_qualname, texts[-1], texts.count(texts[-1]))
+        texts = _texts_of(frame.f_code, frame.f_lineno) or [""]
+        return cls(frame.f_code.co_qualname, texts[-1], texts.count(texts[-1]))
+
+    def exists_in(self, files: Iterable[Path]) -> bool:
+        """Return whether one of the files has this line, whether or not a thread reaches it."""
+        codes = []
+        for file in files:
+            linecache.checkcache(str(file))
+            with contextlib.suppress(OSError, SyntaxError, ValueError):  # no trial has loaded such a file
+                codes.append(compile(file.read_bytes(), file, "exec", dont_inherit=True))
+        for code in codes:  # which grows by the functions and classes inside
+            codes += [constant for constant in code.co_consts if isinstance(constant, CodeType)]
+            if code.co_qualname == self.function:
+                last = max(number or 0 for _, _, number in code.co_lines())
+                if _texts_of(code, last).count(self.code) >= self.nth:
+                    return True
+        return False
 
     def __str__(self) -> str:
         return f"`{self.code}`{f' (number {self.nth})' if self.nth > 1 else ''} in {self.function}"
+
+
+def _texts_of(code: CodeType, last: int) -> list[str]:
+    """Return a function's lines up to the number `last`, without indentation and comments."""
+    lines = linecache.getlines(code.co_filename)[code.co_firstlineno - 1 : last]
+    return [line.partition(" #")[0].strip() for line in lines]
 
 
 @dataclass
@@ -94,6 +115,7 @@ class Stalls:
         out: Callable[[str], None],
     ) -> None:
         self.visits: Counter[StallLine] = Counter()  # by threads without a lock, since `watch`
+        self.unreached: list[StallLine] = []  # the chosen lines that no thread had reached at a `stop`
         self.note: Callable[[str], None] = lambda line: None  # adds a line to the trial's log
         self._world = world
         self._scheduler = world.scheduler
@@ -123,6 +145,7 @@ class Stalls:
         """Stall no further thread, and wait until the stalled ones have continued."""
         for line in self._stalls:
             if not self.visits[line]:
+                self.unreached.append(line)
                 self._out(f"  nothing has stalled before {line}: no thread has reached such a line without a lock")
         had_stalls, self._stalls = bool(self._stalls), {}
         if (left := self._until - self._scheduler.now()) > 0:

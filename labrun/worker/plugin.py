@@ -201,6 +201,10 @@ def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
     outcome = Outcome(record, text, polling=runner.explained.polling, reported_rules=runner.broken_reported_rules())
     if hunt := getattr(runner, "hunt", None):
         return msgspec.structs.replace(
-            outcome, scenarios=hunt.scenarios, failures=hunt.failures, coverage=hunt.coverage
+            outcome,
+            scenarios=hunt.scenarios,
+            failures=hunt.failures,
+            coverage=hunt.coverage,
+            lost_stall=getattr(runner, "lost_stall", ""),
         )
     return outcome

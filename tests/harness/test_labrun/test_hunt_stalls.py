@@ -97,6 +97,19 @@ def test_line_that_uses_a_lock_helper_stands_for_the_helper(tmp_path):
     assert {line.function for line in lines}.isdisjoint(["Raft.locked", "Raft.persist", "Raft.GetState"])
 
 
+@pytest.mark.parametrize(
+    ("line", "exists"),
+    [
+        (StallLine("Raft.Start", "with self.mu:", 2), True),
+        (StallLine("Raft.Start", "with self.mu:", 3), False),
+        (StallLine("Raft.Start", "with self.lock:"), False),
+        (StallLine("Server.Start", "with self.mu:"), False),
+    ],
+)
+def test_line_exists_if_its_function_has_its_text_often_enough(tmp_path, line, exists):
+    assert line.exists_in([write_raft(tmp_path, changed(PLAIN, TWO_SECTIONS))]) == exists
+
+
 def test_seldom_lines_are_chosen_more_often():
     activity = Activity(Counter({StallLine("seldom", ""): 2, StallLine("often", ""): 20_000}))
     chosen = Counter(step.method for seed in range(200) for step in activity.random_stalls(Random(seed)))
@@ -227,6 +240,32 @@ def test_cause_names_the_stall_during_which_its_server_went_wrong(tmp_path):
     cause = output.rpartition("likely causes")[2].lstrip("- ").partition("?")[0]
     assert re.match(rf"a thread of server {server} waited \S+ s before myraft.py:{marked_line(file)}, ", cause)
     assert cause.endswith("can another thread get ahead of it")
+
+
+INNOCENT_STALLS = """
+import pytest
+
+@pytest.mark.hunt(seed=1)
+def TestHunt2A(make_config):
+    with make_config(3) as cfg:
+        cfg.checkOneLeader()
+        term = cfg.checkTerms()
+        cfg.stalls.before("Raft.AppendEntries", "with self.mu:", 1.9)
+        cfg.sleep(20)
+        cfg.stalls.stop()
+        if cfg.rafts[0].GetState()[0] > term:
+            cfg.fail("the term has changed")
+"""
+
+
+def test_stall_at_the_first_line_of_a_handler_is_listed_and_not_blamed(tmp_path):
+    """The handler's thread has run other handlers before, and these have read the fields that change."""
+    write_raft(tmp_path, PLAIN)
+    (tmp_path / "test_scenario.py").write_text(INNOCENT_STALLS)
+    _, output = run_test(tmp_path)
+    assert "the term has changed" in output
+    assert re.search(r"fails only if threads wait, as real ones can; they waited at myraft.py:\d+", output)
+    assert "check again" not in output
 
 
 def test_hunt_finds_a_second_section(tmp_path):

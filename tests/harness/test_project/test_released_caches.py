@@ -168,6 +168,17 @@ def test_dense_scenario_stalls_the_same_line(tmp_path: Path) -> None:
     assert re.search(r"waited [\d.]+ s before stalling.py:103", output)
 
 
+def test_stored_scenario_does_not_pass_if_its_stall_matches_no_line(tmp_path: Path) -> None:
+    student = student_with("51d5a3f0", "stalled", tmp_path)
+    raft = student / "stalling.py"
+    raft.write_text(
+        raft.read_text().replace("    def Start(", "    Start = lambda *a: Raft.begin(*a)\n\n    def begin(")
+    )
+    output = run_module("pytest", "-m2B", "--raft=stalling.py", "--hunt=1x", "--seed=1", cwd=student).stdout
+    assert re.search("cannot repeat the scenario that failed in the last hunt: .* in Raft.Start, which", output)
+    assert "passes now" not in output
+
+
 def test_command_from_a_hunt_runs_the_dense_scenario_before_shrinking(tmp_path: Path) -> None:
     student = student_with("51d5a3f0", "stalled", tmp_path)
     delete_shrunk_scenario(student)

@@ -18,11 +18,17 @@ from hypothesis.stateful import RuleBasedStateMachine, precondition, rule, run_s
 
 from labrun.check import results as saved_results
 from labrun.check.checks import HUNT, Part, name_in_check
-from labrun.check.results import Results
+from labrun.check.results import Passes, Results
 from labrun.command_line.options import RACE_SHARE, Amount
 from labrun.command_line.settings import Settings
 from labrun.items.seen_failures import SeenFailures
-from labrun.known_failures.store import KnownFailure, KnownFailures, SavedScenario, StoredSolution, name_solution
+from labrun.known_failures.store import (
+    KnownFailure,
+    KnownFailures,
+    SavedScenario,
+    StoredSolution,
+    name_solution,
+)
 from labrun.trial_id import TrialId
 from test_labrun.check.fake_check import PARTS, Cache, Machine, record_of, text_of
 
@@ -252,6 +258,31 @@ def after_a_fix(folder, seconds):
                 store.add(KnownFailure("mine", test, way), seed, "rare" if seed == 1003 else "usual", "before")
     elapsed = {"real": {"elapsed": 43.0}, "tests": {"elapsed": seconds, "seconds": 43.0}}
     return Machine(lambda check, test, seed: elapsed.get(check, {}), parts=PARTS[:1], store=store)
+
+
+def with_scenario_from_before_an_edit(folder, steps, **options):
+    store = KnownFailures(folder)
+    store.add(KnownFailure("mine", "TestHunt2A", (), SavedScenario(3, steps, 1000)), 1000, "rare", "before")
+    return Machine(parts=PARTS[:1], store=store, **options)
+
+
+@pytest.mark.parametrize(("kind", "gets_further_seeds"), [("crash", True), ("fixed", False)])
+def test_generated_scenario_gets_several_seeds_after_an_edit(tmp_path, kind, gets_further_seeds):
+    machine = with_scenario_from_before_an_edit(tmp_path, ((kind,),))
+    machine.check(60)
+    (repetition,) = machine.screen.runner.repetitions.gone
+    after_one_pass = replace(repetition, passes=Passes([1000], 5.0))
+    assert after_one_pass.is_tried_enough != gets_further_seeds
+
+
+def test_scenario_whose_stall_matches_no_line_is_named_and_not_called_gone(tmp_path):
+    lost = {"lost_stall": "`with self.mu:` in Raft.Start"}
+    machine = with_scenario_from_before_an_edit(
+        tmp_path, (("stall",),), details=lambda job: lost if job.repeats else {}
+    )
+    text = " ".join(text_of(machine.check(60)).split())
+    assert "cannot repeat a scenario of 2A: it stalls threads before `with self.mu:` in Raft.Start, and" in text
+    assert "earlier failure gone" not in text
 
 
 def test_fixed_failures_wait_for_the_first_round_and_get_a_share_of_the_time(tmp_path):
