@@ -1,8 +1,9 @@
 """Group findings by their likely mistake, so that the terminal, --check and the grader report each mistake once.
 
-Two different failures share a group only if both have the same diagnosis at the same line. In --check, two broken rules
-about a server's own decision, such as a vote, stay apart even then: one wrong diagnosis would join two mistakes. Only a
-warning can join a group as an effect. The groups only choose what to show: verdicts and points count all trials.
+All data races on one field are one mistake; the grader does not store the field, and compares their messages. Two other
+failures share a group only if both have the same diagnosis at the same line. In --check, two broken rules about a
+server's own decision, such as a vote, stay apart even then: one wrong diagnosis would join two mistakes. Only a warning
+can join a group as an effect. The groups only choose what to show: verdicts and points count all trials.
 """
 
 from __future__ import annotations
@@ -55,6 +56,9 @@ class Occurrence:
 
     def _explains_failure(self, other: Occurrence) -> bool:
         mine, theirs = self.finding, other.finding
+        if "race" in (self.record.cause, other.record.cause) and self.level == "failure":
+            # Trials meet the race on a field at different pairs of lines.
+            return self.record.cause == other.record.cause and theirs.kind == mine.kind
         if theirs.code and not theirs.place:  # the grader keeps no diagnosis, only the quoted line
             return other.symptom == self.symptom and theirs.code == mine.code
         if other.symptom != self.symptom:

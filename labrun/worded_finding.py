@@ -40,6 +40,8 @@ class Statement:
 class Excerpt:
     title: str  # such as "myraft.py:234 in RequestVote, on server 2 at 4.745 s"
     statements: tuple[Statement, ...]  # all those in a stretch of the function, without comments and docstrings
+    place: str = ""  # of its main line, such as "myraft.py:234"
+    function: str = ""
 
 
 @dataclass(frozen=True)
@@ -69,6 +71,7 @@ class WordedFinding:
     lines: tuple[str, ...] = ()  # that its text names, like `place`
     is_slip: bool = False  # whether the source alone shows it
     brief: str | None = None  # of a likely cause: its text without what the rest of a report says, if that differs
+    advice: str = ""  # of a warning: its question, or its likely cause
 
     @property
     def key(self) -> tuple[str, str]:

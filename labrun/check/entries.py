@@ -38,8 +38,8 @@ class Entry(Occurrence):
         """Whether this entry may be an effect of the failure `other`, and has no evidence of its own.
 
         A wrong step without a line has only seen wrong results. So has a test whose trial went on past the other's
-        broken rule, as with an apply error after a vote for an older log. An exception or a data race shows its own
-        line, and follows only if it has the other's diagnosis.
+        broken rule, as with an apply error after a vote for an older log. An exception shows its own line, and
+        follows only if it has the other's diagnosis. A data race has no diagnosis, and never follows.
         """
         if self.level == "wrong step":
             return not self.finding.place and other.level == "failure" and other.part == self.part

@@ -28,6 +28,7 @@ from labwatch.source import Complaint, Line, Raised, SelfDeadlock, Source
 
 if TYPE_CHECKING:
     from labrun.trials.trial_run import TrialRun
+    from labsim.race import Race
 
 NOT_REPEATABLE = "no changes of fields are shown, because a repetition ended differently; --sim-check finds out why"
 
@@ -44,6 +45,8 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
     """Explain a trial, given its warnings and what the test raised. Causes need its journal, facts its recording."""
     from labwatch.findings.present import present
 
+    if error is not None and cause_of(error) == "race" and run.findings.races:
+        return _explain_race(run.findings.races[0], run.source())
     if run.journal is None:
         return Explanation()
     try:
@@ -68,6 +71,21 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
     )
 
 
+def _explain_race(race: Race, source: Source) -> Explanation:
+    """Show the lines of both accesses. The test itself has passed, so a diagnosis would be about another mistake."""
+    from labwatch.findings.highlights import Highlight
+
+    highlights = []
+    for access in race.accesses():
+        line = _line_of(source, access.place)
+        note = f"{'write' if access.is_write else 'read'}, holding {' and '.join(access.locks) or 'no lock'}"
+        if source.has_file(line.file):  # an isolated server may name any file
+            highlights.append(Highlight(line, note=shown(note)))
+    place = shown(str(highlights[0].line)) if highlights else ""
+    mistake = Mistake(shown(f"data race on {race.variable}"), place)
+    return Explanation(found=(Cause.of(shown(race.advice())),), highlights=tuple(highlights), mistake=mistake)
+
+
 def worded(finding: Finding, text: str, found_by: FoundBy) -> WordedFinding:
     """Return a finding for a record, without its facts and its code."""
     lines = (finding.blamed, finding.quoted, *finding.lines, *finding.places)
@@ -80,6 +98,7 @@ def worded(finding: Finding, text: str, found_by: FoundBy) -> WordedFinding:
         found_by=found_by,
         servers=tuple(finding.servers),
         period=finding.period,
+        advice=shown(finding.question) if found_by == "rules" else "",
         is_slip=finding.family is Family.SLIP,
         lines=tuple(dict.fromkeys(shown(str(line)) for line in lines if line)),
     )

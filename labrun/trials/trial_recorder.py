@@ -76,6 +76,8 @@ class _LockObserver:
         self._scheduler = scheduler
         self._sections = sections
         self._next = scheduler.observer
+        # The detector looks at its caller to see who has made a lock, so no method of this class may come between.
+        self.made = self._next.made if self._next else lambda lock: None
 
     def acquired(self, lock: object) -> None:
         self._sections.acquired(lock, self._scheduler.current.number)
@@ -94,10 +96,6 @@ class _LockObserver:
     def ended(self, thread: SimThread) -> None:
         if self._next:
             self._next.ended(thread)
-
-    def made(self, lock: object) -> None:
-        if self._next:
-            self._next.made(lock)
 
     def follows(self, lock: object) -> None:
         if self._next:

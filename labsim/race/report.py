@@ -62,10 +62,10 @@ class Race:
     @property
     def summary(self) -> str:
         """The variable and the places of the accesses, in one line."""
-        one, other = self._accesses()
+        one, other = self.accesses()
         return f"{self.variable}: {one} / {other}"
 
-    def _accesses(self) -> list[RacingAccess]:
+    def accesses(self) -> list[RacingAccess]:
         """Both accesses, independent of their order in time. One without a lock comes first."""
         return sorted((self.first, self.second), key=lambda access: (bool(access.locks), access.place))
 
@@ -78,7 +78,7 @@ class Race:
 
     def __str__(self) -> str:
         lines = [f"DATA RACE on {self.variable}{f' of {self.owner}' if self.owner else ''}"]
-        accesses = self._accesses()
+        accesses = self.accesses()
         for access, relation in zip(accesses, ("", "unordered with the "), strict=True):
             lines += [
                 f"  {relation}{'write' if access.is_write else 'read'} by {access.thread}, "
@@ -89,7 +89,7 @@ class Race:
             ]
         started = {access.thread: access.started_at for access in accesses}
         lines += [f"  {thread} was started at {place}" for thread, place in started.items() if place]
-        lines.append(f"  {self._advice()}")
+        lines.append(f"  {self.advice()}")
         others = list(dict.fromkeys(race.summary for race in self.related))
         if others:
             lines.append("  The same line causes more races:")
@@ -98,7 +98,8 @@ class Race:
             lines.append(f"    and {len(others) - MAX_RELATED} more")
         return "\n".join(lines)
 
-    def _advice(self) -> str:
+    def advice(self) -> str:
+        """Say how to remove the race."""
         unlocked = [access for access in (self.first, self.second) if not access.locks]
         if any(".Call(" in access.source for access in unlocked):
             return "Call uses its arguments and its reply without your lock. Do not share them: copy what you send."

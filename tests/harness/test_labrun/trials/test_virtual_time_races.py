@@ -413,3 +413,16 @@ def test_reports_name_servers_with_slots() -> None:
     assert server_of(raft) == ""
     raft.me = 2
     assert server_of(raft) == "server 2"
+
+
+@pytest.mark.parametrize("how", ["-kInitial --trials=2", "--hunt=1x"])
+def test_last_screen_of_a_race_shows_both_lines_with_their_locks(lab: Lab, how: str) -> None:
+    """Several trials keep no journal at first, and a hunt records its failure."""
+    lab.solution(
+        changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, self.role == LEADER\n")
+    )
+    output = lab.run("-m2A", "--race", "--raft=raft.py", "--seed=1", *how.split()).stdout.str()
+    screen = output.partition("lab: first failure")[2]
+    assert "Take the lock for the access in Raft.GetState, too." in screen
+    assert "^ read, holding no lock" in screen
+    assert "^ write, holding mu" in screen
