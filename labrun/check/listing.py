@@ -13,7 +13,7 @@ from labrun.layout.wrapping import wrap
 from labrun.trials_table import table
 
 MAX_REPORT = 20  # rows
-MIN_TEXT = 20  # characters of a message in the index, however narrow the terminal is
+MAX_SUMMARY = 150  # characters of a message in the index
 WAYS = {
     "tests": "in virtual time",
     "steps": "in virtual time",
@@ -49,12 +49,42 @@ class Listing:
         return [*screen.message, *_other_failures(entry, others, width), *rows_of(screen.sections, width)]
 
     def index(self, width: int) -> list[str]:
-        """Return one line for each mistake, with as much of its message as fits."""
-        rows = [[f"{number}.", entry.part, entry.level, entry.place] for number, entry in self.numbered()]
+        """Return one line for each mistake. If its last column does not fit, that column gets the next line."""
+        rows = [[f"{number}.", entry.part, entry.level, *_first_place(entry)] for number, entry in self.numbered()]
         heads = table(rows, left=len(rows[0]))
         indent = max(map(len, heads)) + 2
-        texts = (_in_one_row(entry, max(width - indent, MIN_TEXT)) for _, entry in self.numbered())
-        return [head.ljust(indent) + text for head, text in zip(heads, texts, strict=True)]
+        lines = []
+        for head, (_, entry) in zip(heads, self.numbered(), strict=True):
+            text = _in_few_words(entry)
+            if len(aligned := head.ljust(indent) + text) <= width:
+                lines.append(aligned)
+            elif len(tight := f"{head.rstrip()}  {text}") <= width:
+                lines.append(tight)
+            else:
+                lines += [head.rstrip(), *wrap(f"    {text}", width)]
+        return lines
+
+
+def _first_place(entry: Entry) -> tuple[str, str]:
+    """Return the place and the function of the first excerpt in an entry's report. Either may be unknown."""
+    code = (entry.record.similar or entry.record).shown_code
+    if code and code.excerpts and code.excerpts[0].place:
+        return code.excerpts[0].place, code.excerpts[0].function
+    return entry.place, ""
+
+
+def _in_few_words(entry: Entry) -> str:
+    """Return the kind of an entry's mistake. If no diagnosis has named one, return the point of its message."""
+    kind, cause = entry.finding.kind, entry.record.cause
+    message = " ".join(entry.record.message.split())
+    if entry.finding.found_by == "python":  # its kind is only the class of the warning
+        return shown(message, MAX_SUMMARY)
+    if entry.level == "failure" and cause == "died":  # the index has the function already, and needs no thread
+        return shown(message.rpartition(" died: ")[2], MAX_SUMMARY)
+    if kind != entry.symptom or cause == "paper":
+        return kind
+    lab_words, _, _ = message.partition(": ")
+    return shown(lab_words if cause == "lab" else message, MAX_SUMMARY)
 
 
 def _other_failures(entry: Entry, others: Sequence[Entry], width: int) -> list[str]:

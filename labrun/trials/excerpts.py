@@ -92,10 +92,13 @@ def _make_excerpt(scope: ast.stmt, highlights: Sequence[Highlight], source: Sour
         )
         lines = tuple(one_line(code[number - 1].expandtabs(4), MAX_CODE) for number in span[:MAX_LINES])
         statements.append(Statement(span.start, lines, rank, _column(lines[0]), tuple(_notes(own, journal))))
-    title = f"{main} in {scope.name}" if isinstance(scope, ast.FunctionDef | ast.ClassDef) else str(main)
+    function = scope.name if isinstance(scope, ast.FunctionDef | ast.ClassDef) else ""
+    title = f"{main} in {function}" if function else str(main)
     if main_fact:
         title += f", {_occasion(main_fact)}"
-    return Excerpt(one_line(title, MAX_NOTE), tuple(statements))
+    return Excerpt(
+        one_line(title, MAX_NOTE), tuple(statements), one_line(str(main), MAX_NOTE), one_line(function, MAX_NOTE)
+    )
 
 
 def _below_head(highlight: Highlight, scope: ast.stmt, source: Source) -> Highlight:

@@ -11,12 +11,15 @@ import pytest
 
 from labrun.check import results as saved_results
 from labrun.check.checks import HUNT, ISOLATED, RACE, STEPS, TESTS, Part, checks_for
+from labrun.check.entries import Entry
 from labrun.check.estimate import estimate
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job
+from labrun.check.listing import Listing
 from labrun.check.results import Results
 from labrun.hunt.rounds import Tries
 from labrun.known_failures.store import KnownFailure, KnownFailures, SavedScenario
+from labrun.mistakes import failure_in
 from labrun.record import WordedFinding
 from labrun.scoring import Scoring
 from labrun.trial_id import Key
@@ -617,7 +620,7 @@ def test_wrong_step_prevents_done_and_costs_no_points() -> None:
         "\nit voted twice",
         "   10 | vote = 1",
         "a fact",
-        "1.  2A  wrong step  my.py:10  it voted twice",
+        "1.  2A  wrong step  my.py:10  vote changed",
         "Not done: 1 wrong",
     ):
         assert text.count(said) == 1, said
@@ -828,3 +831,49 @@ def test_finding_costs_what_the_policy_says(check: Any, cause: str, changes: dic
         results.count(PARTS[0], TESTS, Outcome(record_of("TestX2A", seed)))
     results.count(PARTS[0], check, Outcome(record_of("TestHunt2A" if check == HUNT else "TestX2A", cause=cause)))
     assert estimate(replace(POLICY, **changes), results, "2A", ["TestX2A"]).points == points
+
+
+def race_on(field: str, place: str) -> dict[str, Any]:
+    message = f"data race on Raft.{field}: read in ticker, line 5 / write at {place}"
+    return {"cause": "race", "message": message, "mistake_kind": f"data race on Raft.{field}", "mistake_place": place}
+
+
+def test_races_on_one_field_are_one_entry_whatever_their_lines() -> None:
+    races = {
+        "TestX2A": race_on("deadline", "my.py:5"),
+        "TestY2A": race_on("deadline", "my.py:9"),
+        "TestZ2A": race_on("votes", "my.py:5"),
+    }
+    machine = Machine(lambda check, test, seed: races[test] if check == "race" else {}, parts=PARTS[:1])
+    kinds = [entry.finding.kind for entry in machine.check(30).mistakes]
+    assert kinds == ["data race on Raft.deadline", "data race on Raft.votes"]
+
+
+def test_index_has_the_first_excerpt_and_the_kind_without_a_cut() -> None:
+    def entry(function: str, kind: str) -> list[Entry]:
+        code = ShownCode((Excerpt("a title", (), "my.py:7", function),))
+        record = record_of("TestX2A", cause="lab", mistake_kind=kind, mistake_place="my.py:99", shown_code=code)
+        failure = failure_in(record)
+        return [Entry(failure.finding, record, failure.symptom, part="2A", check="tests")]
+
+    long_name = "handle_the_reply_to_append_entries"
+    listing = Listing([entry("vote", "two votes"), entry(long_name, "leader lacks a committed entry")])
+    assert listing.index(80) == [
+        f"1.  2A  failure  my.py:7  {'vote':{len(long_name)}}  two votes",
+        f"2.  2A  failure  my.py:7  {long_name}",
+        "    leader lacks a committed entry",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("cause", "message", "text"),
+    [
+        ("lab", "expected one leader, got none: connected servers said ...", "expected one leader, got none"),
+        ("died", "thread 'Thread-8 (ask)' died: KeyError: 'vote'", "KeyError: 'vote'"),
+        ("import", "cannot load my.py: invalid syntax", "cannot load my.py: invalid syntax"),
+    ],
+)
+def test_index_has_the_point_of_a_message_without_a_diagnosis(cause: str, message: str, text: str) -> None:
+    failure = failure_in(record_of("TestX2A", cause=cause, message=message))
+    entry = Entry(failure.finding, failure.record, failure.symptom, part="2A", check="tests")
+    assert Listing([[entry]]).index(80)[0].endswith(f"  {text}")
