@@ -124,8 +124,12 @@ class Record:
     @property
     def printed_warnings(self) -> list[str]:
         """The lines with warnings: the lab's own, and those about the paper's rules and busy loops."""
-        printed = (each for each in self.found_by("test", "rules") if each.cost or each.found_by == "test")
-        return [f"warning: {finding.as_warning}" for finding in printed]
+        return [f"warning: {finding.as_warning}" for finding in self.printed_findings]
+
+    @property
+    def printed_findings(self) -> list[WordedFinding]:
+        """The findings behind `printed_warnings`."""
+        return [each for each in self.found_by("test", "rules") if each.cost or each.found_by == "test"]
 
     def found_by(self, *finders: FoundBy) -> list[WordedFinding]:
         """Return the trial's findings from some sources, or all."""

@@ -104,7 +104,11 @@ class LabTestRunner(ItemRunner):
         if run.findings.busy_loop:
             self.warn(warning_of("busy loop", shown(run.findings.busy_loop.message(run.source()))))
         if self.explained.warning.causes:
-            self.print_line(f"    likely cause: {self.explained.warning.causes[0]}")
+            advice = f"likely cause: {self.explained.warning.causes[0]}"
+            self.print_line(f"    {advice}")
+            self.warnings = [
+                replace(each, advice=advice) if each.found_by == "test" else each for each in self.warnings
+            ]
             record = with_explanation(self.record(None), self.explained.warning, run)
             width = terminal_width(self.item.config)
             for row in rows_of(code_of(record, width), width):

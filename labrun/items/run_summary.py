@@ -1,4 +1,4 @@
-"""The summary of a run: the paper's unchecked rules, the findings of --inspect, and counts for pytest's last line."""
+"""The summary of a run: the paper's unchecked rules, the first warning, --inspect, and pytest's last line."""
 
 from __future__ import annotations
 
@@ -37,6 +37,16 @@ def counts_for_last_line(records: Sequence[Record]) -> dict[str, list[Record]]:
             with_warning.append(record)
     trials_by_label = {"broke a rule of the paper": with_broken_rule, "with a lab warning": with_warning}
     return {label: trials for label, trials in trials_by_label.items() if trials}
+
+
+def first_warning(records: Sequence[Record]) -> tuple[str, list[str]] | None:
+    """Return a title and lines for the first warning of a run, which later output has pushed off the screen."""
+    for record in records:
+        if record.printed_findings:
+            warning = record.printed_findings[0]
+            lines = [warning.as_warning, warning.advice, f"repeat with: {record.repeat}"]
+            return f"lab: first warning, {record.test}", [line for line in lines if line]
+    return None
 
 
 def inspection_lines(records: Sequence[Record], width: int) -> Iterator[str]:

@@ -25,7 +25,13 @@ from labrun.command_line.seeds import known_failures, save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
 from labrun.items.failure_text import FailureTexts
 from labrun.items.identities import Selection, open_channel
-from labrun.items.run_summary import INSPECTION_TITLE, counts_for_last_line, inspection_lines, unchecked_lines
+from labrun.items.run_summary import (
+    INSPECTION_TITLE,
+    counts_for_last_line,
+    first_warning,
+    inspection_lines,
+    unchecked_lines,
+)
 from labrun.items.seen_failures import SeenFailures
 from labrun.items.selected_trials import SelectedTrials, list_seeds
 from labrun.items.shared_folder import load_interrupted
@@ -315,11 +321,19 @@ class Terminal:
             for line in screen.message:
                 reporter.write_line(line, red=True, bold=True)
             self._write_sections(reporter, screen.sections)
+        elif s and s.trials == 1 and not s.inspect and exitstatus == pytest.ExitCode.OK and not reporter.no_summary:
+            self._show_first_warning(reporter)  # a table and --inspect have their own lists
         for trial in interrupted:
             reporter.write_sep("=", f"lab: {trial.test}, seed {trial.seed}, until Ctrl-C")
             self._write_sections(reporter, trial.sections)
         for line in picture:
             reporter.write_line(line)
+
+    def _show_first_warning(self, reporter: pytest.TerminalReporter) -> None:
+        if warning := first_warning(sorted(self.records, key=self._selected.place_of)):
+            title, lines = warning
+            reporter.write_sep("=", title)
+            reporter.write_line(self._wrapped("\n".join(lines)), yellow=True)
 
     def _write_sections(self, reporter: pytest.TerminalReporter, sections: list[Section]) -> None:
         for title, text in self._formatted(sections):

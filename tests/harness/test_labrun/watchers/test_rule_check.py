@@ -142,3 +142,16 @@ def test_paper_rules_can_be_forgiven(lab: Lab, rules: str, warns: bool) -> None:
 @pytest.mark.parametrize("other", ["--paper", "--hunt=1x"])
 def test_paper_rules_must_not_contradict_another_option(lab: Lab, other: str) -> None:
     assert lab.run("-m", "2A", "--paper-rules", "warn", other).ret == pytest.ExitCode.USAGE_ERROR
+
+
+def test_run_that_passes_with_warnings_ends_with_the_first_one(lab: Lab) -> None:
+    source = """
+def TestWarns2A(make_config):
+    with make_config(1) as cfg:
+        cfg.print("warning: the first one")
+        cfg.print("warning: the second one")
+"""
+    *_, title, warning, command, last_line = lab.run_quick("--sim", source=source).outlines
+    assert "lab: first warning, TestWarns2A" in title
+    assert (warning, command.split()[:3]) == ("the first one", ["repeat", "with:", "pytest"])
+    assert "1 passed" in last_line
