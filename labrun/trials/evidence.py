@@ -82,7 +82,8 @@ def _explain_race(race: Race, source: Source) -> Explanation:
         if source.has_file(line.file):  # an isolated server may name any file
             highlights.append(Highlight(line, note=shown(note)))
     place = shown(str(highlights[0].line)) if highlights else ""
-    mistake = Mistake(shown(f"data race on {race.variable}"), place)
+    field, _, _ = race.variable.partition("[")  # each trial may meet another of its elements, as in "Raft.queues[2]"
+    mistake = Mistake(shown(f"data race on {field}"), place)
     return Explanation(found=(Cause.of(shown(race.advice())),), highlights=tuple(highlights), mistake=mistake)
 
 
