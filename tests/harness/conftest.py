@@ -108,10 +108,10 @@ def _frozen_objects() -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_pycollect_makeitem():
+def pytest_pycollect_makeitem(collector: pytest.Collector):
     """Mark each case with its level. This hook gets all cases of a function, whichever of them a command selects."""
     cases = yield
-    if isinstance(cases, list):
+    if isinstance(cases, list) and collector.path.is_relative_to(levels.HARNESS):  # and not the lab's own tests
         for position, case in enumerate(cases):
             case.add_marker(levels.level_of(case, position))
     return cases

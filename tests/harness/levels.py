@@ -31,6 +31,7 @@ QUICK_FILES = (
     "test_lab",
     # virtual time and races
     "test_labsim/modules/test_importer.py",
+    "test_labsim/modules/test_stdlib_shims.py",  # it needs CPython's own tests, which the system's Python may lack
     "test_labsim/modules/test_threading_patches.py",
     "test_labsim/race",
     "test_labsim/scheduler",

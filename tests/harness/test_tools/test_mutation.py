@@ -269,7 +269,7 @@ def test_solution_must_pass_without_a_change(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("solution", "tests"), [("--raft=raft/raft.py", "^(?!.*Churn)"), ("--service=kvraft", "One(Key|Partition)|RPC")]
+    ("solution", "tests"), [("--service=kvraft", "One(Key|Partition)|RPC"), ("--raft=raft/raft.py", "^(?!.*Churn)")]
 )
 def test_sample_of_changes_is_caught_or_listed(tmp_path: Path, solution: str, tests: str) -> None:
     status, output = measure(tmp_path, solution, "--sample=6", "--tests", tests, "--hunt=400x", "--harmless-hunt=20x")
