@@ -129,7 +129,7 @@ def test_score_waits_for_a_hunt_that_may_cost_points(graded: SmallCourse) -> Non
 def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[..., None]]:
     """A function that installs the description of a package with one module of the same name."""
     (tmp_path / "site").mkdir()
-    monkeypatch.setattr("sys.path", [str(tmp_path / "site")])
+    monkeypatch.syspath_prepend(tmp_path / "site")
 
     def install(name: str, version: str, requires: str = "") -> None:
         folder = tmp_path / f"site/{name}-0.dist-info"
