@@ -47,6 +47,7 @@ class Leader:
     first_entry: float = math.inf  # the same, among the entries that it has sent
     last_requests: dict[int, Message] = field(default_factory=dict)  # by peer, of AppendEntries
     first_commit: int | None = None  # LeaderCommit in the first message of the term
+    arrived: dict[int, int] = field(default_factory=dict)  # by peer: the highest index that has reached its handler
     acknowledged: dict[int, int] = field(default_factory=dict)  # by peer: the highest index that may be acknowledged
     stored: dict[int, int] = field(default_factory=dict)  # by peer: the highest index that is certainly stored
     stored_at: dict[tuple[int, int], float] = field(default_factory=dict)  # by peer and index: when the leader knew

@@ -11,7 +11,8 @@ constant offset, or a special value for "no entry". The entries that Start has m
 
 **Successful replies.** A further field is redundant if one explanation, such as "always -1" or "the request's last
 index", fits all successes. Any other number may say how much is saved. The applied entries show how it counts, because
-a leader commits no more than a reply has said. A reply to a heartbeat may leave such fields empty.
+a leader commits no more than a reply has said. A reply to a heartbeat may leave such fields empty. A field for which no
+leader waits, such as a hint for backing up, limits nothing: the leaders commit beyond its values, whatever these are.
 
 Invariant: the learner reads values only as they were sent (`Fields.as_sent`), so its result does not depend on the
 conventions of its vocabulary. The monitor of the rules relies on this: whenever the result changes, it reads all events
@@ -171,8 +172,16 @@ class _Successes:
         self.fields: dict[str, _ReplyField] = defaultdict(_ReplyField)  # empty while all successes are alike
         self._first: tuple[Any, ...] | None = None  # the values in the first success
         self._alike: dict[int, RaftCall] = {}  # by last index: two successes with these values, which stand for all
+        self._last = -1  # the highest last index in an accepted request, as it was sent
+        self._newest: list[RaftCall] = []  # the successes with this last index, without repetitions
+        self._applied = 0  # the highest index
+        # By field, and by the distance from `_last` to an applied index: the values that preceded each such commit.
+        self._before_commits: dict[tuple[str, int], set[str]] = {}
 
     def see(self, call: RaftCall) -> None:
+        self._note_newest(call)
+        if not call.entries and not call.method.reply.set_in(call.reply.own):
+            return
         if self._first is None:
             self._first = call.reply.own
         if self.fields:
@@ -182,6 +191,28 @@ class _Successes:
                 self._examine(each)
         elif len(self._alike) < 2:
             self._alike.setdefault(call.last, call)
+
+    def _note_newest(self, call: RaftCall) -> None:
+        last = call.method.args.as_sent(call.args, "prevlogindex") + len(call.entries)
+        if last > self._last:
+            self._last = last
+            self._newest = [call]
+        elif last == self._last and not (self._newest and call.reply.own == self._newest[-1].reply.own):
+            self._newest.append(call)
+
+    def see_applied(self, index: int) -> None:
+        for field in self.fields.values():
+            field.see_applied(index)
+        if index <= self._applied:
+            return
+        self._applied = index
+        values: dict[str, set[str]] = defaultdict(set)
+        for call in self._newest:
+            for (name, _), value in zip(call.method.reply.own, call.reply.own, strict=True):
+                values[name].add(repr(value))
+        for name, seen in values.items():
+            key = name, index - self._last
+            self._before_commits[key] = self._before_commits.get(key, seen) & seen
 
     def _examine(self, call: RaftCall) -> None:
         if call.began and call.ended:
@@ -205,6 +236,21 @@ class _Successes:
             if field.may_be_index and not field.explanations and field.shift is not None and field.shift <= max_shift
         }
 
+    def ignored(self, shift: int) -> frozenset[str]:
+        """Return the fields for which no leader waits before it commits. `shift` is the offset of PrevLogIndex.
+
+        A leader that waits for a flag or a count gets the same value, such as 0, before each commit of its last entry.
+        A leader that waits for an index commits no more than the field has said.
+        """
+        names = set()
+        for name, field in self.fields.items():
+            awaited_values = self._before_commits.get((name, shift))
+            may_await_a_value = awaited_values is None or bool(awaited_values)
+            may_await_an_index = field.shift is not None and field.shift <= max(shift, 0)
+            if not (field.explanations or may_await_a_value or may_await_an_index):
+                names.add(name)
+        return frozenset(names)
+
 
 class LearningModel(ClusterModel):
     """A ClusterModel that also collects the evidence for conventions."""
@@ -218,7 +264,8 @@ class LearningModel(ClusterModel):
         """Return the conventions that the events so far show."""
         numberings = self._indices.numberings()
         shift = numberings.get("prevlogindex", AS_IN_THE_PAPER).shift
-        return Conventions(numberings, self._successes.redundant(), self._successes.limits(max(shift, 0)))
+        successes = self._successes
+        return Conventions(numberings, successes.redundant(), successes.limits(max(shift, 0)), successes.ignored(shift))
 
     def see_ended(self, e: j.Ended) -> RaftCall | None:
         call = super().see_ended(e)
@@ -230,7 +277,7 @@ class LearningModel(ClusterModel):
         if call.kind == "append" and reply.success is not False:
             if indices.empty["prevlogindex"]:
                 indices.see_acceptance(call)
-            if reply.success and reply.own and (call.entries or call.method.reply.set_in(reply.own)):
+            if reply.success and reply.own:
                 self._successes.see(call)
         return call
 
@@ -241,8 +288,7 @@ class LearningModel(ClusterModel):
 
     def see_applied(self, e: j.Applied) -> None:
         if type(e.index) is int:
-            for field in self._successes.fields.values():
-                field.see_applied(e.index)
+            self._successes.see_applied(e.index)
 
     def see_made_snapshot(self, e: j.MadeSnapshot) -> None:
         super().see_made_snapshot(e)

@@ -22,7 +22,8 @@ class Commitment:
         self._cluster = cluster
         self._logs = logs
         self._findings = findings
-        self.trusts_successes: bool | None = None  # whether a success is an acknowledgement; None: unknown
+        self.trusts_successes = False  # whether a commit has shown that a success is an acknowledgement
+        self.unexplained = ""  # a field of successes that may limit what they acknowledge
         self.successes_say_more = False
         self._trusts_leader_commit: bool | None = None  # whether LeaderCommit counts as the lab does
         self._last_led: dict[int, Leader] = {}  # by server: the last term that it has led since its start
@@ -40,26 +41,29 @@ class Commitment:
         if leader is None or not leader.acknowledged:
             self.may_know(e, e.index)  # a Raft may save its commitIndex, and apply up to there after a restart
 
+    def see_began(self, call: RaftCall, leader: Leader) -> None:
+        """Note the entries that a request of a leader may have brought to a peer."""
+        last = leader.last if call.is_unreadable else call.args.last or call.args.lastincludedindex or 0
+        if last > leader.arrived.get(call.sent.to, 0):
+            leader.arrived[call.sent.to] = last
+
     def see_reply(self, call: RaftCall, leader: Leader, reply: Message, e: j.Delivered) -> None:
         """Note the entries that a reply to a leader may acknowledge."""
         args = call.args
         last = 0 if reply.success is False else args.last or args.lastincludedindex or 0
-        if reply.says_more:  # a refusal may name an entry that the leader finds in its own log
-            is_refusal = reply.success is False and self.trusts_successes
-            last = (args.prevlogindex or 0) - 1 if is_refusal else leader.last
+        if reply.says_more and reply.success is False and self.trusts_successes and not self.unexplained:
+            last = (args.prevlogindex or 0) - 1  # a refusal may name an entry that the leader finds in its own log
+        elif reply.says_more:  # it may tell of older entries, and of those from any request that has arrived
+            last_of_older_terms = int(min(leader.first_of_term - 1, leader.last))
+            last = max(last_of_older_terms, leader.arrived.get(call.sent.to, 0))
         self._acknowledge(leader, e, call.sent.to, last)
 
     def see_success(self, call: RaftCall, index: int, leader: Leader, reply: Message, e: j.Delivered) -> bool:
-        """Note a successful reply to AppendEntries. Return whether it certainly acknowledges entries up to `index`."""
+        """Note a successful reply to AppendEntries. Return whether it seems to acknowledge entries up to `index`."""
         peer = call.sent.to
         self.successes_say_more |= reply.says_more
-        if reply.unexplained and self.trusts_successes is not False:
-            self.trusts_successes = False  # the field may limit what a success acknowledges
-            self._findings.skip_logs(
-                f"saving before a reply, and votes for older logs, because the meaning of {reply.unexplained} in "
-                "successful replies is unknown; --inspect and --check look at the saved logs instead"
-            )
-        if not call.args.entries or self.trusts_successes is False or self._cluster.calls_other_methods:
+        self.unexplained = self.unexplained or reply.unexplained
+        if not call.args.entries or self._cluster.calls_other_methods:
             return False  # a handler may answer a heartbeat without checking the log
         leader.stored_at.setdefault((peer, index), e.time)
         if index > leader.stored.get(peer, 0):
@@ -136,7 +140,7 @@ class Commitment:
         elif commit > leader.first_commit and commit > leader.may_commit and commit > self._may_be_known_to_leader(e):
             self._report_early_commit(leader, commit, e)
         self.may_know(e, commit)
-        if self.trusts_successes is None and leader.surely_committed and commit >= leader.first_entry:
+        if leader.surely_committed and commit >= leader.first_entry:
             self.trusts_successes = True
 
     def _report_early_commit(self, leader: Leader, commit: int, e: j.Sent) -> None:

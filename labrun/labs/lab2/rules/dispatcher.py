@@ -51,8 +51,14 @@ class Dispatcher:
     @property
     def found(self) -> list[Finding]:
         """The findings, without the rules whose assumptions the trial has not confirmed."""
-        unconfirmed = () if self._commitment.trusts_successes else RULES_OF_SUCCESSES
-        return [f for f in self.findings.first.values() if f.certainty != "proved" or f.kind not in unconfirmed]
+        return [finding for finding in self.findings.first.values() if not self._is_in_doubt(finding)]
+
+    def _is_in_doubt(self, finding: Finding) -> bool:
+        if finding.kind not in RULES_OF_SUCCESSES:
+            return False
+        if self._commitment.unexplained:
+            return True
+        return finding.certainty == "proved" and not self._commitment.trusts_successes
 
     @property
     def leader(self) -> int | None:
@@ -63,6 +69,13 @@ class Dispatcher:
         has_log = bool(self._logs.starts)
         reasons = [reason for reason, is_for_logs in self.findings.unchecked.items() if has_log or not is_for_logs]
         reasons += self.methods.unknown(has_log)
+        # If these rules hold although each success counts in full, the meaning of a further field does not matter.
+        if self._commitment.unexplained and any(map(self._is_in_doubt, self.findings.first.values())):
+            reasons.append(
+                "not checked: saving before a reply, and votes for older logs, because the meaning of "
+                f"{self._commitment.unexplained} in successful replies is unknown; --inspect and --check look at the "
+                "saved logs instead"
+            )
         if has_log and self._logs.trusts_indices is None and self._logs.has_entries and self.methods.can_read_logs():
             reasons.append(f"not checked: {OTHER_INDICES}")
         return reasons
@@ -181,6 +194,8 @@ class Dispatcher:
             return
         if call.commit_bound:
             self._commitment.may_know(e, call.commit_bound)
+        if call.leader is not None:
+            self._commitment.see_began(call, call.leader)
         self._timers.see_began(call, e)
         if call.known_kind in ("append", "install"):
             self._applying.see_began(call, e)

@@ -62,7 +62,7 @@ class Methods:
 
     def _note_missing_fields(self, fields: Fields, kind: str) -> None:
         if not fields.defaults:
-            self._findings.skip(f"{fields.name}, because it has no dataclass fields")
+            self._findings.skip(f"messages of the class {fields.name}, because it declares no fields")
             return
         may_be_prevote = kind == "vote" and fields.kind != kind  # then any unknown field leaves the votes unchecked
         for_logs = {} if may_be_prevote else RULES_OF_LOG_FIELDS

@@ -30,9 +30,10 @@ class Conventions:
     """A solution's conventions. `Fields.decode` applies them, so that each Message has the paper's meaning."""
 
     numberings: Mapping[str, Numbering] = field(default_factory=dict)  # of the paper's indices, by name in FIGURE
-    # These two describe the further fields in a successful reply to AppendEntries, by their names in the class:
+    # These three describe the further fields in a successful reply to AppendEntries, by their names in the class:
     redundant: frozenset[str] = frozenset()  # they have one value, or repeat what the leader knows
     limits: Mapping[str, Numbering] = field(default_factory=dict)  # the success acknowledges only up to their index
+    ignored: frozenset[str] = frozenset()  # no leader waits for them before it commits
 
     def numbering(self, name: str) -> Numbering:
         return self.numberings.get(name, AS_IN_THE_PAPER)

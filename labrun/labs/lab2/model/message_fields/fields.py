@@ -33,7 +33,7 @@ class Message(msgspec.Struct, frozen=True, gc=False):
     own: tuple[Any, ...] = ()  # the values of the fields that the paper does not have, in the order of Fields.own
     says_more: bool = False  # whether one of these fields was set, and is not known to be redundant
     limits: tuple[int, ...] = ()  # of a success: the indices in these fields that may say how much is saved
-    unexplained: str = ""  # of a success: the name of a field that was set, and is neither redundant nor a limit
+    unexplained: str = ""  # of a success: the name of a field that was set, and may limit the success in another way
     term: int | None = None
     candidateid: int | None = None
     lastlogindex: int | None = None
@@ -90,8 +90,12 @@ class Fields:
             for name, key in self.keys.items()
             if name in Message.__struct_fields__
         ]
-        # The fields that the paper does not have, with their defaults:
-        self.own = [(str(key), default) for key, default in self.defaults.items() if key not in self.keys.values()]
+        # The fields that the paper does not have, with their defaults. A float, such as a time, is no index or flag.
+        self.own = [
+            (str(key), default)
+            for key, default in self.defaults.items()
+            if key not in self.keys.values() and type(default) is not float
+        ]
         self._numbers: dict[str, dict[Any, str] | None] = defaultdict(dict)  # for `offset`; None: a counter
         self.kind = "other" if kind == "vote" and self.own else kind  # it may be another request, such as a PreVote
         self._keeping_entries: Callable[[Any], dict[Any, Any]] | None = None
@@ -170,7 +174,7 @@ class Fields:
             return Message(sent, own, bool(more), **values)
         more = [name for name in more if name not in self._conventions.redundant]
         limits = self._limits(own)
-        unexplained = next((name for name in more if name not in limits), "")
+        unexplained = next((name for name in more if name not in limits and name not in self._conventions.ignored), "")
         return Message(sent, own, bool(more), tuple(limits.values()), unexplained, **values)
 
     def _limits(self, own: tuple[Any, ...]) -> dict[str, int]:

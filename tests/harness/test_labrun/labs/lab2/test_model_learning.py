@@ -217,6 +217,30 @@ def test_leader_must_not_count_more_than_is_saved(tmp_path: Path, design: str) -
     assert "commits an unsaved entry" in observe_trial(raft, "TestPersist12C", 1).rules
 
 
+# --- replies with hints for backing up ---
+
+HANDLER = "            prev = args.PrevLogIndex\n"
+HINTS = {
+    "the length before the request": ("int = 0", "len(self.log)"),
+    "the last term before the request": ("int = 0", "self.log[-1].Term"),
+    "a time": ("float = 0.0", "time.monotonic()"),
+}
+
+
+def hinting(hint: str) -> Edits:
+    declaration, value = HINTS[hint]
+    field = "    Success: bool = False\n"
+    return {field: f"{field}    Hint: {declaration}\n", HANDLER: f"            reply.Hint = {value}\n{HANDLER}"}
+
+
+@pytest.mark.parametrize("hint", HINTS)
+def test_hint_in_each_reply_switches_no_rule_off(tmp_path: Path, hint: str) -> None:
+    run = observe_trial(write_raft(tmp_path, changed(PLAIN, hinting(hint))), "TestPersist12C", 1)
+    assert (run.failure, run.monitor.broken, run.monitor.unchecked) == (None, [], [])
+    run = observe_trial(write_raft(tmp_path, changed(PLAIN, hinting(hint), SAVES_LATE), "late.py"), "TestPersist12C", 1)
+    assert "entry not saved" in run.rules
+
+
 # --- invariants ---
 
 MATCH_FROM_0 = {
@@ -249,7 +273,7 @@ def test_saved_logs_decide_if_the_meaning_of_a_reply_is_unknown(tmp_path: Path, 
     write_raft(tmp_path, PLAIN, "_plain.py")
     source = changed(GROUP_COMMIT, LAZY_DESIGNS[design][0], {} if is_correct else COUNTS_SUCCESSES)
     findings = inspected(write_raft(tmp_path, source), "TestPersist32C").findings
-    assert ["was counted for the commit" in finding.text for finding in findings] == [True] * (not is_correct)
+    assert [finding.kind for finding in findings] == ([] if is_correct else ["entry not saved"])
 
 
 def test_reply_to_a_heartbeat_may_leave_an_index_empty(tmp_path: Path) -> None:

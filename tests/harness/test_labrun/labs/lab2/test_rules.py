@@ -772,7 +772,7 @@ def test_installed_snapshot_counts_as_acknowledgement(led_trial: FakeTrial) -> N
 
 def test_follower_may_keep_entries_after_an_installed_snapshot(led_trial: FakeTrial) -> None:
     led_trial.journal.made_snapshot(0, 1, 1, b"s")
-    led_trial.send(0, 1, appending(0, 1, entries="1a 1b"), PlainReply)
+    led_trial.arrive(led_trial.send(0, 1, appending(0, 1, entries="1a 1b"), PlainReply))
     led_trial.call(0, 1, InstallSnapshotArgs(1, 0, 1, 1, b"s"), MatchReply(1, MatchIndex=2))
     led_trial.append(0, 2, 1, commit=1)
     led_trial.append(0, 2, 1, commit=2)
@@ -784,6 +784,13 @@ class MatchReply:
     Term: int = 0
     Success: bool = False
     MatchIndex: int = 0
+
+
+def test_further_field_cannot_acknowledge_an_entry_that_has_not_arrived(led_trial: FakeTrial) -> None:
+    led_trial.send(0, 1, appending(0, 1, entries="1a"), MatchReply)
+    led_trial.call(0, 1, appending(0, 1), MatchReply(1, True, 1))
+    led_trial.send(0, 2, appending(0, 1, commit=1), MatchReply)
+    assert led_trial.rules == ["commits too early"]
 
 
 def test_match_index_acknowledges_all_received_entries(trial: FakeTrial) -> None:
@@ -802,7 +809,7 @@ def test_match_index_acknowledges_all_received_entries(trial: FakeTrial) -> None
 def test_match_index_acknowledges_entries_without_success(led_trial: FakeTrial, heartbeat: dict[str, None]) -> None:
     """One class has the fields of all replies, and Success is for votes only."""
     args = make_dataclass("AppendEntriesArgs", [("PrevLogIndex", int | None, None)], bases=(AppendEntriesArgs,))
-    led_trial.send(0, 1, appending(0, 1, entries="1a"), MatchReply)
+    led_trial.arrive(led_trial.send(0, 1, appending(0, 1, entries="1a"), MatchReply))
     led_trial.call(0, 1, args(**vars(appending(0, 1)) | heartbeat), MatchReply(1, False, 1), method="AppendEntries")
     led_trial.send(0, 2, appending(0, 1, commit=1), MatchReply)
     led_trial.call(0, 1, appending(0, 1, prev=1, entries="1b"), MatchReply(1, False, 2))
@@ -1091,7 +1098,7 @@ def test_message_without_dataclass_fields_is_reported_once(trial: FakeTrial) -> 
 
     trial.call(0, 2, VoteArgs(5, 0), RequestVoteReply(5, True), method="RequestVote")
     assert not trial.broken
-    assert trial.monitor.unchecked == ["not checked: VoteArgs, because it has no dataclass fields"]
+    assert trial.monitor.unchecked == ["not checked: messages of the class VoteArgs, because it declares no fields"]
 
 
 def test_missing_log_fields_are_reported_only_with_a_log(trial: FakeTrial) -> None:
