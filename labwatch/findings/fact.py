@@ -28,6 +28,7 @@ class Fact:
     callers: int = 1  # that are named
     is_earlier: bool = False  # whether it happened at some time before `time`, when the recording began
     has_code: bool = False  # whether the text quotes its condition
+    is_source: bool = False  # whether its line has computed the value that a finding is about
     is_routine: bool = False  # whether correct runs have it, too: a first value, or an early `return` not taken
     notes: tuple[str, ...] = ()  # stand for `text` below the line's code, the most telling one first
 

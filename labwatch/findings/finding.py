@@ -62,6 +62,9 @@ STRICT = "this rule is stricter than safety"
 EXCEPTION = "exception"
 """The kind of the finding with the line that has raised the exception of a failure."""
 
+LOCK_CYCLE, LOCK_TAKEN_TWICE = "lock cycle", "lock taken twice"
+"""The kinds of findings about threads that wait for each other's locks, or for their own."""
+
 FLOOD = "flood"
 """The kind of a finding that the solution keeps the machine busy with its RPCs (labrun.trials.busy_machine)."""
 

@@ -3,7 +3,8 @@
 The candidates, in order:
 
 1. The line of an exception, and the lines that the cause blames or names.
-2. The recorded facts behind the cause. A condition says why something happened, so it precedes a change.
+2. The recorded facts behind the cause: first the line that built a wrong message. A condition says why something
+   happened, so it precedes a change.
 3. The functions that the cause names.
 
 The code that has decided for the first candidate follows it at once. For a helper, this is the caller that chose the
@@ -100,8 +101,8 @@ def _candidates(findings: Sequence[Finding], recorded: Sequence[Highlight], tria
     return candidates
 
 
-def _rank(fact: Fact) -> tuple[bool, bool]:
-    return fact.is_routine, not fact.has_code
+def _rank(fact: Fact) -> tuple[bool, ...]:
+    return fact.is_routine, not fact.is_source, not fact.has_code
 
 
 def _function_of(line: Line, trial: AnyModel) -> object:

@@ -6,15 +6,16 @@ Each generator yields the most telling facts first, because only a few are shown
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from itertools import islice
 from typing import Any, NamedTuple
 
 from labwatch import journal as j
-from labwatch.findings.builders import request_built
 from labwatch.findings.busy_senders import busiest_senders
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Family, Finding
+from labwatch.findings.sources import request_built
 from labwatch.findings.state_index import StateIndex, concerns, is_constant, quote_request, request_fields
 from labwatch.source import Line
 from labwatch.source.code import Variable
@@ -53,6 +54,11 @@ def _writers_behind(finding: Finding, trial: AnyModel) -> list[Line]:
         return []
     field = trial.field(finding.variables[0])
     actions = [_action_in(state, event) for event in finding.events if isinstance(event, j.OfServer)]
+    if actions and actions[0].handled and actions[0].handled is actions[-1].handled:
+        # The finding is about one handler. If that has skipped the field, an earlier writer is not to blame.
+        changes = state.changes_in_handler(actions[0].handled)
+        if not any(concerns(change, field) for change in changes):
+            return []
     lines: list[Line] = []
     for action in (*actions[-1:], *actions[:1]):
         if action.owner.server != actions[-1].owner.server:
@@ -60,6 +66,7 @@ def _writers_behind(finding: Finding, trial: AnyModel) -> list[Line]:
         for change in state.last_changes(action.owner, [field], action.time):
             if not is_constant(change):
                 lines += change.origin.stack[:2]
+                lines += state.code.computing(change.origin.stack[0])[:1] if change.origin.stack else []
     return lines
 
 
@@ -144,7 +151,8 @@ def _changes_behind(
         yield from state.with_reason(decrease, last.time)
     yield from state.facts([*resets[-1:], *(change for change in newest if not is_constant(change))])
     if newest:
-        if newest[0].time < first.time and isinstance(last.event, j.Sent):
+        is_copied = isinstance(last.event, j.Sent) and not _is_computed_from(state, last.event, fields[0])
+        if newest[0].time < first.time and is_copied:
             # The first action should have changed the field.
             yield from islice(state.unchanged(last.owner, fields[0], first.time, last.time), 1)
         yield from state.with_reason(decrease or newest[0], last.time)
@@ -159,7 +167,7 @@ def _changes_behind(
 
 def _describe(trial: AnyModel, state: StateIndex[Any], action: Action, field: Variable = ()) -> Iterator[Fact]:
     if isinstance(action.event, j.Sent) and _is_computed_from(state, action.event, field):
-        yield from request_built(state, action.event, field)
+        yield from (replace(fact, is_source=True) for fact in request_built(state, action.event, field))
     elif isinstance(action.event, j.Saved):
         yield from state.save(
             action.event, f"saved {action.event.state} bytes, and a snapshot of {action.event.snapshot}"

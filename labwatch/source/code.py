@@ -102,6 +102,16 @@ class Code:
         called = {name_of(node.func) for node in _nodes_in_head(self._statement(line)) if isinstance(node, ast.Call)}
         return set(filter(self._source.piece_of(line).functions, called))
 
+    def computing(self, line: Line) -> list[Line]:
+        """The heads of the solution's functions that have run, and whose results a line stores.
+
+        The line calls them itself, or reads a local variable that an earlier line has assigned from them.
+        """
+        source = self._source.piece_of(line)
+        assignments = [line, *filter(source.has_run, reversed(self.local_writers(line)))]
+        names = dict.fromkeys(name for each in assignments for name in sorted(self.helpers(each)))
+        return [head for name in names for _, head in source.functions(name) if source.function_has_run(head)]
+
     def delegates(self, function: str) -> set[str]:
         """The functions that a function passes on without calling them, as to an event loop, with their helpers."""
         arguments = (argument for call, _ in self._executed_in(function, ast.Call) for argument in call.args)

@@ -11,8 +11,8 @@ from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.model.message_fields import FIGURE, SPELT
 from labrun.labs.lab2.model.message_text import field_of_entry
-from labwatch.findings.builders import request_built
 from labwatch.findings.finding import DEFECT, HINT, PITFALL, STAGE, SYMPTOM, WRONG_STEP, Finding, detects
+from labwatch.findings.sources import request_built
 from labwatch.source import code_patterns
 
 

@@ -84,6 +84,15 @@ def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
     if has_sent_entries and not (trial.counts_from_one() and trial.has_field("append", "entries")):
         return Finding(facts=facts)  # the indices in the messages cannot be compared with the result of Start
 
+    if has_sent_entries and last_call.last >= phase.wanted:
+        return Finding(
+            f"{leader} sent entry {phase.wanted} to server {peer}, but no field of the reply is recognised as Success",
+            "how does the leader learn that a follower has the entry, and does it then advance commitIndex?",
+            kind="no success in replies",
+            places=[*trial.places.after_call("append")[:1], trial.places.handler("append")],
+            servers=[leader.server, peer],
+        )
+
     contents = f"ended at index {last_call.last}" if has_sent_entries else "had no entries, nor had any other"
     finding = Finding(
         f"{leader} accepted a command with index {phase.wanted}, but its last AppendEntries to server {peer} "

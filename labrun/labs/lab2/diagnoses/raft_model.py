@@ -14,10 +14,10 @@ from labrun.labs.lab2.places import Places
 from labrun.labs.lab2.variables import Name, Variables, find_variables
 from labrun.labs.lab2.variables.behaviour import observe
 from labwatch import journal as j
-from labwatch.findings.builders import message_built
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import ExaminedModel
 from labwatch.findings.fact import Fact
+from labwatch.findings.sources import message_built
 from labwatch.source import Line
 from labwatch.source.code import Variable
 

@@ -12,8 +12,8 @@ from labrun.labs.lab2.diagnoses.last_phase import LAST_PHASE, LastPhase
 from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
-from labwatch.findings.builders import message_built, request_built
 from labwatch.findings.fact import Fact
+from labwatch.findings.sources import message_built, request_built
 from labwatch.findings.state_index import StateIndex, concerns, is_constant, quote_request
 from labwatch.state.recording import Owner
 from labwatch.state.values import Key, value_text

@@ -50,6 +50,13 @@ class Hang:
         accepted = (took for took in self.trial.accepted if took.server == call.server)
         return [took for took in accepted if call.sent - CLOCK_SKEW <= took.time <= call.ended + CLOCK_SKEW]
 
+    @property
+    def at_deposed_leader(self) -> ClerkCall | None:
+        """The last Call that a deposed leader has passed to Start and answered, unless a Call went to the leader."""
+        if self.to_leader or not self.phase.leader:
+            return None
+        return next((call for call in reversed(self.calls) if call.reply is not None and self.started(call)), None)
+
     @functools.cached_property
     def facts(self) -> list[Fact]:
         state, operation = self.trial.state, self.operation
@@ -169,11 +176,20 @@ def _waiting_line(service: ServiceIndex, call: ClerkCall) -> Line | None:
 def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
     if hang.operation and hang.phase.leader and not hang.to_leader:
         asked = f" to {named_servers({call.server for call in hang.calls})}" if hang.calls else " to these servers"
-        yield Finding(
+        observation = (
             f"in the last {LONG:g} s, the clerk sent {counted(len(hang.calls), 'request')} for {hang}{asked}, while "
-            f"{hang.phase.leader} led",
-            "does it try every server, also after a timeout?",
-            places=[*hang.clerk, *(helper for line in hang.clerk for helper in hang.service.places.helpers(line))],
+            f"{hang.phase.leader} led"
+        )
+        question = "does it try every server, also after a timeout?"
+        places = [*hang.clerk, *(helper for line in hang.clerk for helper in hang.service.places.helpers(line))]
+        if call := hang.at_deposed_leader:
+            observation += f"; server {call.server}, a deposed leader, replied {describe_fields(fields_of(call.reply))}"
+            question = "is that reply right, and does the clerk then try the next server?"
+            places[1:1] = hang.service.places.handler(call.method)[-1:]
+        yield Finding(
+            observation,
+            question,
+            places=places,
             facts=[fact for fact in hang.facts if fact.owner == f"client {hang.operation.client}"],
         )
 

@@ -126,6 +126,11 @@ def _with_code(finding: Finding, violation: Violation, made: _MadeConfigurations
         return any("move" in text.lower().replace("remove", "") for text in (line.function, *conditions))
 
     writers = code.writers(("Groups" if violation.subject == "groups" else "Shards",))
-    writers = [line for line in writers if is_for_move(line) == (violation.subject == "move")] or writers
-    last_in_function = {line.function: line for line in writers}
-    return replace(finding, places=[*last_in_function.values()] or service.places.applying())
+    writers = [line for line in writers if is_for_move(line) == (violation.subject == "move")]
+    writers = [line for line in writers if service.source.has_run(line)]
+    places = list({line.function: line for line in writers}.values())
+    if made.storing and violation.subject != "move":
+        # A helper that changes these fields comes first. A helper may also return them, for a constructor.
+        in_helpers = [line for line in places if line.function != made.storing.function]
+        places = [*(in_helpers or code.computing(made.storing)), *places]
+    return replace(finding, places=places or service.places.applying())

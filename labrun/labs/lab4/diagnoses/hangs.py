@@ -25,6 +25,7 @@ from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay, Transfer
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, Finding, detects, first_missing
+from labwatch.findings.sources import removals_behind
 from labwatch.findings.state_index import StateIndex, quote_request, quote_sent
 from labwatch.groups import in_group
 from labwatch.messages import plainly
@@ -53,6 +54,8 @@ def hanging_operation(trial: ShardedModel) -> Iterator[Finding]:
 
     for group, view in views.items():
         yield from missing_in(group, first_missing(stages.OF_SERVERS, view))
+    if views[groups[0]].at_deposed_leader:  # nothing that the leader does could help this clerk
+        yield from missing_in(groups[0], first_missing(stages.OF_CLERK, views[groups[0]]))
     if hang and hang.config:
         serving = [group for group in groups if group.serves_shards]
         for group in serving:  # a group that refuses all requests gets no new entry from them
@@ -217,6 +220,7 @@ def _decision_of_handler(state: StateIndex[Call], call: Call) -> Iterator[Fact]:
         own = [d for d in decisions if d.ident == origin.ident and call.began.number <= d.event < until]
         if own:
             yield state.decided(own[-1], f"got {quote_request(call)}; ")
+            yield from state.facts(removals_behind(state, own[-1], call))
 
 
 def _why_no_query(state: StateIndex[Call], group: GroupModel) -> Iterator[Fact]:

@@ -1,4 +1,4 @@
-"""The facts behind a wrong message: the line that built it, and the condition that led there."""
+"""Follow a wrong value one step back: to the line that built a message, or to the line that removed an item."""
 
 from __future__ import annotations
 
@@ -7,10 +7,11 @@ from typing import Any
 
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
-from labwatch.findings.state_index import StateIndex, quote_sent, request_fields
+from labwatch.findings.state_index import StateIndex, concerns, quote_sent, request_fields
 from labwatch.source.code import Variable
-from labwatch.state.recording import Message, Origin, Owner
-from labwatch.state.values import Object, Value
+from labwatch.state.recording import Change, Decision, Message, Origin, Owner
+from labwatch.state.values import ABSENT, Key, Object, Value
+from labwatch.trial_model import Call
 
 
 def request_built(state: StateIndex[Any], sent: j.Sent, field: Variable) -> Iterator[Fact]:
@@ -25,8 +26,6 @@ def request_built(state: StateIndex[Any], sent: j.Sent, field: Variable) -> Iter
         if field and any(read[: len(field)] == field for read in state.code.variables_read(line)):
             text += f"; {name} is at {line}"
     yield Fact(origin.time, owner, text, origin.stack, built.changes - 0.25, notes=(note,))
-    if decision := state.decision_before(owner, origin, state.position_at(origin.time)):
-        yield state.decided(decision)
 
 
 def message_built(state: StateIndex[Any], owner: Owner, passed: Origin, message: Value) -> Iterator[Fact]:
@@ -39,6 +38,23 @@ def message_built(state: StateIndex[Any], owner: Owner, passed: Origin, message:
         numbers = (f"{name}={value}" for name, value in message.fields.items() if type(value) is int and value)
         text = f"built {message.cls}({', '.join(numbers)})"
         yield Fact(built.origin.time, owner, text, built.origin.stack, built.changes - 0.25)
+
+
+def removals_behind(state: StateIndex[Any], decision: Decision, call: Call) -> list[Change]:
+    """Return the change, if there is one, that removed the item which a handler's condition has looked for.
+
+    The request names this item: its fields have each part of the item's key.
+    """
+    named = list(request_fields(call.sent).values())
+    variables = state.code.variables_read(decision.line)
+    for change in reversed(state.recording.changes[: decision.changes]):
+        step = change.path[-1]
+        if change.owner.identity != decision.owner.identity or not isinstance(step, Key):
+            continue
+        parts = step.value if isinstance(step.value, tuple) else (step.value,)
+        if concerns(change, *variables) and all(part in named for part in parts):
+            return [change] if change.new is ABSENT else []
+    return []
 
 
 def _last_built(
