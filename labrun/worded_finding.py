@@ -23,6 +23,7 @@ class Note:
 
     text: str
     fact: str = ""  # the entry of the record's `facts` that the note stands for
+    row: int = 0  # the line of its statement below which it stands, from 0 on
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 import textwrap
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 
 import pytest
@@ -35,10 +35,7 @@ def excerpt_rows(excerpt: Excerpt, chosen: Collection[object], width: int) -> li
     for place, statement in shown.items():
         if rows and place - 1 not in shown:
             rows.append(GAP)
-        rows += _statement_rows(statement, margin, room)
-        for note in statement.notes:
-            if note in chosen:
-                rows += _note_rows(note, statement.column - margin, room)
+        rows += _statement_rows(statement, [note for note in statement.notes if note in chosen], margin, room)
     return rows
 
 
@@ -46,12 +43,16 @@ def _indentation(line: str) -> int:
     return len(line) - len(line.lstrip())
 
 
-def _statement_rows(statement: Statement, margin: int, room: int) -> Iterator[str]:
-    for number, line in enumerate(statement.lines, statement.number):
+def _statement_rows(statement: Statement, notes: Sequence[Note], margin: int, room: int) -> Iterator[str]:
+    for position, line in enumerate(statement.lines):
         code = line[min(margin, _indentation(line)) :]
         first, *continued = _wrap(code, room, _indentation(code) + 8)
-        yield f"{number:5} | {first}"
+        yield f"{statement.number + position:5} | {first}"
         yield from (f"      | {row}" for row in continued)
+        column = _indentation(code) if position else statement.column - margin
+        for note in notes:
+            if note.row == position:
+                yield from _note_rows(note, column, room)
 
 
 def _note_rows(note: Note, column: int, room: int) -> Iterator[str]:

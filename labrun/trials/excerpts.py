@@ -90,8 +90,10 @@ def _make_excerpt(scope: ast.stmt, highlights: Sequence[Highlight], source: Sour
             if highlights[0] in own
             else min(ranks) + (0 if own else _penalty(main._replace(number=span.start), source))
         )
-        lines = tuple(one_line(code[number - 1].expandtabs(4), MAX_CODE) for number in span[:MAX_LINES])
-        statements.append(Statement(span.start, lines, rank, _column(lines[0]), tuple(_notes(own, journal))))
+        notes = tuple(_notes(own, span, journal))
+        length = max([MAX_LINES, *(note.row + 1 for note in notes)])
+        lines = tuple(one_line(code[number - 1].expandtabs(4), MAX_CODE) for number in span[:length])
+        statements.append(Statement(span.start, lines, rank, _column(lines[0]), notes))
     function = scope.name if isinstance(scope, ast.FunctionDef | ast.ClassDef) else ""
     title = f"{main} in {function}" if function else str(main)
     if main_fact:
@@ -164,12 +166,18 @@ def _column(line: str) -> int:
     return len(line) - len(text)
 
 
-def _notes(highlights: Sequence[Highlight], journal: Journal) -> Iterator[Note]:
-    """Yield the notes of one statement. The title has the server and the time."""
-    for fact in dict.fromkeys(highlight.fact for highlight in highlights if highlight.fact):
+def _notes(highlights: Sequence[Highlight], span: range, journal: Journal) -> Iterator[Note]:
+    """Yield the notes of one statement, which has the lines `span`. The title has the server and the time."""
+
+    def row_of(line: Line) -> int:
+        return span.index(line.number) if line.number in span else 0
+
+    rows = {highlight.fact: row_of(highlight.line) for highlight in highlights if highlight.fact}
+    for fact, row in rows.items():
         whole, *texts = shown_facts([str(fact), *(fact.notes or [fact.text])], journal)
-        yield from (Note(one_line(text, MAX_NOTE), whole) for text in texts)
-    yield from [Note(one_line(highlight.note, MAX_NOTE)) for highlight in highlights if highlight.note][:1]
+        yield from (Note(one_line(text, MAX_NOTE), whole, row) for text in texts)
+    if noted := next((highlight for highlight in highlights if highlight.note), None):
+        yield Note(one_line(noted.note, MAX_NOTE), row=row_of(noted.line))
 
 
 def _occasion(fact: Fact) -> str:
