@@ -16,13 +16,13 @@ _TAKES_LOCK = re.compile(r"\bwith\s+([\w.]+)|([\w.]+)\.acquire\(")
 
 
 def find_self_deadlocks(threads: Iterable[SimThread], current: SimThread) -> Iterator[SelfDeadlock]:
-    """Yield the threads that wait for a lock which a function further out on their own stack has taken."""
+    """Yield the threads that wait for a lock which they have taken in a function on their own stack."""
     for thread in threads:
         lock = thread.waits_for
         if getattr(lock, "_holder", None) is thread:
             (state,) = thread_states([thread], current)
             frames = frames_of_program(state.frame)
-            for caller in frames[1:]:
+            for caller in (*frames[1:], *frames[:1]):  # a loop may take the lock twice in one function
                 if name := _name_if_taken(lock, caller):
                     yield thread.name, f"{name} ({lock})", _place(frames[0]), _place(caller)
                     break

@@ -28,7 +28,7 @@ from labwatch.detectors.waits import (
 )
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import DEFECT, SYMPTOM, Finding, detects
+from labwatch.findings.finding import DEFECT, LOCK_CYCLE, LOCK_TAKEN_TWICE, SYMPTOM, Finding, detects
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
 from labwatch.state.recording import Blockage, Wait
@@ -87,11 +87,19 @@ def call_blocks_handlers(trial: AnyModel) -> Iterator[Finding]:
             )
 
 
-@detects("lock taken twice", DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))
+@detects(LOCK_TAKEN_TWICE, DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))
 def lock_taken_twice(trial: AnyModel) -> Iterator[Finding]:
-    """A thread waits for a lock in the body of a `with` of the same lock."""
+    """A thread waits for a lock that it holds itself."""
     source = trial.evidence.source
     for own in trial.evidence.self_deadlocks:
+        if own.held_at == own.at:
+            yield Finding(
+                f"{own.thread} waits at {own.at}, in {own.at.function}, for {own.lock}, which it has taken earlier and "
+                "not released",
+                "does each way through that function release the lock, also before `continue`?",
+                quoted=own.at,
+            )
+            continue
         stack = next((thread.stack for thread in trial.evidence.threads if thread.name == own.thread), ())
         lines = [source.line(place.file, place.line, place.function) for place in stack if source.has_file(place.file)]
         between = list(takewhile(own.held_at.__ne__, lines[1:])) if own.held_at in lines[1:] else []
@@ -166,23 +174,27 @@ def _is_silent(trial: AnyModel, blockage: Blockage) -> bool:
 def _held_lock(blockage: Blockage, state: StateIndex[Any]) -> Finding:
     holder, period = blockage.holder, describe_period(blockage.since, blockage.until, state)
     waiters = list(dict.fromkeys(waiter.stack[-1].function for waiter in blockage.waiters))
+    names = listed(waiters, MAX_WAITERS) if len(waiters) > MAX_WAITERS else joined(waiters)
     said = (
-        f"{describe_wait(holder)} while it holds {blockage.lock}, and its {holder.text or 'wait'} has kept "
-        f"{listed(waiters, MAX_WAITERS) if len(waiters) > MAX_WAITERS else joined(waiters)} from that lock {period}"
+        f"{describe_wait(holder)} while it holds {blockage.lock}; because of this {holder.text or 'wait'}, {names} "
+        f"could not take that lock {period}"
     )
     question = "can it release the lock while it waits?"
     facts = list(_facts_of(blockage))
     lines = []
+    kind = ""
     if awaited := _behind(holder, state):
         other = awaited.holder
         if awaited.lock:
             said += f"; {describe_wait(other)} while it holds {awaited.lock}, which {holder.name} needs"
             question = "do all threads take the two locks in the same order?"
             lines.append(other.line)
+            kind = LOCK_CYCLE if _root(awaited, state) is awaited and _behind(other, state) else ""
         facts.append(wait_fact(other, f"is the thread for which {holder.line.function} waits"))
     return Finding(
         said,
         question,
+        kind=kind,
         blamed=holder.line,
         facts=facts,
         servers=[holder.owner.server] if holder.owner else (),

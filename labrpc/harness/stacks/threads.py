@@ -51,7 +51,10 @@ class Place:
 
 
 SelfDeadlock = tuple[str, str, Place, Place]
-"""A thread that waits for a lock which it holds itself: the thread, the lock, where it waits, and where it took it."""
+"""A thread that waits for a lock which it holds itself: the thread, the lock, where it waits, and where it took it.
+
+The last two are equal if no function on its stack shows where it took the lock.
+"""
 
 
 @dataclass(frozen=True)
@@ -168,7 +171,11 @@ class Stacks:
                 continue
             at, path, lock = found
             is_reentrant = "RLock" in type(lock).__name__
-            if is_reentrant or self._holders.get(id(lock), (None,))[0] is not thread:
+            awaited = self._awaited(thread)
+            if is_reentrant or awaited is None or awaited.holder != thread.ident:
+                continue
+            if awaited.holder_place is None:  # only virtual time knows this holder, as when a loop skips a release
+                yield self.name(thread), awaited.name, _place(at), _place(at)
                 continue
             callers = [frame for frame in frames if is_of_program(frame) and frame is not at]
             holding = next((frame for frame in callers if any(lock is held for _, held in _held_in(frame))), None)

@@ -286,8 +286,8 @@ def test_holder_of_a_lock_is_named_with_its_wait(tmp_path, statement, call, is_e
     jobs = Jobs(tmp_path, HOLDER.format(statement))
     found = jobs.explanation()
     (cause,) = found.causes
-    said = rf"^server \d work waits at @waits while it holds other of server \d, and its {call} has kept work_later "
-    assert jobs.matches(rf"{said}from that lock since 0\.[35]\d\d s", cause)
+    said = rf"^server \d work waits at @waits while it holds other of server \d; because of this {call}, work_later "
+    assert jobs.matches(rf"{said}could not take that lock since 0\.[35]\d\d s", cause)
     assert any(jobs.matches(r"began to wait for that lock  in take \(@needs\)", fact) for fact in found.facts)
     assert [warning.place for warning in jobs.inspection().findings] == [jobs.place("waits")] * is_endless
 
@@ -320,6 +320,7 @@ def test_two_locks_in_different_orders_are_named(tmp_path):
     found = jobs.explanation()
     assert found.causes[0].endswith("do all threads take the two locks in the same order?")
     assert all(jobs.matches(line, found.causes[0]) for line in ("@first", "@second"))
+    assert found.mistake.kind == "lock cycle"
 
 
 def test_chain_of_locks_leads_to_the_thread_that_waits_for_something_else(tmp_path):
