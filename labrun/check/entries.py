@@ -37,16 +37,17 @@ class Entry(Occurrence):
     def follows_from(self, other: Entry) -> bool:
         """Whether this entry may be an effect of the failure `other`, and has no evidence of its own.
 
-        A wrong step without a line has only seen wrong results. So has a test whose trial went on past the other's
-        broken rule, as with an apply error after a vote for an older log. An exception shows its own line, and
-        follows only if it has the other's diagnosis. A data race has no diagnosis, and never follows.
+        A wrong step without a line has only seen wrong results, and so has a failure without a diagnosis. So has a test
+        whose trial went on past the other's broken rule, as with an apply error after a vote for an older log.
         """
+        is_beside_failure = other.level == "failure" and other.part == self.part
         if self.level == "wrong step":
-            return not self.finding.place and other.level == "failure" and other.part == self.part
+            return is_beside_failure and not self.finding.place
+        if self.level == "failure" and self.record.cause == "lab" and not (self.proof or self.has_diagnosis):
+            return is_beside_failure and (other.proof is not None or other.has_diagnosis)
         if self.level == "warning" or self.stands_alone or other.symptom not in self.reported_rules:
             return False
-        diagnoses = [finding.kind for finding in self.record.found_by("diagnosis")]
-        return self.record.cause in ("lab", "paper") or other.finding.kind in diagnoses
+        return self.proof is None or self.proof.source == "rule"
 
 
 def group_entries(entries: Iterable[Entry]) -> list[list[Entry]]:

@@ -67,9 +67,8 @@ class Listing:
 
 def _first_place(entry: Entry) -> tuple[str, str]:
     """Return the place and the function of the first excerpt in an entry's report. Either may be unknown."""
-    code = (entry.record.similar or entry.record).shown_code
-    if code and code.excerpts and code.excerpts[0].place:
-        return code.excerpts[0].place, code.excerpts[0].function
+    if entry.excerpt and entry.excerpt.place:
+        return entry.excerpt.place, entry.excerpt.function
     return entry.place, ""
 
 
@@ -84,7 +83,8 @@ def _in_few_words(entry: Entry) -> str:
     if kind != entry.symptom or cause == "paper":
         return kind
     lab_words, _, _ = message.partition(": ")
-    return shown(lab_words if cause == "lab" else message, MAX_SUMMARY)
+    is_sentence = " " in lab_words  # unlike "Get(1)"
+    return shown(lab_words if cause == "lab" and is_sentence else message, MAX_SUMMARY)
 
 
 def _other_failures(entry: Entry, others: Sequence[Entry], width: int) -> list[str]:

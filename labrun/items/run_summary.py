@@ -15,13 +15,20 @@ INSPECTION_TITLE = "lab: wrong steps and warnings"
 
 
 def unchecked_lines(records: Sequence[Record]) -> list[str]:
-    """Name each reason once. A failed trial has its reasons in its own report."""
+    """Give each unchecked subject one line, with its first reason. A failed trial has these in its own report."""
     passed = [record for record in records if record.passed]
     noun = "tests" if len({record.test for record in passed}) == len(passed) else "trials"
-    return [
-        f"paper: {reason}" + f" (in {count} of {len(passed)} passed {noun})" * (count < len(passed))
-        for reason, count in Counter(reason for record in passed for reason in record.unchecked).most_common(MAX_LINES)
-    ]
+    first_reasons: dict[str, str] = {}  # by subject
+    counts: Counter[str] = Counter()
+    for record in passed:
+        reasons = {reason.partition(", because ")[0]: reason for reason in reversed(record.unchecked)}
+        first_reasons = reasons | first_reasons
+        counts.update(reversed(reasons))
+    lines = []
+    for subject, count in counts.most_common(MAX_LINES):
+        share = f" (in {count} of {len(passed)} passed {noun})" if count < len(passed) else ""
+        lines.append(f"paper: {first_reasons[subject]}{share}")
+    return lines
 
 
 def counts_for_last_line(records: Sequence[Record]) -> dict[str, list[Record]]:

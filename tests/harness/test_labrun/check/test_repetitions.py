@@ -283,6 +283,8 @@ def test_scenario_whose_stall_matches_no_line_is_named_and_not_called_gone(tmp_p
     text = " ".join(text_of(machine.check(60)).split())
     assert "cannot repeat a scenario of 2A: it stalls threads before `with self.mu:` in Raft.Start, and" in text
     assert "earlier failure gone" not in text
+    assert "Done" not in text
+    assert text.endswith("--hunt")
 
 
 def test_fixed_failures_wait_for_the_first_round_and_get_a_share_of_the_time(tmp_path):

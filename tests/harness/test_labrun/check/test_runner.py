@@ -481,7 +481,7 @@ def test_failure_is_left_out_if_another_trial_shows_its_wrong_step() -> None:
         "mistake_kind": "vote changed",
         "mistake_place": "my.py:10",
         "code": VOTE.code,
-        "findings": (VOTE,),
+        "all_findings": (VOTE, replace(VOTE, found_by="diagnosis")),
     }
     assert listed({"2A": [TWO_VOTES, explained]}) == [("2A", "failure", "my.py:10")]
 
@@ -556,8 +556,7 @@ def test_rule_about_several_servers_shares_the_entry_that_has_its_diagnosis() ->
         ({"cause": "paper", "broken_rules": ("older term",)}, True),
         ({"cause": "lab", "mistake_kind": "two commands", "mistake_place": "my.py:9", "code": VOTE.code}, False),
         ({"cause": "race"}, True),
-        ({"cause": "died", "all_findings": (replace(VOTE, found_by="diagnosis"),)}, True),
-        ({"cause": "died", "all_findings": (replace(VOTE, kind="two votes", found_by="diagnosis"),)}, False),
+        ({"cause": "died", "mistake_kind": "exception", "mistake_place": "my.py:9"}, True),
     ],
 )
 @pytest.mark.parametrize("also_alone", [False, True])
@@ -587,6 +586,38 @@ def test_one_wrong_diagnosis_does_not_join_two_mistakes() -> None:
     misread = two_votes | {"broken_rules": ("older term",)}
     older_term = misread | {"code": "", "mistake_kind": "older term", "mistake_place": "my.py:9"}
     assert len(listed({"2A": [two_votes, misread, older_term]})) == 2
+
+
+def after(finding: WordedFinding, **fields: Any) -> dict[str, Any]:
+    """The fields of a failure whose likely causes begin with a guess, and go on with `finding`."""
+    guess = WordedFinding("stuck", "suspected", "", "it is stuck", found_by="diagnosis")
+    findings = guess, replace(finding, found_by="diagnosis")
+    return {"cause": "lab", "mistake_kind": "stuck", "mistake_place": "my.py:1", "all_findings": findings} | fields
+
+
+CYCLE = WordedFinding("lock cycle", "suspected", "my.py:3", "they wait", lines=("my.py:3", "my.py:7"))
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "entries"),
+    [
+        (after(VOTE), after(VOTE, mistake_kind="slow", message="too slow"), 1),
+        (after(VOTE), after(OTHER_VOTE, message="too slow"), 2),
+        (after(CYCLE), after(replace(CYCLE, place="my.py:7", lines=CYCLE.lines[::-1]), mistake_kind="slow"), 1),
+        (after(CYCLE), after(replace(CYCLE, lines=("my.py:3", "my.py:8")), message="too slow"), 2),
+        (after(VOTE), after(VOTE, cause="died", mistake_kind="exception", mistake_place="my.py:2"), 2),
+        (TWO_VOTES, TWO_VOTES | {"mistake_kind": "slow", "mistake_place": "my.py:6"}, 1),
+        (after(VOTE), {"cause": "lab", "message": "a wrong result without a diagnosis"}, 1),
+    ],
+)
+def test_facts_decide_the_entries_whatever_the_diagnoses_say(first, second, entries) -> None:
+    assert len(listed({"2A": [first, second]})) == entries
+
+
+def test_several_unchecked_rules_take_one_line() -> None:
+    reasons = ("not checked: votes, because of X", "not checked: votes, because of Y")
+    lines = text_of(Machine(lambda *trial: {"unchecked": reasons}).check(30)).splitlines()
+    assert [line for line in lines if "not checked" in line] == [f"{reasons[0]} (1 more such line with -v)"]
 
 
 def test_wrong_step_without_a_line_joins_a_failure_of_its_part() -> None:
