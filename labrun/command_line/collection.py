@@ -16,19 +16,18 @@ from labrun.catalog.own import own_lab_around
 from labrun.catalog.record import Lab
 from labrun.command_line.chosen_solutions import is_chosen, own_lab
 from labrun.command_line.options import get_option
-from labrun.command_line.settings import FIXTURE
+from labrun.command_line.settings import FIXTURE, LAB_TEST, is_saved_scenario
 from labrun.solution import package_names
 from labrun.solution.lab_of_tests import replaces_lab, uses_harness_of
 from labrun.solution.needed_files import imported_by
 
 _NEGATED = re.compile(r"\bnot \w+")  # in the value of -k or -m
-_LAB_TEST = re.compile(rf"def \w+\([^)]*\b{FIXTURE}\b")
 
 
 def is_lab_file(file: Path) -> bool:
     """Whether a file is a test file with lab tests: a function has the parameter `make_config`, and calls it."""
     source = _read(file) if re.fullmatch(r"test_.*|.*_test\.py", file.name) else ""
-    return f"{FIXTURE}(" in source and _LAB_TEST.search(source) is not None
+    return f"{FIXTURE}(" in source and LAB_TEST.search(source) is not None
 
 
 def mentions_fixture(file: Path) -> bool:
@@ -130,19 +129,13 @@ def choose_paths(config: pytest.Config) -> list[str]:
         return [str(TESTS)]
     if any(file.parent == TESTS for file in files):
         return config.args
-    has_tests = not all(map(_has_only_scenarios, selected))
+    has_tests = not all(map(is_saved_scenario, selected))
     if (has_tests and _is_suite(config, files)) or not _asks_for_labs_tests(config, files, has_tests):
         return config.args
     if any(TESTS.is_relative_to(os.path.abspath(path)) for path in config.args):
         # The lab is installed below a path. pytest would drop its tests as a duplicate, or search the environment.
         return [*map(str, sorted(files)), str(TESTS)]
     return [*config.args, str(TESTS)]
-
-
-def _has_only_scenarios(file: Path) -> bool:
-    """Whether --hunt has written all lab tests of a file."""
-    source = _read(file)
-    return len(_LAB_TEST.findall(source)) <= source.count("@pytest.mark.hunt(")
 
 
 def _is_suite(config: pytest.Config, files: Sequence[Path]) -> bool:

@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from labsim.scheduler.core import Schedule
 
 FIXTURE = "make_config"  # a test with this fixture is a lab test
+LAB_TEST = re.compile(rf"def \w+\([^)]*\b{FIXTURE}\b")
 BESIDE_CHECK = ("--check", *SOLUTION_OPTIONS, "--seed", "--sim", "--paper", "--race", "--isolate", "--inspect")
 
 
@@ -73,6 +74,7 @@ class Settings:
     leaked: list[threading.Thread] = field(default_factory=list)  # threads of solutions that could not be ended
     watch: tuple[str, ...] = ()  # the fields whose changes are printed
     inspect: bool = False  # repeat each trial with a recording, and run the lab's inspections
+    has_only_scenarios: bool = False  # whether the command line names only files that --hunt has written
     is_graded: bool = False  # whether --extended-rules is given, as it is for every policy
     of_pytest: tuple[str, ...] = ()  # see pytest_settings.given_settings
     reported_rules: frozenset[str] = frozenset()  # in a job of --check: the rules that it has reported already
@@ -127,6 +129,8 @@ class Settings:
         solution, piece = self.solution, self.solution.piece
         if self.check:
             return f"lab: {piece.option} {solution.what} --check{'' if self.check == math.inf else f' {self.check:g}'}"
+        if self.has_only_scenarios:
+            return f"lab: {piece.option} {solution.what}, saved scenarios with their own seeds, in virtual time"
         trials = f", {self.trials} trials" if self.trials > 1 else ""
         if self.seeds.only is not None:
             trials = f", {sum(map(len, self.seeds.only.values()))} trials that failed in the previous run"
@@ -160,6 +164,15 @@ def hunt_test_settings(settings: Settings, marker: pytest.Mark) -> Settings:
         race_share=marker.kwargs.get("race", settings.race_share),
         schedule=marker.kwargs.get("schedule", settings.schedule),
     )
+
+
+def is_saved_scenario(file: Path) -> bool:
+    """Whether a file has lab tests, and --hunt has written all of them."""
+    try:
+        source = file.read_text(encoding="utf-8", errors="replace")
+    except OSError:
+        return False
+    return 0 < len(LAB_TEST.findall(source)) <= source.count("@pytest.mark.hunt(")
 
 
 # --- reading them --------------------------------------------------------------------------------------------------
@@ -198,6 +211,8 @@ def _read(config: pytest.Config) -> Settings:
     watch = () if get_option(config, "--watch") is None else parse_fields(get_option(config, "--watch"))
     lab = main_lab(config)
     solutions = ChosenSolutions(config)
+    files = [config.invocation_params.dir / path.partition("::")[0] for path in config.args]
+    has_only_scenarios = bool(files) and not hunt and all(map(is_saved_scenario, files))
 
     forgives = paper_rules in ("off", "warn")
     for wrong, message in (
@@ -210,7 +225,7 @@ def _read(config: pytest.Config) -> Settings:
         (isolate and sim_check, "--sim-check compares two runs in one process each: remove --isolate"),
         (watch and isolate, "--watch cannot see the fields of servers in other processes: remove --isolate"),
         (inspect and isolate, "--inspect cannot see the fields of servers in other processes: remove --isolate"),
-        (watch and not sim, "--watch records fields in virtual time only, not on real threads: add --sim"),
+        (watch and not (sim or has_only_scenarios), "--watch records fields in virtual time only: add --sim"),
         (which_half and hunt, "--which-half repeats the lab's tests: remove --hunt"),
         (which_half and not has_references(), "--which-half needs the reference solutions, which a handout lacks"),
         (hunt and sim_check, "--hunt runs its own scenarios: remove --sim-check"),
@@ -260,6 +275,7 @@ def _read(config: pytest.Config) -> Settings:
         hunt=hunt,
         picture=bool(get_option(config, "--picture")),
         watch=watch,
+        has_only_scenarios=has_only_scenarios,
         inspect=inspect,
         which_half=which_half,
         taken=config.stash.get(TAKEN_NAMES, []),

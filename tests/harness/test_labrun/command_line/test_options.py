@@ -320,6 +320,14 @@ def collected(*options: str) -> set[str]:
     return set(re.findall(r"::(\w+)$", run_module("pytest", "--sim", "--collect-only", "-q", *options).stdout, re.M))
 
 
+def test_saved_scenario_runs_in_virtual_time_and_says_so(lab: Lab) -> None:
+    scenario = "@pytest.mark.hunt(seed=1)\ndef TestHunt2A(make_config):\n    make_config(3).checkOneLeader()\n"
+    lab.solution(f"import pytest\n\n\n{scenario}", "test_scenario.py")
+    result = run_module("pytest", "test_scenario.py", "--watch", "currentTerm")
+    assert result.returncode == 0, result.stderr
+    assert "saved scenarios with their own seeds, in virtual time" in result.stdout
+
+
 def test_saved_scenario_does_not_replace_the_labs_tests(lab: Lab) -> None:
     scenario = (
         '@getattr(pytest.mark, "2A")\n@pytest.mark.hunt(seed=1)\ndef TestHunt2A(make_config):\n    make_config(3)\n'

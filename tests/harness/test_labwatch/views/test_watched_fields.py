@@ -100,7 +100,7 @@ def test_hunt_shows_the_changes_of_its_shrunk_scenario(lab: Lab) -> None:
 @pytest.mark.parametrize(
     ("options", "advice"),
     [
-        ("--watch=log", "not on real threads: add --sim"),
+        ("--watch=log", "virtual time only: add --sim"),
         ("--watch=log --sim --isolate", "remove --isolate"),
         ("--watch=log --sim --trials=2", "write --trials 1"),
         ("--watch=log[1] --sim", "names of fields without indices, such as votedFor,log.entries, not 'log[1]'"),
