@@ -54,6 +54,7 @@ def describe_undecodable(T: Any, error: Exception, path: str = "$") -> str:
     if found := re.search(r"Expected `(?:collections\.)?(OrderedDict|defaultdict|Counter|deque)`, got `(\w+)`", text):
         text = text.replace(found[0], f"{found[0]}: write `{found[2]}` in place of `{found[1]}`, and convert it")
     text = text.replace(" - at `$", f" - at `{path}", 1) if " - at `$" in text else f"{text} - at `{path}`"
+    text = text.removesuffix(" - at `$`").replace("`null`", "`None`")  # `$` alone is the whole value
     return f"labgob: cannot decode {name_of(T)}: {text}"
 
 

@@ -137,7 +137,7 @@ class Config(shared.Config, RaftGroup):
         threading.Thread(
             target=self._services.applier if self._snapshot_interval is None else self._services.applierSnap,
             args=(i, instance.incarnation, applier_state, applyCh, rf),
-            name=f"applier of server {i}",
+            name=f"the test's reader of applyCh {i}",
             daemon=True,
         ).start()
         return [service]

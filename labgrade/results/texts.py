@@ -39,7 +39,8 @@ def describe_test(t: TestGrade, rule: str) -> list[str]:
     lines = [f"{t.passed} of {t.trials} trials passed" + (", and all must" if rule == "all" else "")]
     for failure in t.failures:
         lines += ["", failure.message]
-        lines += [f"    likely cause: {cause}" for cause in failure.causes]
+        for cause in failure.causes:
+            lines.append(f"    {cause}" if cause.startswith("remark: ") else f"    likely cause: {cause}")
         if failure.code:
             lines.append(f"        {failure.code}")
         if failure.seeds:

@@ -675,7 +675,7 @@ def test_register_rejects_other_types_and_duplicate_names() -> None:
     [
         (T1(T1int0="no"), T1, "Expected `int`, got `str` - at `$.T1int0`"),  # type: ignore[arg-type]
         ({"X": 1, "Nested": {"T1int1": None}}, Reply, "Expected `int`, got `None` - at `$.Nested.T1int1`"),
-        ("text", int, "Expected `int`, got `str` - at `$`"),
+        ("text", int, "Expected `int`, got `str`"),
     ],
     ids=["field", "nested", "whole"],
 )

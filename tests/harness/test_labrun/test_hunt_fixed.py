@@ -20,7 +20,7 @@ from tools.traps.__main__ import PLANTED
 
 PLANS = {part: plan for lab in LABS for part, plan in hunts_of(lab).items()}
 HUNT = "-m2B", "--raft=myraft.py", "--hunt=1x", "--seed=1"
-SITUATION = "intended situation: a heartbeat arrives after a newer entry is committed"
+SITUATION = "this scenario aims at: a heartbeat arrives after a newer entry is committed"
 
 
 def global_names(table):

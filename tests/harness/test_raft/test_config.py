@@ -787,7 +787,7 @@ def test_log_of_a_failure_shows_the_line_at_which_snapshot_waits(cluster: Cluste
     rf.Kill = let_go.set
     with raises("no reason"), cfg:
         cfg.fail("no reason")
-    assert any("applier of server 0: in test_log" in event for event in cluster.trial.events)
+    assert any("the test's reader of applyCh 0: in test_log" in event for event in cluster.trial.events)
 
 
 @pytest.mark.parametrize("is_asked", [True, False])

@@ -45,7 +45,7 @@ class Profile:
     @property
     def summary(self) -> str:
         return (
-            f"pauses scaled to heartbeats every {1000 * self.beat:.0f} ms "
+            f"the scenarios are timed for your heartbeats every {1000 * self.beat:.0f} ms "
             f"and election timeouts of up to about {self.timeout:.1f} s"
         )
 

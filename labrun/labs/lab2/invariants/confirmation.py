@@ -234,8 +234,8 @@ class Reading:
         for name in self._disagreeing:
             field = ".".join(map(as_written, self._candidates[name][0]))
             yield (
-                f"{_subject([name])}, where the lab cannot match your field {field} with the messages; "
-                f"does it hold {MEANINGS[name]}?"
+                f"{_subject([name])}, because your field {field} does not agree with the messages, perhaps after "
+                f"another mistake; the lab expects {MEANINGS[name]}"
             )
 
     def _has_lost_the_log(self) -> bool:
@@ -245,8 +245,8 @@ class Reading:
 
 def _subject(names: Sequence[Name]) -> str:
     if "term" in names:
-        return "not checked: all wrong steps"
-    return f"not checked: wrong steps with {joined([BEST_NAMES[name] for name in names])}"
+        return "not checked: the changes of all fields"
+    return f"not checked: the changes of {joined([BEST_NAMES[name] for name in names])}"
 
 
 def _as_indices(value: Value, numbering: Numbering) -> Value:

@@ -56,7 +56,8 @@ def log_tracks(
     """Return each instance's track of a field as its log, or {} if the messages do not confirm that.
 
     `offsets` are the fields that may say where a trimmed log begins. If the messages confirm no numbering for a trimmed
-    log, the tracks end before the trial's first snapshot. The result is None if no request has come before that.
+    log, the tracks end before the trial's first snapshot. The result is None if the trial cannot tell, for example
+    because no follower's log has grown before that.
     """
     state, history = instances[0].state, instances[0].history
     changes = [change for change in state.in_order if concerns(change, field)]
@@ -67,7 +68,7 @@ def log_tracks(
     lists = {instance: Track[Any](state, instance.owner, [field]) for instance in instances}
     growths = [growth for instance in instances for growth in _growths(instance, lists[instance])]
     if not growths or not all(track.is_exact for track in lists.values()):
-        return {}
+        return None
     if any(_passes_entries_on(instance, log) for instance, log in lists.items()):
         return {}
 

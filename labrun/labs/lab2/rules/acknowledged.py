@@ -145,7 +145,11 @@ class Acknowledged:
         shrunk = self._shrunk.get(server)
         question = ""
         if loss.number < known.handled.number:
-            why = "store the entries before the reply (Figure 2, AppendEntries, rule 4)"
+            why = "a follower keeps the entries that it has acknowledged (section 5.3)"
+            if isinstance(e, j.Sent):
+                question = "is LastLogIndex the index of its last entry, and had it stored the entries?"
+            else:
+                question = "had it stored the entries, and does it find an entry by its index?"
         elif type(loss) is j.Start and shrunk and shrunk.number > known.handled.number:
             why = f"its saved state shrank at {time_of(shrunk)}, and it was restarted at {time_of(loss)} (section 5.3)"
             question = "which of the two lost the entry?"

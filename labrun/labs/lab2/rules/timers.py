@@ -155,12 +155,14 @@ class Timers:
             return
         call, last = timer.last_heartbeat
         if call.term < term and e.time - last.time <= MIN_TIMEOUT and last.time - timer.first_heartbeat.time >= STEADY:
+            delay = max(1, round(1000 * (e.time - last.time)))
             text = (
-                f"server {e.server} started an election at {time_of(e)}, though its leader had reached it steadily "
-                f"since {time_of(timer.first_heartbeat)}, last with a {call.sent.request.method} at {time_of(last)}; "
-                "each request of the current leader postpones an election (Figure 2, Followers)"
+                f"server {e.server} started an election at {time_of(e)}, only {delay} ms "
+                f"after a {call.sent.request.method} of its leader, which had reached it steadily since "
+                f"{time_of(timer.first_heartbeat)}; a follower waits at least 150 ms after each such request "
+                "(Figure 2, Followers; section 5.2)"
             )
-            question = "does each such request reset the timer, and does an election wait for the newest timeout?"
+            question = "does each such request restart the wait for an election, or is the timeout too short?"
             self._findings.warn("needless election", text, last, question=question)
 
     def _check_vote(self, timer: _Timer, term: int, e: j.Sent) -> None:

@@ -223,7 +223,7 @@ def test_hanging_start_in_another_thread_fails(run: Run) -> None:
 
 
 def test_hanging_snapshot_fails(run: Run) -> None:
-    with pytest.raises(LabFailure, match=r"Snapshot has not returned for .*: applier of server 0: in Raft.Snapshot, "):
+    with pytest.raises(LabFailure, match=r"Snapshot has not returned for .* of applyCh 0: in Raft.Snapshot, "):
         run("makes_snapshot")
 
 

@@ -141,7 +141,7 @@ def test_hunt_names_the_situations_that_it_never_reached(lab: Lab) -> None:
     done = run_module("pytest", "-m", "2D", "--hunt", "12x", "--raft", "raft.py", "--seed", 1, cwd=lab.pytester.path)
     pytest.LineMatcher(done.stdout.splitlines()).re_match_lines(
         [
-            r"  pauses scaled to heartbeats every 120 ms and election timeouts of up to about 0\.\d s",
+            r"  the scenarios are timed for your heartbeats every 120 ms and election timeouts of up to about 0\.\d s",
             r"  reached \d+ of \d+ situations; hunt longer to try \d+ more",
             r"  never reached in \d scenarios?: .*snapshot",
             r".* 1 passed",

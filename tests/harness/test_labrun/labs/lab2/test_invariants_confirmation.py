@@ -130,7 +130,7 @@ def test_one_line_names_the_fields_that_are_not_judged(inspect):
     findings, unchecked = inspect("TestRestart2C", "votedFor-as-choice role-as-hat", FORGOTTEN_VOTE)
     assert findings == ()
     assert unchecked == (
-        "not checked: wrong steps with votedFor and role, because the lab has found no usual name among your "
+        "not checked: the changes of votedFor and role, because the lab has found no usual name among your "
         "attributes; use votedFor and role",
     )
 
@@ -138,7 +138,7 @@ def test_one_line_names_the_fields_that_are_not_judged(inspect):
 @pytest.mark.parametrize(
     ("test", "names", "words"),
     [
-        ("TestRestart2C", "unread-term currentTerm-as-era", "all wrong steps"),
+        ("TestRestart2C", "unread-term currentTerm-as-era", "the changes of all fields"),
         ("TestRestart2C", "ticks commitIndex-as-watermark", "use commitIndex"),
         ("TestRestart2C", "unread-logs unread-entries log-as-ledger", "use log"),
         ("TestRestart2C", "committed-is-a-length", "your field committed"),

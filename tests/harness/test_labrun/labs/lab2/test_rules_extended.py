@@ -65,7 +65,7 @@ def warned(trial: FakeTrial) -> list[str]:
         (lambda trial: trial.restart(1), 1, "it was restarted at"),
         (lambda trial: save(trial, 1, 40), 1, "remove only entries that conflict"),
         (lambda trial: (save(trial, 1, 40), trial.restart(1)), 1, "s, and it was restarted at"),
-        (lambda trial: None, 5, "store the entries before the reply"),
+        (lambda trial: None, 5, "keeps the entries that it has acknowledged"),
     ],
     ids=["restart", "smaller state", "both", "never stored"],
 )
