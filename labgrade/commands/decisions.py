@@ -1,20 +1,22 @@
-"""The commands `remove`, `accept` and `assign`, which store the staff's decisions about submissions."""
+"""The commands `remove`, `accept`, `keep` and `assign`, which store the staff's decisions."""
 
 from __future__ import annotations
 
 import shlex
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from labgrade.base.errors import GradingError
+from labgrade.base.program import PROGRAM
 from labgrade.base.spelling import letters
 from labgrade.commands.grade import return_class
 from labgrade.platforms.common import NOT_HANDED_IN, Status
 from labgrade.platforms.gradescope import Submitter
+from labgrade.results.differences import Difference
 from labgrade.results.file_questions import doubtful_work
 from labgrade.results.grades import grade, pieces_in_question, why_withheld
-from labgrade.results.hand_grades import KeptGrade, UploadHistory
+from labgrade.results.upload_history import Answer, UploadHistory
 from labgrade.store.folder_lock import mark_results_behind
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import GradesFolder, read_grading
@@ -26,7 +28,7 @@ from labgrade.students.roster import Roster
 from labgrade.students.student import Student
 from labgrade.submissions.decisions import NOBODY
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import listed, one_line
+from labrpc.harness.wording import listed, one_line, shown_path
 
 
 def find_stored(folder: GradesFolder, texts: Sequence[str], roster: Roster | None) -> list[Submission]:
@@ -53,28 +55,70 @@ def find_stored(folder: GradesFolder, texts: Sequence[str], roster: Roster | Non
 def remove(folder: GradesFolder, names: Sequence[str]) -> None:
     """Leave submissions out of all results, until their files change or `regrade` names them.
 
-    If the grader asks whether the lab's score is to replace a grade that was entered by hand, only answer no.
+    While the grader asks about a student's grade, only keep that grade: in version 1.6, `remove` was this answer.
     """
     roster = load_roster(folder.out)
     history = UploadHistory.read(folder.out)
     removed, unchanged = {}, []
+    kept: dict[str, Difference] = {}
     for name, students in _with_named_students(folder, names, roster).items():
         s = folder.submissions[name]
-        if in_question := {key: x for key, x in history.kept_for(name, students).items() if x.is_in_question}:
-            history.confirm(in_question)
+        if asked := {key: x for key, x in history.differences_of(name, students).items() if x.state == "open"}:
+            kept |= asked
             unchanged.append(s)
-            folder.news += [f"{x.student} keeps the grade {one_line(x.grade)}" for x in in_question.values()]
-            folder.news.append(f"{name} stays in the results; a second `remove` would leave it out")
+            folder.news.append(f"{name} stays in the results, because a question about its grade was open")
         else:
             removed[name] = s.deciding(removed=True, answered_status=_open_status(s, roster))
     if all(s.decisions.removed or name in removed for name, s in folder.submissions.items()):
         raise GradingError(f"no submission would be left: delete the folder {folder.out} instead")
     if removed:
         folder.news.append(f"removed {listed(list(removed))} from the results; `regrade` brings a submission back")
-    if unchanged:
-        mark_results_behind(folder.out)
-        history.store(folder.out)
+    _store_answer(folder, history, kept, "kept")
     return_class(folder, roster, [*removed.values(), *unchanged])
+
+
+def keep(folder: GradesFolder, names: Sequence[str]) -> None:
+    """Let the gradebook's grades of some students stay, although the lab has other scores."""
+    roster = load_roster(folder.out)
+    history = UploadHistory.read(folder.out)
+    named = _with_named_students(folder, names, roster)
+    kept: dict[str, Difference] = {}
+    for name, students in named.items():
+        differences = history.differences_of(name, students)
+        if not differences:
+            raise GradingError(
+                f"the gradebook has no grade for {name} that differs from the lab's score. If it has one by now, "
+                f"download it, and run `{PROGRAM} return {shlex.quote(shown_path(folder.out))} --roster FILE`"
+            )
+        kept |= differences
+    _store_answer(folder, history, kept, "kept")
+    return_class(folder, roster, [folder.submissions[name] for name in named])
+
+
+def answer_listed(folder: GradesFolder, answer: Answer) -> None:
+    """Give one answer for all students in the question about differing grades."""
+    read_grading(folder.out)
+    history = UploadHistory.read(folder.out)
+    asked = history.open_differences()
+    if not asked:
+        folder.news.append("no question about a grade is open")
+    _store_answer(folder, history, asked, answer)
+    names = dict.fromkeys(difference.submission for difference in asked.values())
+    return_class(folder, load_roster(folder.out), [folder.submissions[name] for name in names])
+
+
+def _store_answer(
+    folder: GradesFolder, history: UploadHistory, differences: Mapping[str, Difference], answer: Answer
+) -> None:
+    if not differences:
+        return
+    history.answer(differences, answer)
+    mark_results_behind(folder.out)
+    history.store(folder.out)
+    for difference in differences.values():
+        grade = one_line(difference.grade) or "no grade"
+        outcome = f"{grade} stays" if answer == "kept" else f"the lab's {difference.score} replaces {grade}"
+        folder.news.append(f"{difference.student}: {outcome}")
 
 
 def _with_named_students(folder: GradesFolder, texts: Sequence[str], roster: Roster | None) -> dict[str, list[Student]]:
@@ -89,7 +133,7 @@ def _with_named_students(folder: GradesFolder, texts: Sequence[str], roster: Ros
 def accept(folder: GradesFolder, names: Sequence[str]) -> None:
     """Answer the open question of submissions with yes: confirm the files that were graded, or count a draft.
 
-    Without such a question, let the lab's score replace a grade that was entered by hand. Without `names`, confirm the
+    Without such a question, let the lab's score replace the gradebook's grade. Without `names`, confirm the
     graded files of all submissions, and nothing else.
     """
     roster = load_roster(folder.out)
@@ -97,28 +141,30 @@ def accept(folder: GradesFolder, names: Sequence[str]) -> None:
     confirmed = _with_confirmed_files(folder, roster)
     history = UploadHistory.read(folder.out)
     accepted = []
-    given_up: list[KeptGrade] = []
+    replaced: dict[str, Difference] = {}
+    with_grades = []
     for name in named or confirmed:
         s = folder.submissions[name]
         if name in confirmed:
             accepted.append(confirmed[name])
         elif status := _open_status(s, roster):
             accepted.append(s.deciding(removed=False, answered_status=status))
-        elif kept_grades := history.kept_for(name, named[name]):
-            history.allow_replacing(kept_grades)
-            given_up += kept_grades.values()
-            accepted.append(s)
+        elif differences := history.differences_of(name, named[name]):
+            replaced |= differences
+            with_grades.append(s)
         elif not _was_accepted(s):  # otherwise this repeats a command that was stopped
             raise GradingError(
                 f"{name} is neither a draft nor withdrawn in the class list, no question asks to confirm its files, "
-                "and no grade was entered by hand: nothing to accept"
+                "and the gradebook has no other grade: nothing to accept"
             )
-    folder.news.append(f"accepted {listed([s.name for s in accepted])}" if accepted else "nothing is left to accept")
-    if given_up:
-        folder.news += [f"the lab's score replaces the grade {one_line(x.grade)} of {x.student}" for x in given_up]
-        mark_results_behind(folder.out)
-        history.store(folder.out)
-    return_class(folder, roster, accepted)
+    if accepted:
+        folder.news.append(f"accepted {listed([s.name for s in accepted])}")
+    if not names and history.open_differences():
+        folder.news.append("--all confirms only files, and replaces no grade: the question about grades is still open")
+    elif not (accepted or replaced):
+        folder.news.append("nothing is left to accept" if names else "no question asks to confirm files")
+    _store_answer(folder, history, replaced, "replaced")
+    return_class(folder, roster, [*accepted, *with_grades])
 
 
 def _was_accepted(s: Submission) -> bool:

@@ -19,9 +19,8 @@ from labgrade.base.course_solutions import find_solution, named_pieces
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.platforms.common import HandedInFile
-from labgrade.results.changes import WrittenScores, read_scores
+from labgrade.results.changes import WrittenScores, open_history, read_scores
 from labgrade.results.grades import read_grades
-from labgrade.results.hand_grades import UploadHistory
 from labgrade.results.pages.rendering import load_templates
 from labgrade.results.publish import maximums_in_class_list, publish
 from labgrade.results.texts import closing_table
@@ -45,7 +44,6 @@ from labgrade.students.score_column import ScoreColumn
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import outlines_of_solution
 from labgrade.submissions.submission import Submission, unexamined
-from labrpc.harness.wording import shown_path
 
 
 def grade_class(
@@ -79,7 +77,6 @@ def grade_class(
     shown_rows = {graded.name for graded in (batch.graded if folder.anew else graded_class)}
     table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
     print(*news, *table, *return_grades(out, results, scores, shown_rows if folder.anew else ()), sep="\n")
-    print(f"in {shown_path(out)}: index.html, grades.csv, grades.json, and a folder for each submission")
 
 
 def _has_missing_trials(batch: Batch) -> bool:
@@ -88,7 +85,9 @@ def _has_missing_trials(batch: Batch) -> bool:
 
 
 def _questions_about_students(graded_class: GradedClass) -> list[str]:
-    return [graded_class.question_about_list] if graded_class.question_about_list else graded_class.matches.questions
+    if graded_class.question_about_list:
+        return [graded_class.question_about_list]
+    return graded_class.matches.questions_for(graded_class.out)
 
 
 def with_solution_outlines(grading: Grading, out: Path) -> tuple[Grading, list[str]]:
@@ -175,7 +174,7 @@ def _follow_class_list(graded_class: GradedClass) -> list[str]:
 
 def _publish(graded_class: GradedClass, folder: GradesFolder, before: WrittenScores | None) -> ClassResults:
     out, grading, roster = folder.out, graded_class.grading, graded_class.roster
-    history = UploadHistory.open(out, before, roster, grading.assignment)
+    history = open_history(out, before, roster)
     grades = {g.name: g for g in publish(graded_class)}
     return ClassResults(
         grading,

@@ -1,12 +1,14 @@
-"""The command `status`: the progress of a grading and its corrections, read from its files at any time."""
+"""The command `status`: the progress of a grading, its notes and its corrections, read from its files at any time."""
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
 from labgrade.results.corrections import list_corrections
-from labgrade.results.hand_grades import UploadHistory
+from labgrade.results.differences import question_about
+from labgrade.results.upload_history import UploadHistory
 from labgrade.running.progress import counts_in_words
 from labgrade.store import old_releases
 from labgrade.store.folder_lock import are_results_behind, is_locked
@@ -16,7 +18,7 @@ from labgrade.store.kept_roster import load_roster
 from labgrade.store.trial_results import Graded
 from labgrade.students.matching import match
 from labgrade.worker.run_folder import RunFolder
-from labrpc.harness.wording import counted
+from labrpc.harness.wording import counted, shown_path
 from labrun.catalog.record import Piece
 from labrun.trials_table import table
 
@@ -48,22 +50,27 @@ def status(out: Path) -> list[str]:
         f"{counts_in_words(graded_class.counts(everybody))}; {finished} of {len(everybody)} submissions are done",
         *([] if running else notes_on_results(out)),
         *(["", *table(rows)] if len(rows) > 1 else []),
-        *_corrections(out, graded_class.pieces),
+        *_standing_notes(out, graded_class.pieces),
     ]
 
 
-def _corrections(out: Path, pieces: Sequence[Piece]) -> list[str]:
-    """The table of corrections, and the files whose changes are not applied."""
+def _standing_notes(out: Path, pieces: Sequence[Piece]) -> list[str]:
+    """The grades in question, the notes on the upload, the corrections, and the files whose changes are not applied."""
     out = out.absolute()
     submissions, roster = read_submissions(out).values(), load_roster(out)
     matches = match([s for s in submissions if not s.decisions.removed], roster)
-    kept_grades = UploadHistory.read(out).kept.values()
+    history = UploadHistory.read(out)
+    differences = list(history.differences.values())
     lines = []
-    if corrections := list_corrections(out, submissions, roster, matches, pieces, kept_grades):
+    if question := question_about(differences, shlex.quote(shown_path(out))):
+        lines += ["", question]
+    if history.notes:
+        lines += ["", "notes on the upload:", *(f"  {note}" for note in history.notes)]
+    if corrections := list_corrections(out, submissions, roster, matches, pieces, differences):
         lines += ["", "corrections, each with the command that undoes it:"]
     for student, counts, undo in corrections:
         lines += [f"  {student}: {counts}", f"      {undo}"]
-    if changes := GradesFolder(out).sources.changes(out, submissions):
+    if changes := notes_on_sources(out):
         lines += ["", *changes]
     return lines
 
@@ -82,3 +89,9 @@ def notes_on_results(out: Path) -> list[str]:
     if is_locked(out):
         return ["the results are not up to date until the running command ends"]
     return ["the results are not up to date, because a command did not finish: repeat it before you upload"]
+
+
+def notes_on_sources(out: Path) -> list[str]:
+    """Warn if the policy or the class list has changed since a command applied it."""
+    out = out.absolute()
+    return GradesFolder(out).sources.changes(out, read_submissions(out).values())

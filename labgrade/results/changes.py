@@ -9,10 +9,11 @@ from typing import NamedTuple
 
 from labgrade.base.errors import GradingError
 from labgrade.results.grades import has_score, read_grades
+from labgrade.results.upload_history import UploadHistory, key_of
 from labgrade.store.grades_folder import SCORES, own_file
 from labgrade.students.matching import joined_names
 from labgrade.students.roster import Roster
-from labgrade.students.score_column import ScoreColumn
+from labgrade.students.score_column import ScoreColumn, plain_grade
 
 
 class Entry(NamedTuple):
@@ -26,6 +27,7 @@ class WrittenScores(NamedTuple):
     of_submissions: dict[Hashable, Entry]
     of_students: dict[Hashable, Entry] | None  # None without a class list
     paths: dict[Hashable, str]  # of all submissions, by their names
+    without_row: Collection[Hashable] = ()  # the students whose scores are not in the upload, because of their grades
 
 
 def read_scores(out: Path, roster: Roster | None) -> WrittenScores | None:
@@ -47,15 +49,29 @@ def read_scores(out: Path, roster: Roster | None) -> WrittenScores | None:
     with contextlib.suppress(GradingError):  # a file without scores has no students
         table = Roster.read(file, roster.meanings) if roster else Roster.read(file)
         column = ScoreColumn(table, grading.assignment).index
-        of_students = {x.who: Entry(x.label, cell) for x in table.students if (cell := table.cell(x.row, column))}
-    return WrittenScores(of_submissions, of_students, paths)
+        for student in table.students:
+            if cell := table.cell(student.row, column):
+                of_students[student.who] = Entry(student.label, plain_grade(cell))
+    differences = UploadHistory.read(out).differences
+    without_row = []
+    for student in roster.students if roster else ():
+        difference = differences.get(key_of(student))
+        if difference and difference.state != "replaced":
+            of_students[student.who] = Entry(student.label, difference.score)
+            without_row.append(student.who)
+    return WrittenScores(of_submissions, of_students, paths, without_row)
 
 
-def describe_changes(before: WrittenScores | None, now: WrittenScores | None, kept: Collection[str] = ()) -> list[str]:
-    """A line for each change: of students if both sides are from one kind of class list, or else of submissions.
+def open_history(out: Path, before: WrittenScores | None, roster: Roster | None) -> UploadHistory:
+    """Read or begin the history of uploads. `before` are the scores that the folder had when the command began."""
+    of_submissions = {str(name): float(entry.score) for name, entry in before.of_submissions.items()} if before else {}
+    uploaded = (before.of_students or {}) if before else {}
+    students = roster.students if roster else ()
+    return UploadHistory.open(out, of_submissions, {x: uploaded[x.who].score for x in students if x.who in uploaded})
 
-    `kept` are the labels of the students who keep a grade that was entered by hand. They have lost no score.
-    """
+
+def describe_changes(before: WrittenScores | None, now: WrittenScores | None) -> list[str]:
+    """A line for each change: of students if both sides are from one kind of class list, or else of submissions."""
     if before is None or now is None:
         return []
     old, new = before.of_students, now.of_students
@@ -63,7 +79,7 @@ def describe_changes(before: WrittenScores | None, now: WrittenScores | None, ke
         by_path = {path: name for name, path in now.paths.items()}  # the first release chose other names
         renamed = {name: by_path.get(path, name) for name, path in before.paths.items() if name not in now.paths}
         old, new = {renamed.get(name, name): x for name, x in before.of_submissions.items()}, now.of_submissions
-    return _differences({key: entry for key, entry in old.items() if entry.label not in kept}, new)
+    return _differences(old, new)
 
 
 def with_new_scores(before: WrittenScores | None, now: WrittenScores | None) -> set[str]:

@@ -10,8 +10,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from labgrade.base.program import PROGRAM
+from labgrade.results.differences import Difference
 from labgrade.results.file_questions import command_for_left_out, describe_doubt
-from labgrade.results.hand_grades import KeptGrade
 from labgrade.students.matching import Matches, match
 from labgrade.students.roster import Roster
 from labgrade.submissions.decisions import NOBODY
@@ -23,7 +24,7 @@ from labrun.catalog.record import Piece
 class Correction(NamedTuple):
     student: str
     counts: str  # what counts, and in place of what
-    undo: str  # a command of labgrade; the reader replaces its words in capitals
+    undo: str  # a command; the reader replaces its words in capitals
 
 
 Row = tuple[str, str]  # the last two fields of a Correction
@@ -35,11 +36,14 @@ def list_corrections(
     roster: Roster | None,
     matches: Matches,
     pieces: Sequence[Piece],
-    kept_grades: Iterable[KeptGrade],
+    differences: Iterable[Difference],
 ) -> list[Correction]:
     """Return the corrections in the order of the students. `submissions` include the removed ones."""
     folder = shlex.quote(shown_path(out))
-    found = [Correction(kept.student, kept.describe(), kept.command(folder)) for kept in kept_grades]
+    found = []
+    for each in differences:
+        if each.state == "kept":
+            found.append(Correction(each.student, f"the kept grade: {each.describe()}", f"accept {folder} {each.name}"))
     counting = [s for s in submissions if not s.decisions.removed and s.name not in matches.replaced]
     has_platform = any(s.is_from_platform for s in counting)
     for s in counting:
@@ -51,7 +55,8 @@ def list_corrections(
         if s.decisions.removed:
             student = match([s], roster).names(s.name) or s.student or s.name
             found.append(Correction(student, f"not {_path(s.path)}, which is removed", f"regrade {folder} {s.name}"))
-    return sorted(found, key=lambda correction: correction.student.casefold())
+    found.sort(key=lambda correction: correction.student.casefold())
+    return [correction._replace(undo=f"{PROGRAM} {correction.undo}") for correction in found]
 
 
 def _of_files(s: Submission, pieces: Sequence[Piece], out: str) -> Iterator[Row]:

@@ -11,6 +11,7 @@ import shlex
 from collections.abc import Iterable
 from pathlib import Path
 
+from labgrade.base.program import PROGRAM
 from labgrade.submissions.export_names import group_files
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
@@ -43,10 +44,11 @@ def question_before_trials(s: Submission, pieces: Iterable[Piece], out: str) -> 
     if s.undecided and s.release:
         return "an earlier version could not choose among its files. Run `grade` again"
     if s.undecided:
-        return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{command} FOLDER`"
+        return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{PROGRAM} {command} FOLDER`"
     for piece, work in s.work_on(pieces).items():
         if work.others and not work.files:
-            return f"its {piece.name} may be in {listed(_uploaded_names(s, work.others))}. Choose with `{command} FILE`"
+            files = listed(_uploaded_names(s, work.others))
+            return f"its {piece.name} may be in {files}. Choose with `{PROGRAM} {command} FILE`"
     return ""
 
 
@@ -55,7 +57,8 @@ def question_after_trials(s: Submission, pieces: Iterable[Piece], out: str) -> s
     doubts = ". ".join(describe_doubt(s, piece, work) for piece, work in s.work_on(pieces).items())
     if not doubts:
         return ""
-    answer = f"Confirm with `accept {out} {s.name}`, or choose with `regrade {out} {s.name} --file FILE`"
+    accept, regrade = (f"{PROGRAM} {command} {out} {s.name}" for command in ("accept", "regrade"))
+    answer = f"Confirm with `{accept}`, or choose with `{regrade} --file FILE`"
     reason = "a later download has added files to its folder" if s.has_newer_rival else "it has lost points"
     return f"{reason}, and {doubts}. {answer}"
 
@@ -71,8 +74,8 @@ def question_about_left_out(s: Submission, out: str) -> str:
         doubt = f"{other} is an earlier version. The student may have gone back, or the graded {graded} is a repair"
     else:
         doubt = f"{other} differs from the graded {graded}, and may not be newer. One of them may be a repair"
-    regrade = command_for_left_out(s, out)
-    answers = f"Confirm the result with `accept {out} {s.name}`, or grade that file with `{regrade}`"
+    accept, regrade = f"{PROGRAM} accept {out} {s.name}", f"{PROGRAM} {command_for_left_out(s, out)}"
+    answers = f"Confirm the result with `{accept}`, or grade that file with `{regrade}`"
     return f"{s.name} keeps its result, but {doubt}. {answers}"
 
 

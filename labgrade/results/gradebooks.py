@@ -44,8 +44,13 @@ def without_formula(text: str) -> str:
     return f"'{text}" if text.startswith(tuple("=+-@\t\r")) and not re.fullmatch(r"[-+]?[\d.,]*", text) else text
 
 
-def write_for_platform(file: Path, platform: Platform, grades: Sequence[Grade], grading: Grading) -> list[str]:
-    """Write the grades of submissions from a platform, or remove the file. Return what to do there. Raises OSError."""
+def write_for_platform(
+    file: Path, platform: Platform, grades: Sequence[Grade], grading: Grading
+) -> tuple[str, list[str]]:
+    """Write the grades of submissions from a platform, or remove the file. Raises OSError.
+
+    Return how to upload the file, or "" if there is none; and notes on the scores that the platform will not import.
+    """
     scores = [Score(g.student, g.id, scaled(g.score, g.max_score, g.max_in_class_list)) for g in grades]
     maximum = (grades[0].max_in_class_list or grades[0].max_score) if grades else 0
     assignment = grading.assignment or f"{grading.syllabus.title} {grading.parts}".strip()
@@ -55,7 +60,7 @@ def write_for_platform(file: Path, platform: Platform, grades: Sequence[Grade], 
     else:
         file.unlink(missing_ok=True)
     zeros = platform.advice_on_zeros([score.student for score in scores if not score.points])
-    return list(filter(None, [f"upload {file}: {table.advice}" if table.rows else "", table.left_out, *zeros]))
+    return table.advice if table.rows else "", list(filter(None, [table.left_out, *zeros]))
 
 
 def scores_of_students(

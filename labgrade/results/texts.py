@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+import textwrap
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import NamedTuple
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.results.corrections import Correction
+from labgrade.results.differences import Difference, line_for_students
 from labgrade.results.grades import (
     Failure,
     Grade,
@@ -22,6 +24,7 @@ from labgrade.results.grades import (
     paper_summary,
     read_grades,
 )
+from labgrade.results.upload_history import UploadHistory
 from labgrade.students.matching import Matches, joined_names
 from labgrade.students.roster import Roster
 from labgrade.students.student import Student
@@ -134,12 +137,12 @@ def describe_submission(g: Grade) -> list[str]:
     return list(filter(None, [g.lateness, g.reason, graded, *g.choices, *g.notes, *unchecked, judged]))
 
 
-def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
+def describe_grade(g: Grade, rule: str, test: str = "", differences: Sequence[Difference] = ()) -> list[str]:
     """All lines that a student reads about a submission, or about one of its tests."""
     g = on_class_scale(g)
     who = f"{g.name} ({g.names})" if g.names else g.name
     score = "no score" if g.withheld or could_not_be_graded(g) else f"{g.score:g} of {g.max_score:g} points"
-    lines = [f"{who}: {score}", *describe_submission(g)]
+    lines = [f"{who}: {score}", *filter(None, [line_for_students(differences)]), *describe_submission(g)]
     for t in g.tests:
         if test in ("", t.test) and not g.reason:
             lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
@@ -161,7 +164,8 @@ def explain(out: Path, name: str, test: str = "") -> list[str]:
     test_names = [test_grade.test for test_grade in grade.tests]
     if test and test not in test_names:
         raise GradingError(f"there is no test {test} among {', '.join(test_names)}")
-    lines = describe_grade(grade, grading.rule, test)
+    differences = list(UploadHistory.read(out).differences_of(name, ()).values())
+    lines = describe_grade(grade, grading.rule, test, differences)
     lines.insert(1, f"mode {grading.mode}, seeds from {grading.seed} on")
     file_lines = []
     for test_grade in grade.tests:
@@ -211,6 +215,7 @@ class Agenda:
     settled: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by submission: remarks about chosen files
     corrections: Sequence[Correction] = ()
     changed_sources: Sequence[str] = ()  # a policy or a class list whose file has changed
+    differences: Mapping[str, Sequence[Difference]] = field(default_factory=dict)  # by submission
 
     def remarks_on(self, g: Grade) -> list[str]:
         """The remarks that a person should read, such as warnings."""
@@ -240,9 +245,7 @@ def agenda_lines(agenda: Agenda, grades: Sequence[Grade]) -> list[str]:
     for title, items in sections.items():
         if items:
             lines += ["", f"{title}:"]
-            lines += [f"  {item}" for item in items]
-    if notes := sum(len(agenda.notes_on(grade)) for grade in grades):
-        lines += ["", f"index.html also has {counted(notes, 'note')} on files and rules, for which you need not act"]
+            lines += [textwrap.indent(item, "    ").removeprefix("  ") for item in items]
     return lines
 
 

@@ -5,21 +5,31 @@ from __future__ import annotations
 import shlex
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labgrade.base.policy import Grading
+from labgrade.base.program import PROGRAM
+from labgrade.base.scratch import update_file
 from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import Platform
 from labgrade.results import gradebooks
 from labgrade.results.changes import WrittenScores, describe_changes, read_scores, with_new_scores
 from labgrade.results.corrections import list_corrections
+from labgrade.results.differences import Difference, question_about
 from labgrade.results.feedback_files import write_feedback
 from labgrade.results.file_questions import question_about_left_out, question_after_trials
 from labgrade.results.grades import Grade, has_score, is_finished, is_of_test_student, pieces_in_question
-from labgrade.results.hand_grades import KeptGrade, UploadHistory
 from labgrade.results.pages import write_pages
-from labgrade.results.texts import Agenda, agenda_lines, missing_submissions, scores_from_partners, ungraded_submissions
+from labgrade.results.texts import (
+    Agenda,
+    agenda_lines,
+    describe_grade,
+    missing_submissions,
+    scores_from_partners,
+    ungraded_submissions,
+)
+from labgrade.results.upload_history import UploadHistory
 from labgrade.store.folder_lock import mark_results_written
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
 from labgrade.students.lateness import questions_about_lateness
@@ -31,7 +41,7 @@ from labgrade.students.student import Student
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import alike
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import counted, listed, one_line, shown_path
+from labrpc.harness.wording import counted, listed, shown_path
 
 
 @dataclass(frozen=True)
@@ -49,8 +59,8 @@ class ClassResults:
     changed_sources: Sequence[str] = ()  # labgrade.store.sources
 
     @property
-    def kept_grades(self) -> list[KeptGrade]:
-        return list(self.history.kept.values()) if self.history else []
+    def differences(self) -> list[Difference]:
+        return list(self.history.differences.values()) if self.history else []
 
     @property
     def final(self) -> list[Grade]:
@@ -65,6 +75,15 @@ class ClassResults:
             return {}
         column = ScoreColumn(self.roster, self.grading.assignment)
         return {x: self.roster.cell(x.row, column.index) for x in self.roster.students if column.is_excused(x)}
+
+
+@dataclass
+class _Upload:
+    """What the staff must know about the files that a command has written."""
+
+    files: list[str] = field(default_factory=list)  # each file to upload, with its contents
+    notes: list[str] = field(default_factory=list)  # a command prints the new ones, and `status` prints all
+    questions: list[str] = field(default_factory=list)
 
 
 def return_grades(
@@ -84,51 +103,93 @@ def return_grades(
     optional = [own_file(out, name) for name in (*PLATFORM_CSV.values(), FEEDBACK_ZIP)]
     with disk_errors(out):
         existing = [file for file in optional if file.exists()]
-        uploads, by_hand = _write_scores(out, results)
+        upload = _Upload()
+        _write_scores(out, results, upload)
+        differences = defaultdict(list)
+        for difference in results.differences:
+            differences[difference.submission].append(difference)
         submissions = [*results.submissions.values(), *results.removed]
         agenda = Agenda(
-            questions=[*matches.questions, *_questions(out, results), *by_hand],
+            questions=[*matches.questions_for(out), *_questions(out, results), *upload.questions],
             to_contact=ungraded_submissions(grades, matches),
             missing=missing_submissions(results.roster, matches, results.grading.syllabus.piece, results.excused),
             similar=[group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1],
             from_partners=scores_from_partners([g.name for g in grades if has_score(g)], matches),
             settled={g.name: (*results.submissions[g.name].doubts, *g.choices) for g in grades if not g.reason},
-            corrections=list_corrections(out, submissions, results.roster, matches, pieces, results.kept_grades),
+            corrections=list_corrections(out, submissions, results.roster, matches, pieces, results.differences),
             changed_sources=results.changed_sources,
+            differences=differences,
         )
         if question := question_about_list(results.roster, out, results.grading):
             agenda = replace(agenda, questions=[f"no submission has a score yet: {question}"], missing=[])
         write_pages(out, grades, results.grading, agenda)
-        uploads += _write_feedback(out, results)
-        uploads[:0] = [_why_deleted(file, results) for file in existing if not file.exists()]
+        for name, own in differences.items():
+            text = "\n".join(describe_grade(results.grades[name], results.grading.rule, differences=own))
+            update_file(out / name / "feedback.txt", f"{text}\n".encode(errors="replace"))
+        _write_feedback(out, results, upload)
+        upload.notes += _notes_on_files_without_time(out, results)
+        new_notes = [_why_deleted(file, results) for file in existing if not file.exists()]
+        new_notes += _keep_notes(out, results.history, upload.notes)
         mark_results_written(out)
-    uploads[:0] = _before_uploading(out, results, agenda)
     now = read_scores(out, results.roster)
-    changes = [f"  {line}" for line in describe_changes(before, now, {kept.student for kept in results.kept_grades})]
+    changes = describe_changes(before, now)
+    ending = [
+        f"{_summary_of_changes(before, now, changes)}; the class page is {out / 'index.html'}",
+        *_before_uploading(out, results, agenda),
+        f"upload {'; then '.join(upload.files)}" if upload.files else "there is nothing to upload",
+        *_pointer_to_status(out, agenda, upload),
+    ]
     if answered:
         students = with_new_scores(before, now)
         grades = [g for g in grades if g.name in answered or any(x.label in students for x in matches.partners(g.name))]
         agenda = _agenda_about(grades, agenda, matches)
     lines = agenda_lines(agenda, grades)
+    for title, items in {"notes": [*new_notes, *agenda.changed_sources], "changed scores": changes}.items():
+        if items:
+            lines += ["", f"{title}:", *(f"  {item}" for item in items)]
+    return [*lines, "", *ending]
+
+
+def _keep_notes(out: Path, history: UploadHistory | None, notes: list[str]) -> list[str]:
+    """Store the notes for `status`. Return those that the last command did not have."""
+    if history is None:
+        return notes
+    new_notes = [note for note in notes if note not in history.notes]
+    history.notes = notes
+    history.store(out)
+    return new_notes
+
+
+def _summary_of_changes(before: WrittenScores | None, now: WrittenScores | None, changes: Sequence[str]) -> str:
+    if before is None or now is None:
+        return "the results are written"
     if changes:
-        lines += ["", "changed scores:", *changes]
-    elif answered:
-        lines += ["", "no score has changed"]
-    return [*lines, "", *uploads]
+        return "scores have changed, as listed above"
+    if set(before.without_row) != set(now.without_row):
+        return "the upload has other rows now, and the lab's scores are the same"
+    return "no score has changed"
 
 
-def _before_uploading(out: Path, results: ClassResults, agenda: Agenda) -> Iterator[str]:
-    """Yield the lines that stand before the advice to upload."""
-    folder = shlex.quote(str(out))
+def _before_uploading(out: Path, results: ClassResults, agenda: Agenda) -> list[str]:
+    """Return the one line, if there is any, with the step before the upload."""
+    folder, roster = shlex.quote(str(out)), results.roster
     if agenda.questions:
-        yield f"answer {counted(len(agenda.questions), 'question')} above before you upload"
-    with_left_out = {name for name, s in results.submissions.items() if question_about_left_out(s, folder)}
-    if len(about_files := with_left_out.union(_questions_about_files(out, results))) > 1:
-        yield f"`accept {folder} --all` confirms the graded files of all {len(about_files)} submissions in question"
-    yield from agenda.changed_sources
-    if agenda.corrections:
-        corrections = counted(len(agenda.corrections), "correction")
-        yield f"the scores rest on {corrections}: see index.html, or run `status {folder}`"
+        line = f"answer {counted(len(agenda.questions), 'question')} above before you upload"
+        with_left_out = {name for name, s in results.submissions.items() if question_about_left_out(s, folder)}
+        if len(about_files := with_left_out.union(_questions_about_files(out, results))) > 1:
+            line += f"; `{PROGRAM} accept {folder} --all` confirms the graded files of all {len(about_files)}"
+        return [line]
+    if roster and roster.platform and not roster.paths:  # this command has used the folder's copy
+        command = f"{PROGRAM} return {folder} --roster FILE"
+        title, name = roster.platform.title, roster.platform.list_name
+        return [f"if a grade has changed on {title}, first pass a new {name}: `{command}`"]
+    return []
+
+
+def _pointer_to_status(out: Path, agenda: Agenda, upload: _Upload) -> list[str]:
+    counts = {"correction": len(agenda.corrections), "note": len(upload.notes)}
+    contents = [counted(count, noun) for noun, count in counts.items() if count]
+    return [f"`{PROGRAM} status {shlex.quote(str(out))}` lists {' and '.join(contents)}"] if contents else []
 
 
 def _agenda_about(grades: list[Grade], agenda: Agenda, matches: Matches) -> Agenda:
@@ -148,22 +209,20 @@ def _why_deleted(file: Path, results: ClassResults) -> str:
     return f"deleted {file}, so that nobody uploads outdated results: {why}"
 
 
-def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str]]:
-    """Write the files with scores that fit the class list. Return what to upload, and what to enter by hand."""
+def _write_scores(out: Path, results: ClassResults, upload: _Upload) -> None:
+    """Write the files with scores that fit the class list."""
     roster = results.roster
     scores = {grade.name: grade for grade in results.final if has_score(grade)}
-    uploads: list[str] = []
-    by_hand: list[str] = []
     if roster:
-        uploads, by_hand = _write_for_class_list(out, roster, results, scores)
+        _write_for_class_list(out, roster, results, scores, upload)
         if roster.platform:
             scores = {}  # scores.csv replaces the platforms' files, and a file without scores is deleted below
     grades, duplicates = _identify_by_number(results, scores)
     if duplicates:
-        by_hand.append(
+        upload.questions.append(
             f"{listed(duplicates)} cannot be uploaded, because the same number occurs twice: `remove` the older one"
         )
-    kept = {kept.submission for kept in results.kept_grades}
+    kept = {each.submission for each in results.differences if each.state != "replaced"}
     grades = [grade for grade in grades if grade.name not in kept]
     if results.history:
         results.history.offer_by_submission(g for g in scores.values() if g.name not in kept)
@@ -171,8 +230,9 @@ def _write_scores(out: Path, results: ClassResults) -> tuple[list[str], list[str
     for platform in PLATFORMS:
         platform_grades = [grade for grade in grades if grade.platform == platform.name]
         file = own_file(out, PLATFORM_CSV[platform])
-        uploads += gradebooks.write_for_platform(file, platform, platform_grades, results.grading)
-    return uploads, by_hand
+        contents, notes = gradebooks.write_for_platform(file, platform, platform_grades, results.grading)
+        upload.files += [f"{file}: {contents}"] if contents else []
+        upload.notes += notes
 
 
 def _identify_by_number(results: ClassResults, scores: Mapping[str, Grade]) -> tuple[list[Grade], list[str]]:
@@ -201,20 +261,21 @@ def _identify_by_number(results: ClassResults, scores: Mapping[str, Grade]) -> t
 
 
 def _write_for_class_list(
-    out: Path, roster: Roster, results: ClassResults, scores: Mapping[str, Grade]
-) -> tuple[list[str], list[str]]:
+    out: Path, roster: Roster, results: ClassResults, scores: Mapping[str, Grade], upload: _Upload
+) -> None:
     column, file = ScoreColumn(roster, results.grading.assignment), own_file(out, SCORES)
-    cells, by_hand = gradebooks.scores_of_students(roster, column, results.matches, scores)
+    cells, questions = gradebooks.scores_of_students(roster, column, results.matches, scores)
+    upload.questions += questions
     if results.history:
-        cells = results.history.plan_upload(cells, column, results.matches, scores)
-        results.history.store(out)  # first, because a grade from an unknown upload would count as entered by hand
+        cells = results.history.plan_upload(roster.students, cells, column, results.matches)
+        results.history.store(out)  # first, so that the folder knows each score that may reach the platform
     gradebooks.write_scores(file, roster, column, cells)
-    without_row = [
-        *_notes_on_kept_grades(out, results.kept_grades),
-        *_notes_on_excused(roster, results.excused),
-    ]
+    for difference in results.differences:
+        if difference.state == "replaced":
+            upload.notes.append(f"the upload changes the grade of {difference.student}: {difference.describe()}")
+    upload.notes += _notes_on_excused(roster, results.excused)
     if not cells:
-        return [f"no student has a score in {file}", *without_row], by_hand
+        return
     what = f"the scores of {counted(len({student.who for student in cells}), 'student')} in {column.title!r}"
     scales = {(g.max_score, g.max_in_class_list) for g in scores.values() if g.max_in_class_list}
     what += "".join(f", scaled from {old:g} to {new:g} points" for old, new in sorted(scales) if old != new)
@@ -223,43 +284,25 @@ def _write_for_class_list(
         points = max(g.max_score for g in scores.values())
         what += f", out of the lab's {points:g} points"
         if platform:
-            by_hand.append(
+            upload.questions.append(
                 f"{roster.file} lacks the assignment's maximum, so the scores are out of {points:g}: download the "
                 f"{platform.list_name} again, keep {platform.place_of_maximum}, and pass it to `return` with --roster"
             )
         else:
             what += f" (for another maximum, add {platform.place_of_maximum} to the class list)"
-    notes = [
-        *_notes_on_replaced_grades(column, cells),
-        *without_row,
-        *_notes_on_skipped_rows(platform, column, cells),
-    ]
-    lines = [f"upload {file}: {what}", *notes]
-    if platform and not roster.paths:  # this command has used the folder's copy
-        lines.insert(0, f"if somebody has entered grades by hand, first pass a new {platform.list_name} to `return`")
-    return lines, by_hand
+    upload.files.append(f"{file}: {what}")
+    upload.notes += _notes_on_skipped_rows(platform, column, cells)
 
 
-def _notes_on_replaced_grades(column: ScoreColumn, cells: Mapping[Student, str]) -> list[str]:
-    """List the grades of the class list that the upload changes. They come from earlier uploads, or were given up."""
-    replaced = [
-        f"  {student.label}: {one_line(old)} in the class list, {cell} in the upload"
-        for student, cell in cells.items()
-        if (old := column.grade(student)) and not column.has_one_of(student, [float(cell.replace(",", "."))])
-    ]
-    if not replaced:
-        return []
-    return ["the upload changes these grades of the class list:", *replaced]
-
-
-def _notes_on_kept_grades(out: Path, kept_grades: Sequence[KeptGrade]) -> list[str]:
-    if not kept_grades:
-        return []
-    lines = [
-        f"  {kept.student}: {one_line(kept.grade)} stays, and the lab's score is {kept.cell}" for kept in kept_grades
-    ]
-    command = f"accept {shlex.quote(str(out))} NAME..."
-    return [f"no row for these grades, which were entered by hand; `{command}` replaces them:", *lines]
+def _notes_on_files_without_time(out: Path, results: ClassResults) -> Iterator[str]:
+    """Name the files, such as mailed ones, that count as on time because only a platform's uploads are marked late."""
+    submissions = results.submissions.values()
+    if not (results.grading.late_penalty and any(s.platform.marks_late_files for s in submissions)):
+        return
+    for s in submissions:
+        if not (s.is_from_platform or s.late or s.known_timing or s.decisions.late is not None):
+            command = f"{PROGRAM} return {shlex.quote(str(out))} --late {s.name}"
+            yield f"{s.name} counts as on time, because its file has no time. If it was late, run `{command}`"
 
 
 def _notes_on_skipped_rows(platform: Platform, column: ScoreColumn, cells: Mapping[Student, str]) -> list[str]:
@@ -285,24 +328,24 @@ def _notes_on_excused(roster: Roster, excused: Mapping[Student, str]) -> list[st
     return [f"no row for {names}: {roster.file} excuses them from this assignment. {answer}"]
 
 
-def _write_feedback(out: Path, results: ClassResults) -> list[str]:
-    """Write the feedback files. Return what to upload, and which pages the staff must send by hand."""
+def _write_feedback(out: Path, results: ClassResults, upload: _Upload) -> None:
+    """Write the feedback files, and note which pages the staff must send by hand."""
     matches = results.matches
     submissions = [results.submissions[grade.name] for grade in results.final]
     names_in_zip = write_feedback(out, submissions, matches)
     if not names_in_zip:
-        return []
-    zip_file = own_file(out, FEEDBACK_ZIP)
-    lines = [f"then upload {zip_file}: the feedback pages of {counted(len(names_in_zip), 'submission')}"]
+        return
+    upload.files.append(
+        f"{own_file(out, FEEDBACK_ZIP)}: the feedback pages of {counted(len(names_in_zip), 'submission')}"
+    )
     missing_names = [submission.name for submission in submissions if submission.name not in names_in_zip]
     if missing_names:
-        lines.append(f"the zip lacks {listed(missing_names)}: send the pages in {own_file(out, FEEDBACK)} yourself")
+        folder = own_file(out, FEEDBACK)
+        upload.notes.append(f"the zip lacks {listed(missing_names)}: send the pages in {folder} yourself")
     # A platform gives a page to the whole group only if the group has handed the file in.
     names_with_partners = [name for name in names_in_zip if matches.partners(name)]
-    individual_names = [name for name in names_with_partners if name not in matches.named_after_group]
-    if individual_names:
-        lines.append(f"partners do not get the pages of {listed(individual_names)} from the zip: send them yourself")
-    return lines
+    if names := [name for name in names_with_partners if name not in matches.named_after_group]:
+        upload.notes.append(f"partners do not get the pages of {listed(names)} from the zip: send them yourself")
 
 
 def _questions_about_files(out: Path, results: ClassResults) -> dict[str, str]:
@@ -326,7 +369,8 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     yield from _questions_about_withheld_scores(results)
     folder = shlex.quote(str(out))
     yield from filter(None, (question_about_left_out(s, folder) for s in results.submissions.values()))
-    yield from (kept.question(folder) for kept in results.kept_grades if kept.is_in_question)
+    if question := question_about(results.differences, folder):
+        yield question
     for name, question in _questions_about_files(out, results).items():
         if not results.grades[name].withheld:
             yield f"{name} keeps the score from an earlier release, but {question}"

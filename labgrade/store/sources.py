@@ -18,6 +18,7 @@ from labgrade.base import policy
 from labgrade.base.course_files import read_course_file
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import READY_POLICIES
+from labgrade.base.program import PROGRAM
 from labgrade.students.roster import MAX_MEGABYTES
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, shown_path, whole_path
@@ -88,7 +89,7 @@ class Sources:
             keys = f" ({listed(sorted(changed))})" if "" not in changed else ""
             lines.append(
                 f"{whole_path(shown_path(file))} has changed{keys}, and the scores still follow its earlier version. "
-                f"Apply the change with `{command}`"
+                f"Apply the change with `{PROGRAM} {command}`"
             )
         return lines
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from labgrade.base.program import PROGRAM
 from labgrade.base.spelling import letters, words
 from labgrade.platforms.common import NOT_HANDED_IN, ExportName
 from labgrade.students.matching import Matches
@@ -23,18 +24,20 @@ def open_question(s: Submission, matches: Matches, out: str) -> str:
             users += ", or the student's name for a file from elsewhere"
         return (
             f"{one_line(file)} may be from {' or from '.join(map(_describe, readings))}. Pass the platform's class "
-            f"list and groups to `return` with --roster and --groups, or run `assign {out} {s.name} USER` with {users}"
+            f"list and groups to `return` with --roster and --groups, or run "
+            f"`{PROGRAM} assign {out} {s.name} USER` with {users}"
         )
     if s.receipt and s.receipt.problem and not s.decisions.assigned:
         return (
             f"its entry in Gradescope's export cannot be read ({s.receipt.problem}). Export the submissions again, or "
-            f"run `assign {out} {s.name} STUDENT`"
+            f"run `{PROGRAM} assign {out} {s.name} STUDENT`"
         )
     status = matches.status(s)
     if status in NOT_HANDED_IN and status != s.decisions.answered_status:
         return (
             f"its status in {s.platform.title}'s {s.platform.list_name} is {status!r}. Count it with "
-            f"`accept {out} {s.name}`, leave it out with `remove {out} {s.name}`, or pass a newer list to `return`"
+            f"`{PROGRAM} accept {out} {s.name}`, leave it out with `{PROGRAM} remove {out} {s.name}`, "
+            "or pass a newer list to `return`"
         )
     return ""
 

@@ -6,7 +6,6 @@ import contextlib
 import functools
 import math
 import re
-from collections.abc import Iterable
 
 from labgrade.base.errors import GradingError
 from labgrade.students.roster import Roster
@@ -30,28 +29,27 @@ class ScoreColumn:
         return self._roster.cell(student.row, self.index).upper() in ("EX", "EXCUSED", "N/A")
 
     def grade(self, student: Student) -> str:
-        """The grade that the class list has for a student; "" if it has none."""
+        """The grade that the class list has for a student, as `plain_grade` writes it; "" if it has none."""
+        return plain_grade(self._without_thousands(self._grade_cell(student)))
+
+    def _grade_cell(self, student: Student) -> str:
         cell = self._roster.cell(student.row, self.index)
         return cell if cell.strip("-") else ""
 
-    def grades(self) -> dict[Student, str]:
-        """The grades of the students who have one."""
-        return {student: grade for student in self._roster.students if (grade := self.grade(student))}
-
-    def has_one_of(self, student: Student, points: Iterable[float]) -> bool:
-        """Whether a student's grade is one of these numbers, as far as the class list shows their decimals."""
+    def is_equal(self, grade: str, points: float) -> bool:
+        """Whether a grade is this number, as far as the class list shows its decimals."""
         try:
-            grade = float(self._without_thousands(self.grade(student)).replace(",", "."))
+            return abs(float(grade) - points) <= self._rounding
         except ValueError:  # a letter, for example
             return False
-        return any(abs(grade - number) <= self._rounding for number in points)
 
     @functools.cached_property
     def _rounding(self) -> float:
         """The most by which a listed grade may differ from the uploaded one. Moodle rounds as the course has set."""
         if not self._roster.platform.rounds_grades:
             return 0.0
-        decimals = max((len("".join(re.split("[.,]", grade)[1:])) for grade in self.grades().values()), default=0)
+        cells = map(self._grade_cell, self._roster.students)
+        decimals = max((len("".join(re.split("[.,]", cell)[1:])) for cell in cells), default=0)
         return 0.501 * 0.1**decimals
 
     def is_locked(self, student: Student) -> bool:
@@ -98,6 +96,14 @@ class ScoreColumn:
         """
         separators = "[.,]" if self._roster.separator == ";" else ","
         return number if self._roster.platform else re.sub(rf"(?<!^0){separators}(?=\d{{3}}(?!\d))", "", number)
+
+
+def plain_grade(cell: str) -> str:
+    """Write a number in one way, so that "27,00" equals "27". Any other grade, such as a letter, stays as it is."""
+    try:
+        return f"{float(cell.replace(',', '.')):.10g}"
+    except ValueError:
+        return cell
 
 
 def scaled(points: float, max_score: float, maximum: float) -> float:

@@ -25,6 +25,7 @@ from typing import NamedTuple
 from labgrade.base.policy import MODES, Grading
 from labgrade.base.scratch import keep_only, update_file
 from labgrade.platforms import platform_called
+from labgrade.results.differences import Difference, line_for_students
 from labgrade.results.grades import Grade, has_score, is_of_test_student, on_class_scale
 from labgrade.results.pages.anonymous import anonymize
 from labgrade.results.pages.rendering import STATES, render, state
@@ -60,7 +61,7 @@ def write_pages(out: Path, grades: Sequence[Grade], grading: Grading, agenda: Ag
     grades = list(map(on_class_scale, grades))
     for g in grades:
         files = _logs_and_pictures(g, out / g.name, grading)
-        update_file(out / g.name / "feedback.html", _feedback(g, grading, files))
+        update_file(out / g.name / "feedback.html", _feedback(g, grading, files, agenda.differences.get(g.name, ())))
     update_file(out / "index.html", _class_page(grades, grading, agenda))
     anonymous = out / "anonymous"
     hidden = anonymize(_of_students(grades), grading.syllabus.piece)
@@ -70,11 +71,21 @@ def write_pages(out: Path, grades: Sequence[Grade], grading: Grading, agenda: Ag
     update_file(anonymous / "index.html", _class_page(hidden, grading, None))
 
 
-def _feedback(g: Grade, grading: Grading, files: Mapping[str, str]) -> bytes:
+def _feedback(g: Grade, grading: Grading, files: Mapping[str, str], differences: Sequence[Difference] = ()) -> bytes:
     mode = MODES[grading.mode]
     about = [*describe_submission(g), *([f"{mode}, seeds from {grading.seed} on"] if g.lab else [])]
     functions = {"how_to_get_facts": how_to_get_facts, "repeat_on_windows": repeat_on_windows}
-    return render("feedback.html", title=_title(g), about=about, g=g, mode=mode, files=files, **functions)
+    return render(
+        "feedback.html",
+        title=_title(g),
+        about=about,
+        g=g,
+        mode=mode,
+        files=files,
+        counting_grade=differences[0].counting_grade if differences else "",
+        about_gradebook=line_for_students(differences),
+        **functions,
+    )
 
 
 def _title(g: Grade) -> str:

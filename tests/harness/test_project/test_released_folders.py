@@ -422,7 +422,7 @@ CANVAS_UPLOAD = {"Fox, Cy": "100", "Kim, Eve": "100", "Orr, Fay": "100"}
 
 
 def students_in_question(printed: str) -> list[str]:
-    return re.findall(r"(\w+) has the grade \S+, which was entered by hand", printed)
+    return re.findall(r"(?m)^ +\w+, (\w+)(?: has no row in the upload)?: the gradebook has", printed)
 
 
 @pytest.mark.parametrize(
@@ -436,11 +436,11 @@ def test_canvas_term_keeps_its_scores_and_its_grades_by_hand(canvas_term: SmallC
     assert canvas_term.upload() == CANVAS_UPLOAD
     assert students_in_question(printed) == ["Dan"]
     corrections = {student: text for student, text, _ in canvas_term.corrections()}
-    assert corrections.keys() == {"Bos, Ada", "Eng, Ben", "Kim, Eve", "Roe, Dan"}
+    assert corrections.keys() == {"Bos, Ada", "Eng, Ben", "Kim, Eve"}
     assert "105.py" in corrections["Kim, Eve"]
 
 
-@pytest.mark.parametrize(("answer", "new_rows"), [("accept", {"Roe, Dan": "100"}), ("remove", {})])
+@pytest.mark.parametrize(("answer", "new_rows"), [("accept", {"Roe, Dan": "100"}), ("keep", {}), ("remove", {})])
 def test_open_question_about_a_grade_by_hand_is_answered(
     canvas_term: SmallCourse, answer: str, new_rows: dict[str, str]
 ) -> None:

@@ -20,6 +20,7 @@ from labgrade.__main__ import main
 from labgrade.running import batch
 from support.course.instant_judge import judge_at_once
 
+PROGRAM = "python -m labgrade "
 PASSES = "def Make(*a):\n    return 'RequestVote'\n"
 FAILS = "def Make(*a):\n    return 1\n"
 POLICY = '[tool.labgrade]\nmode = "sim"\ntrials = 1\nlate_penalty = 0.5\n'
@@ -67,14 +68,16 @@ class SmallCourse:
 
     def follow(self, command: str) -> str:
         """Run a command that the grader has printed, as a shell would."""
-        words = shlex.split(command)
+        words = shlex.split(command.removeprefix(PROGRAM))
         return self.run(*(path for word in words for path in (sorted(glob.glob(word)) if "*" in word else [word])))
 
     def corrections(self) -> list[tuple[str, ...]]:
-        """The rows of the class page's table of corrections."""
+        """The rows of the class page's table of corrections. The commands lack their common beginning."""
         table = Path("out/index.html").read_text().partition('<table id="corrections">')[2].partition("</table>")[0]
         cells = [html.unescape(re.sub("<.*?>", "", cell)) for cell in re.findall("<td.*?>(.*?)</td>", table)]
-        return list(zip(cells[::3], cells[1::3], cells[2::3], strict=True))
+        assert all(command.startswith(PROGRAM) for command in cells[2::3])
+        commands = [command.removeprefix(PROGRAM) for command in cells[2::3]]
+        return list(zip(cells[::3], cells[1::3], commands, strict=True))
 
     def undo(self, student: str) -> str:
         """Undo the only correction of a student."""

@@ -188,7 +188,7 @@ class Term(RuleBasedStateMachine):
         lines = self.output_of("return", "out").lower().splitlines()
         first, last, _ = STUDENTS[student]
         names = f"{first}_{last}".lower(), f"{last}{first}".lower()
-        return any(f"`accept out {name}" in line for line in lines for name in names)
+        return any(f" accept out {name}" in line for line in lines for name in names)
 
     def regrade(self, rng, student, *options, **decisions):
         def effect(s):

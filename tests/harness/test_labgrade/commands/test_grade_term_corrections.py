@@ -71,7 +71,7 @@ class Term:
         self.lost_times = rng.choice([0, 0, MIXED, 1])  # the share of downloads that are copied without their times
         self.penalty = self.penalty_in_file = 0.5
         self.gradebook = {}  # the grades on the platform, by student
-        self.hand_grades = {}  # for each student who has one: the lab's score when it was entered
+        self.hand_grades = set()  # the students whose grades the staff has entered
         self.mails = []  # loose files that stay on the command line
         self.printed = ""  # by the last command
 
@@ -110,17 +110,17 @@ class Term:
         for student, active in self.active.items():
             if student in self.hand_grades or (self.has_uploads and self.score(student) != self.score(student, active)):
                 assert STUDENTS[student] in explained
-            has_changed = self.hand_grades.get(student, self.score(student)) != self.score(student)
-            assert (f"{STUDENTS[student]} has the grade" in self.printed) == has_changed
 
     def answer_questions(self):
-        while found := re.search(r"(\S+) keeps its result, .*`(accept .*)`, .*`(regrade .*)`", self.printed):
+        while found := re.search(r"(\S+) keeps its result, .* (accept .*)`, .* (regrade .*)`", self.printed):
             name, accept, regrade = found.groups()
             student = LOGINS[self.course.grades()[name]["names"].split(", ")[0]]
             assert self.active[student].students & self.may_cause_questions or self.lost_times == MIXED
             other = Path(shlex.split(regrade)[-1])
             text = (other / "raft.py" if other.is_dir() else other).read_text()
             self.printed = self.course.follow(regrade if text == self.counting(student).text else accept)
+        for name in re.findall(r"(?m)^ +(\w+ \w+)(?: has no row in the upload)?: the gradebook has", self.printed):
+            self.command("keep" if LOGINS[name] in self.hand_grades else "accept", "out", name)
 
     # -- the students
 
@@ -252,13 +252,15 @@ class Term:
     def enter_grade(self):
         student = self.rng.choice(list(self.active))
         self.gradebook[student] = f"{self.rng.randrange(ALL_POINTS)}.{next(self.numbers)}1"  # no score of the lab
-        self.hand_grades[student] = self.score(student)
+        self.hand_grades.add(student)
         self.write_list()
         self.command("return", "out", "--roster=class.csv")
 
     def give_up_grade(self):
         if self.hand_grades:
-            self.command("accept", "out", self.hand_grades.popitem()[0])
+            student = min(self.hand_grades)
+            self.hand_grades.remove(student)
+            self.command("accept", "out", student)
 
     def write_lists(self):
         self.write_list()

@@ -29,10 +29,10 @@ def test_only_backups_beside_lost_points_cause_questions_in_a_class(course):
         if number % 4 == 0:
             course.write(f"in/s{number:02}/raft_old.py", OLD)
     printed = course.grade("--late=s04")
-    assert withheld(course) == re.findall(r"`accept out (s\d+)`", printed) == ["s00", "s12", "s24"]
+    assert withheld(course) == re.findall(r"`python -m labgrade accept out (s\d+)`", printed) == ["s00", "s12", "s24"]
     assert "answer 3 questions" in printed
     assert "nothing to accept" in course.run("accept", "out", "s03", status=2)
-    assert "`accept out --all` confirms the graded files of all 2" in course.run("accept", "out", "s00")
+    assert " accept out --all` confirms the graded files of all 2" in course.run("accept", "out", "s00")
     course.run("accept", "out", "--all")
     assert "question" not in course.grade()
     course.write("in/s12/raft_old.py", PASSES)

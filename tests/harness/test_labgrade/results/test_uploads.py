@@ -58,11 +58,14 @@ def test_groups_from_moodle_get_their_scores_and_feedback(moodle: SmallCourse) -
             "  Chloé Ng chloe@x.example: Your submission could not be graded: raft.py in the submission is empty"
             in told
         )
-        assert told.splitlines()[-4:] == [
-            "upload out/scores.csv: the scores of 3 students in 'Grade', scaled from 10 to 100 points",
-            "Moodle 5.2 and later do not import a score of 0: enter it by hand for Eve Sim (Participant 74)",
-            "then upload out/feedback.zip: the feedback pages of 2 submissions",
-            "the zip lacks Default_group: send the pages in out/feedback yourself",
+        assert told.splitlines()[-2:] == [
+            "upload out/scores.csv: the scores of 3 students in 'Grade', scaled from 10 to 100 points; "
+            "then out/feedback.zip: the feedback pages of 2 submissions",
+            "`python -m labgrade status out` lists 2 notes",
+        ]
+        assert moodle.run("status", "out").splitlines()[-2:] == [
+            "  Moodle 5.2 and later do not import a score of 0: enter it by hand for Eve Sim (Participant 74)",
+            "  the zip lacks Default_group: send the pages in out/feedback yourself",
         ]
     index = Path("out/index.html").read_text()
     assert 'href="mailto:chloe@x.example?subject=Your%20Raft&amp;body=Your%20submission' in index
@@ -153,8 +156,10 @@ def test_notes_that_need_no_action_are_folded_below_the_rest(tmp_path: Path) -> 
     grades = [Grade("ada", "ada.py", 12.0, 12.0, tests=tests, look=[*_remarks(tests), "a doubt"])]
     agenda = Agenda(questions=["whose is it?"])
     assert list(filter(None, agenda_lines(agenda, grades))) == [
-        *("questions:", "  whose is it?", "look at:", "  ada: a doubt"),
-        "index.html also has 1 note on files and rules, for which you need not act",
+        "questions:",
+        "  whose is it?",
+        "look at:",
+        "  ada: a doubt",
     ]
     (tmp_path / "ada").mkdir()
     write_pages(tmp_path, grades, Grading(), agenda)

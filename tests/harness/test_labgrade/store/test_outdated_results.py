@@ -183,7 +183,7 @@ def test_removed_submission_stays_out(graded: SmallCourse, comes_back_by: str) -
     assert "Ben Eng: 10 before, no score now" in printed
     assert "without a submission" not in printed  # an answer prints only its changes
     assert "1 student without a submission:\n  Ben Eng" in graded.run("return", "out")
-    assert "the scores rest on 1 correction" in graded.grade()
+    assert "lists 1 correction" in graded.grade()
     assert (graded.upload(), list(graded.scores())) == ({"Ada Bos": "5"}, ["ada_bos"])
     assert "1 of 1 submissions" in graded.run("status", "out")
     assert "no submission would be left" in graded.run("remove", "out", "ada", status=2)

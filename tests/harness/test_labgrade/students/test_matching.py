@@ -132,13 +132,13 @@ def answer(truth: RandomCourse, printed: str, course: SmallCourse) -> list[str]:
             return ["return", "out", *(f"--status={text}={x}" for x, text in truth.language.statuses.items())]
         if found := re.search(r"([^\s,]+).* no score yet: the attempt was reopened", question):
             return ["return", "out", "--late" if works[found[1]].late else "--on-time", found[1]]
-        if found := re.search(r"`(accept out \S+)`", question):
+        if found := re.search(r" (accept out \S+)`", question):
             return found[1].split()
-        if found := re.search(r"yet: (.*) may be from .*`assign out (\S+) USER` with ([^,]*)", question):
+        if found := re.search(r"yet: (.*) may be from .* assign out (\S+) USER` with ([^,]*)", question):
             work = next(work for work in truth.works if work.file.endswith(found[1]))
             number, start = str(work.sender.number), work.file.partition(f"_{work.upload}_")[0]
             user = number if number in found[3].split() else start
             return ["assign", "out", found[2], user if truth.platform else work.sender.id]
-        if found := re.search(r"(?:nobody gets the score of|has no student for) ([^\s,:]+).*`assign`", question):
+        if found := re.search(r"(?:nobody gets the score of|has no student for) ([^\s,:]+).* assign out ", question):
             return ["assign", "out", found[1], works[found[1]].sender.id]
     return []

@@ -236,7 +236,7 @@ def test_group_members_share_a_score_but_sections_do_not(tmp_path: Path) -> None
         matches = matched(grades.values(), roster)
         scores = dict(csv.reader(upload(tmp_path, roster, grades.values())[0].decode().splitlines()))
         assert [scores.get(name, "") for name in NAMES] == expected
-        assert matches.questions[0] == f"{GUESSED} ada (Ada Bos). Confirm or correct each with `assign`"
+        assert matches.questions[0].startswith(f"{GUESSED} ada (Ada Bos). Confirm or correct each with `python")
         if size == 2:
             assert find("björn", submissions(grades.values()), matches) == "ada"
             assert find("ŠIME", submissions(grades.values()), matches) == "Chloé D'Arcy"
@@ -254,7 +254,7 @@ ACCENTS = "Maria Silva,1001,\nMária Silva,1002,"
 @pytest.mark.parametrize(
     ("rows", "name", "id", "question"),
     [
-        (TWO_ADAS, "ada", "", "nobody gets the score of ada: it may belong to Ada Bos (row 2), Ada Eng (row 3). `assign`"),
+        (TWO_ADAS, "ada", "", "nobody gets the score of ada: it may belong to Ada Bos (row 2), Ada Eng (row 3). Run"),
         (TWO_ADAS, "ben", "", "class.csv has no student for ben"),
         (TWO_ADAS, "ada_bos_1002", "", "'ada bos' fits Ada Bos (row 2), but '1002' fits Ada Eng (row 3)"),
         (TWO_ADAS, "bos_1002", "", "'1002' fits Ada Eng (row 3), but 'bos' fits Ada Bos (row 2)"),

@@ -50,7 +50,7 @@ def test_newer_file_is_graded_and_named(course: SmallCourse, old: str, new: str)
 def test_person_chooses_if_nothing_tells_the_order(course: SmallCourse, first: str, second: str, answer: str) -> None:
     course.write(first, FAILS)
     course.write(second, PASSES)
-    assert "hoose with `regrade out " in course.grade(files="in*/*")
+    assert "hoose with `python -m labgrade regrade out " in course.grade(files="in*/*")
     assert not [*Path("out").glob("[mc]*.csv"), *Path("out").glob("feedback.zip"), *Path("out/feedback").iterdir()]
     assert "has no such candidate" in course.run("regrade", "out", "12", "--file", "other.py", status=2)
     course.run("regrade", "out", "12", "--file", answer)
@@ -113,7 +113,7 @@ def test_grader_asks_about_lateness_after_going_back_to_a_punctual_attempt(cours
     course.write("in/bosada_12_9001_raft.py", PASSES)
     course.write("in/bosada_LATE_12_9500_raft-1.py", FAILS)
     assert "questions" not in course.grade()
-    assert "decide with `return out --on-time NAME`" in course.run("regrade", "out", "12", "--file", "raft.py")
+    assert "return out --on-time bosada_12`" in course.run("regrade", "out", "12", "--file", "raft.py")
     assert "questions" not in course.run("return", "out", "--on-time", "12")
     assert course.upload("canvas.csv") == {"bosada": "10"}
 
@@ -222,7 +222,7 @@ def test_file_of_a_group_member_replaces_only_one_that_is_gone(course: SmallCour
     course.write("class.csv", TEAM)
     course.write("in/ada_bos.py", FAILS)
     course.write("in/ben_eng.py", PASSES)
-    assert "each counts for its own member: if one is an older attempt, `remove` it" in course.grade(
+    assert "each counts for its own member: if one is an older attempt, run `python" in course.grade(
         "--roster", "class.csv"
     )
     assert course.upload() == {"Ada Bos": "0", "Ben Eng": "10"}

@@ -1,0 +1,203 @@
+"""Decide which scores an upload may have, from the gradebooks, scores and answers that a grades folder has seen.
+
+- The upload fills empty grades, and raises a grade that is still the lab's previous score.
+- For each other difference the grader asks, and the upload has no row until the answer.
+- An answer holds until one of the two numbers changes.
+
+A gradebook has no date. If it goes back to a grade that the student had before, it may be an old download, or somebody
+may have restored that grade. The student then gets a row only if both readings allow it, and the answer is kept.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Literal
+
+from labgrade.results.differences import Difference, State
+from labgrade.results.grades import Grade
+from labgrade.store.grades_folder import UPLOADS, own_file, read_own_file, write_own_file
+from labgrade.students.matching import Matches
+from labgrade.students.score_column import ScoreColumn, plain_grade, scaled
+from labgrade.students.student import Student
+
+Answer = Literal["kept", "replaced"]
+
+
+@dataclass
+class StudentHistory:
+    grades: list[str] = field(default_factory=lambda: [""])  # each that gradebooks have had; the last one is the newest
+    offered: list[float] = field(default_factory=list)  # the lab's scores that the platform may have, oldest first
+    answer: Answer | None = None
+    answered_grade: str = ""
+    answered_score: float | None = None  # None if the lab's score has changed since the answer
+
+    def see(self, grade: str, column: ScoreColumn) -> None:
+        """Note the grade in a gradebook. One that the student had before is the newest only if an upload has had it."""
+        uploaded = [position for position, score in enumerate(self.offered) if column.is_equal(grade, score)]
+        if grade == self.grades[-1] or (grade in self.grades and not uploaded):
+            return
+        self._make_newest(grade)
+        self.answer = None
+        # The platform has this grade now. If an earlier score of the lab comes back, somebody has decided so.
+        self.offered = self.offered[uploaded[-1] :] if uploaded else []
+
+    def _make_newest(self, grade: str) -> None:
+        self.grades = [*(other for other in self.grades if other != grade), grade]
+
+    def offer(self, score: float) -> None:
+        self.offered = [*(other for other in self.offered if other != score), score]
+
+    def decide(self, answer: Answer, grade: str, score: float) -> None:
+        """Store an answer, which also confirms that `grade` is the newest one."""
+        self._make_newest(grade)
+        self.answer, self.answered_grade, self.answered_score = answer, grade, score
+
+    def state_of(self, grade: str, score: float, column: ScoreColumn) -> State | None:
+        """Apply the rule to one grade. Return None if the grade is empty, or equals the lab's score."""
+        is_answered = self.answer is not None and self.answered_grade == grade
+        if is_answered and self.answered_score == score:
+            return self.answer
+        if not grade or column.is_equal(grade, score):
+            return None
+        was_kept = is_answered and self.answer == "kept"
+        is_lower_score_of_lab = any(column.is_equal(grade, other) for other in self.offered if other < score)
+        return "replaced" if is_lower_score_of_lab and not was_kept else "open"
+
+
+@dataclass
+class UploadHistory:
+    """The contents of `uploads.json`."""
+
+    students: dict[str, StudentHistory] = field(default_factory=dict)  # by `key_of`
+    # By submission: the scores that were offered, for students whom no class list has had yet
+    submissions: dict[str, list[float]] = field(default_factory=dict)
+    differences: dict[str, Difference] = field(default_factory=dict)  # in the last upload, by `key_of`
+    notes: list[str] = field(default_factory=list)  # on the last upload, for `status`
+
+    @classmethod
+    def read(cls, out: Path) -> UploadHistory:
+        """Raises GradingError."""
+        old = read_own_file(out, UPLOADS, _HistoryOfVersion16)
+        return old.converted() if old.last_scores or old.offered or old.kept else read_own_file(out, UPLOADS, cls)
+
+    @classmethod
+    def open(cls, out: Path, of_submissions: Mapping[str, float], of_students: Mapping[Student, str]) -> UploadHistory:
+        """Read the history. In a folder of version 1.5 or earlier, begin it with the scores of the last upload."""
+        if own_file(out, UPLOADS).exists():
+            return cls.read(out)
+        history = cls(submissions={name: [score] for name, score in of_submissions.items()})
+        for student, cell in of_students.items():
+            with contextlib.suppress(ValueError):  # early uploads had all cells of the list, such as "EX"
+                history.students[key_of(student)] = StudentHistory(offered=[_number(cell)])
+        history.store(out)
+        return history
+
+    def store(self, out: Path) -> None:
+        write_own_file(out, UPLOADS, self)
+
+    def offer_by_submission(self, grades: Iterable[Grade]) -> None:
+        """Note the scores in files that have no row for each student, such as `canvas.csv`."""
+        for grade in grades:
+            score = scaled(grade.score, grade.max_score, grade.max_in_class_list)
+            earlier = self.submissions.get(grade.name, [])
+            self.submissions[grade.name] = [*(other for other in earlier if other != score), score]
+
+    def plan_upload(
+        self, students: Iterable[Student], cells: Mapping[Student, str], column: ScoreColumn, matches: Matches
+    ) -> dict[Student, str]:
+        """Return those of the `cells` that may be uploaded, note them as offered, and update `differences`."""
+        self.differences = {}
+        uploaded = {}
+        for student in students:
+            names = matches.submissions[student.who]
+            key, grade = key_of(student), column.grade(student)
+            if key not in self.students:
+                offered = self.submissions.get(names[0], []) if names else []
+                self.students[key] = StudentHistory(offered=list(offered))
+            history = self.students[key]
+            history.see(grade, column)
+            if student not in cells:
+                continue
+
+            score = _number(cells[student])
+            if history.answered_score != score:
+                history.answered_score = None
+            state = history.state_of(grade, score, column)
+            last_grade = history.grades[-1] if history.grades[-1] != grade else ""
+            if last_grade and history.state_of(last_grade, score, column) in ("open", "kept"):
+                state = "open"
+            if state:
+                is_shared = len(matches.students[names[0]]) > 1
+                self.differences[key] = Difference(
+                    student.label, names[0], grade, f"{score:g}", state, is_shared, last_grade
+                )
+            if state in (None, "replaced"):
+                uploaded[student] = cells[student]
+                history.offer(score)
+        return uploaded
+
+    def differences_of(self, submission: str, students: Collection[Student]) -> dict[str, Difference]:
+        """Return the differences of a submission by their keys, or only those of some of its students."""
+        keys = set(map(key_of, students)) or self.differences
+        return {key: each for key, each in self.differences.items() if each.submission == submission and key in keys}
+
+    def open_differences(self) -> dict[str, Difference]:
+        return {key: each for key, each in self.differences.items() if each.state == "open"}
+
+    def answer(self, differences: Mapping[str, Difference], answer: Answer) -> None:
+        for key, difference in differences.items():
+            self.students[key].decide(answer, difference.grade, float(difference.score))
+
+
+def key_of(student: Student) -> str:
+    """A student's name may change during a term."""
+    return f"student {' '.join([*student.ids, student.email]).strip() or student.name}"
+
+
+def _number(cell: str) -> float:
+    return float(cell.replace(",", "."))
+
+
+@dataclass
+class _KeptInVersion16:
+    student: str
+    submission: str
+    grade: str
+    cell: str
+    is_in_question: bool
+    is_shared: bool
+
+
+@dataclass
+class _HistoryOfVersion16:
+    """The keys begin with "student " or with "submission "."""
+
+    offered: dict[str, list[float]] = field(default_factory=dict)
+    last_scores: dict[str, float] = field(default_factory=dict)
+    replaceable: dict[str, str] = field(default_factory=dict)  # the grades that the staff has given up with `accept`
+    kept: dict[str, _KeptInVersion16] = field(default_factory=dict)
+
+    def converted(self) -> UploadHistory:
+        history = UploadHistory()
+        for key, scores in self.offered.items():
+            if key.startswith("submission "):
+                history.submissions[key.removeprefix("submission ")] = scores
+            else:
+                history.students[key] = StudentHistory(offered=scores)
+        for key, grade in self.replaceable.items():
+            if student := history.students.get(key):  # that version has not stored which of its scores was the last
+                student.decide("replaced", plain_grade(grade), student.offered[-1])
+        for key, kept in self.kept.items():
+            student = history.students.setdefault(key, StudentHistory())
+            grade, score = plain_grade(kept.grade), _number(kept.cell)
+            student.offered = []
+            student.decide("kept", grade, score)
+            if is_open := kept.is_in_question or grade == "0":  # that version kept a 0 for missing work unasked
+                student.answered_score = None
+            history.differences[key] = Difference(
+                kept.student, kept.submission, grade, f"{score:g}", "open" if is_open else "kept", kept.is_shared
+            )
+        return history
