@@ -44,7 +44,17 @@ def functions_of(finding: Finding, trial: AnyModel) -> list[Line]:
         return _having_run(finding.places, trial)
     calls = (trial.calls.get(event.call) for event in reversed(finding.events) if isinstance(event, j.Began | j.Ended))
     handlers = [trial.source.head(call.sent.method_name) for call in calls if call]
-    return _having_run([*handlers, *_writers_behind(finding, trial)], trial)
+    return _having_run([*_sources_of_message(finding, trial), *handlers, *_writers_behind(finding, trial)], trial)
+
+
+def _sources_of_message(finding: Finding, trial: AnyModel) -> list[Line]:
+    """If a finding ends with a request that a line has computed: that line, and the functions that it has called."""
+    if not (finding.events and isinstance(finding.events[-1], j.Sent) and finding.variables):
+        return []
+    built = next(locate(finding, trial), None)
+    if built is None or not built.is_source:
+        return []
+    return [built.stack[0], *trial.code.computing(built.stack[0])]
 
 
 def _writers_behind(finding: Finding, trial: AnyModel) -> list[Line]:
@@ -103,7 +113,7 @@ def _describe_recorded(finding: Finding, state: StateIndex[Any]) -> Iterator[Fac
         elif isinstance(each, Decision):
             yield state.decided(each)
         elif isinstance(each, j.Saved):
-            yield from state.save(each, "saved for the last time before that")
+            yield from state.save(each, "made its last Save before this step")
         else:
             yield each
 

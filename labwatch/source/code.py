@@ -110,6 +110,8 @@ class Code:
         source = self._source.piece_of(line)
         assignments = [line, *filter(source.has_run, reversed(self.local_writers(line)))]
         names = dict.fromkeys(name for each in assignments for name in sorted(self.helpers(each)))
+        attributes = (node.attr for node in _nodes_in_head(self._statement(line)) if isinstance(node, ast.Attribute))
+        names |= dict.fromkeys(attributes)  # some may be properties
         return [head for name in names for _, head in source.functions(name) if source.function_has_run(head)]
 
     def delegates(self, function: str) -> set[str]:

@@ -14,6 +14,7 @@ from labwatch import journal as j
 from labwatch.detectors.waits import with_waiting_thread
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, Finding, detects
+from labwatch.findings.sources import request_built
 from labwatch.findings.state_index import quote_request
 
 MANY_REFUSALS = 10  # with different indices, which show that a leader goes back in small steps
@@ -66,6 +67,8 @@ def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
     shown_call = appends[-1] if appends and appends[-1].yes is False else last_call
     facts = recorded(phase, StageFacts.follower_lags, leader, phase.servers[peer], shown_call)
     has_sent_entries = any(map(_has_list, trial.calls_of("append")))
+    if last_call.yes is False and (found := _snapshot_with_another_term(phase, last_call)):
+        return found
     if installs := [call for call in phase.links[peer] if call.kind == "install"]:
         return Finding(
             f"server {peer} stays behind, although {leader} sent it {counted(len(installs), 'snapshot')} from "
@@ -104,6 +107,29 @@ def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
         servers=[leader.server, peer],
     )
     return with_waiting_thread(finding, trial, [leader.server], trial.places.call_sites("append"))
+
+
+def _snapshot_with_another_term(phase: LastPhase, refused: RaftCall) -> Finding | None:
+    """Two requests have told a follower different terms for one committed entry, so one of them was built wrongly."""
+    trial = phase.trial
+    for install, _ in reversed(trial.received("install")):
+        index, term = install.args.lastincludedindex, install.args.lastincludedterm
+        is_same_entry = install.sent.to == refused.sent.to and index == refused.previous
+        if is_same_entry and None not in (term, refused.args.prevlogterm) and term != refused.args.prevlogterm:
+            facts: list[Fact] = []
+            if trial.state:
+                facts += [*request_built(trial.state, install.sent, ()), *request_built(trial.state, refused.sent, ())]
+            return Finding(
+                f"server {refused.sent.to} got a snapshot up to index {index} with LastIncludedTerm {term} at "
+                f"{time_of(install.sent)}, and refuses requests with PrevLogTerm {refused.args.prevlogterm} for that "
+                "index",
+                "are both fields the term of the entry at that index?",
+                kind="two terms for one entry",
+                facts=facts,
+                servers=[refused.sent.to, install.sent.server],
+                times=[install.sent.time],
+            )
+    return None
 
 
 def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> Finding:

@@ -92,7 +92,7 @@ def _check_edit(server: Instance, peer: int, term: int, edit: Edit[Value]) -> It
     if type(index) is not int or index <= known:
         return
     call, is_committed = edit.transition.answered, index <= _committed(server, event)
-    question = "is it computed from the request, after a success?"
+    question = "does the leader compute matchIndex from the request that it sent, and only after a success?"
     if call and call.term < term:
         question = f"the reply belongs to a request of term {call.term}; are such replies dropped?"
     acknowledged = max(acknowledged_by(server, peer, term, event), default=0)

@@ -115,7 +115,10 @@ def _forgotten(
         saved,
         _copy_behind(old, server.variables[name], saved),
     ]
-    kind, question = KINDS[name], f"does the Save contain the {name}, and does Make restore it, in the same order?"
+    kind, question = (
+        KINDS[name],
+        f"does the Save contain the {name}, and does Make decode the values in the order of Encode?",
+    )
     change, line = made, state.source.head("Make")
     lines = []
     if not any(map(state.source.has_run, readers)):

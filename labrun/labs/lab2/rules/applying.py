@@ -130,7 +130,8 @@ class Applying:
         entry = next(iter(self._logs.entries[e.index].values()), None)
         if entry is not None and len(holders) <= n // 2 and not self._cluster.calls_other_methods:
             message = (
-                f"server {e.server} applied entry {e.index} at {time_of(e)}, when it had reached only {len(holders)} "
+                f"server {e.server} applied entry {e.index} at {time_of(e)}, when that entry had reached "
+                f"only {len(holders)} "
                 f"of {n} servers, {holders} (section 5.3; Figure 2, AppendEntries, rule 5; Leaders, rule 4)"
             )
             self._logs.report("applies too early", message, entry.sent, e)
