@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labrpc.harness.wording import counted, named_servers, time_of
+from labrpc.harness.wording import counted, joined, named_servers, time_of
 from labrun.labs.lab2.diagnoses.common import never_accepting, unsent, with_hidden_errors
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
@@ -110,23 +110,22 @@ def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
 
 
 def _snapshot_with_another_term(phase: LastPhase, refused: RaftCall) -> Finding | None:
-    """Two requests have told a follower different terms for one committed entry, so one of them was built wrongly."""
-    trial = phase.trial
-    for install, _ in reversed(trial.received("install")):
-        index, term = install.args.lastincludedindex, install.args.lastincludedterm
-        is_same_entry = install.sent.to == refused.sent.to and index == refused.previous
-        if is_same_entry and None not in (term, refused.args.prevlogterm) and term != refused.args.prevlogterm:
-            facts: list[Fact] = []
-            if trial.state:
-                facts += [*request_built(trial.state, install.sent, ()), *request_built(trial.state, refused.sent, ())]
+    """Two servers disagree about the term of a snapshot's last entry, and InstallSnapshot has had a wrong one."""
+    trial, index = phase.trial, refused.previous
+    terms = {took.term for took in trial.accepted if took.index == index}
+    if not terms or not trial.counts_from_one():
+        return None
+    for install, _ in trial.received("install"):
+        term = install.args.lastincludedterm
+        if install.args.lastincludedindex == index and term is not None and term not in terms:
             return Finding(
-                f"server {refused.sent.to} got a snapshot up to index {index} with LastIncludedTerm {term} at "
-                f"{time_of(install.sent)}, and refuses requests with PrevLogTerm {refused.args.prevlogterm} for that "
-                "index",
-                "are both fields the term of the entry at that index?",
-                kind="two terms for one entry",
-                facts=facts,
-                servers=[refused.sent.to, install.sent.server],
+                f"server {refused.sent.to} refuses PrevLogIndex {index}, and server {install.sent.server} sent a "
+                f"snapshot up to that index with LastIncludedTerm {term} at {time_of(install.sent)}; Start returned "
+                f"that index only in term {joined([str(each) for each in sorted(filter(None, terms))])}",
+                "is LastIncludedTerm the term of the entry at LastIncludedIndex?",
+                kind="wrong LastIncludedTerm",
+                facts=list(request_built(trial.state, install.sent, ())) if trial.state else (),
+                servers=[install.sent.server, refused.sent.to],
                 times=[install.sent.time],
             )
     return None
