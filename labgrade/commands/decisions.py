@@ -66,7 +66,7 @@ def remove(folder: GradesFolder, names: Sequence[str]) -> None:
         if asked := {key: x for key, x in history.differences_of(name, students).items() if x.state == "open"}:
             kept |= asked
             unchanged.append(s)
-            folder.news.append(f"{name} stays in the results, because a question about its grade was open")
+            folder.news.append(f"{name} stays, because its grade was in question; repeat to leave it out")
         else:
             removed[name] = s.deciding(removed=True, answered_status=_open_status(s, roster))
     if all(s.decisions.removed or name in removed for name, s in folder.submissions.items()):
@@ -86,8 +86,9 @@ def keep(folder: GradesFolder, names: Sequence[str]) -> None:
     for name, students in named.items():
         differences = history.differences_of(name, students)
         if not differences:
+            who = listed([student.label for student in students]) or name
             raise GradingError(
-                f"the gradebook has no grade for {name} that differs from the lab's score. If it has one by now, "
+                f"the gradebook has no other grade than the lab for {who}. If it has one by now, "
                 f"download it, and run `{PROGRAM} return {shlex.quote(shown_path(folder.out))} --roster FILE`"
             )
         kept |= differences

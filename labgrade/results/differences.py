@@ -38,8 +38,9 @@ class Difference:
 
     @property
     def counting_grade(self) -> str:
-        """The grade that the student's own page may name; "" if that is the lab's score, or if it is unclear."""
-        return "" if self.state == "replaced" or self.is_shared else one_line(self.last_grade or self.grade)
+        """The kept number of points, for the heading of the student's own page; "" if there is none."""
+        is_number = self.grade.replace(".", "", 1).isdecimal()
+        return self.grade if self.state == "kept" and is_number and not self.is_shared else ""
 
 
 def question_about(differences: Sequence[Difference], out: str) -> str:
@@ -65,9 +66,10 @@ def question_about(differences: Sequence[Difference], out: str) -> str:
 
 def line_for_students(differences: Sequence[Difference]) -> str:
     """Return the sentence for the feedback of a submission, given its differences; "" if the lab's score counts."""
-    staying = [each for each in differences if each.state != "replaced" and (each.grade or each.last_grade)]
-    if not staying:
+    kept = [each for each in differences if each.state == "kept" and each.grade]
+    if not kept:
         return ""
-    if grade := staying[0].counting_grade:
-        return f"The gradebook has {grade}, and the lab {staying[0].score}. The grade in the gradebook counts."
-    return "For some members of the group, the gradebook has another grade. The grade in the gradebook counts."
+    if kept[0].is_shared:
+        return "For some members of the group, the gradebook has another grade. The grade in the gradebook counts."
+    grade, score = one_line(kept[0].grade), kept[0].score
+    return f"The gradebook has {grade}, and the lab {score}. The grade in the gradebook counts."

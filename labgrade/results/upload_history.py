@@ -4,6 +4,9 @@
 - For each other difference the grader asks, and the upload has no row until the answer.
 - An answer holds until one of the two numbers changes.
 
+An upload may have lowered a grade, and somebody may have raised it again before the next download. So a gradebook that
+still has the higher grade ends the answer that let the upload lower it.
+
 A gradebook has no date. If it goes back to a grade that the student had before, it may be an old download, or somebody
 may have restored that grade. The student then gets a row only if both readings allow it, and the answer is kept.
 """
@@ -20,6 +23,7 @@ from labgrade.results.differences import Difference, State
 from labgrade.results.grades import Grade
 from labgrade.store.grades_folder import UPLOADS, own_file, read_own_file, write_own_file
 from labgrade.students.matching import Matches
+from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn, plain_grade, scaled
 from labgrade.students.student import Student
 
@@ -46,6 +50,12 @@ class StudentHistory:
 
     def _make_newest(self, grade: str) -> None:
         self.grades = [*(other for other in self.grades if other != grade), grade]
+
+    def doubt_lowering(self) -> None:
+        """End an answer that lets the upload lower a grade."""
+        with contextlib.suppress(ValueError):  # a letter is not higher than a score
+            if self.answer == "replaced" and float(self.answered_grade) > (self.answered_score or 0.0):
+                self.answer = None
 
     def offer(self, score: float) -> None:
         self.offered = [*(other for other in self.offered if other != score), score]
@@ -75,6 +85,7 @@ class UploadHistory:
     # By submission: the scores that were offered, for students whom no class list has had yet
     submissions: dict[str, list[float]] = field(default_factory=dict)
     differences: dict[str, Difference] = field(default_factory=dict)  # in the last upload, by `key_of`
+    gradebook: str = ""  # a digest of the class list of the last upload
     notes: list[str] = field(default_factory=list)  # on the last upload, for `status`
 
     @classmethod
@@ -106,12 +117,12 @@ class UploadHistory:
             self.submissions[grade.name] = [*(other for other in earlier if other != score), score]
 
     def plan_upload(
-        self, students: Iterable[Student], cells: Mapping[Student, str], column: ScoreColumn, matches: Matches
+        self, roster: Roster, cells: Mapping[Student, str], column: ScoreColumn, matches: Matches
     ) -> dict[Student, str]:
         """Return those of the `cells` that may be uploaded, note them as offered, and update `differences`."""
         self.differences = {}
         uploaded = {}
-        for student in students:
+        for student in roster.students:
             names = matches.submissions[student.who]
             key, grade = key_of(student), column.grade(student)
             if key not in self.students:
@@ -119,6 +130,8 @@ class UploadHistory:
                 self.students[key] = StudentHistory(offered=list(offered))
             history = self.students[key]
             history.see(grade, column)
+            if roster.paths:  # this command has named a class list
+                history.doubt_lowering()
             if student not in cells:
                 continue
 
@@ -193,6 +206,7 @@ class _HistoryOfVersion16:
         for key, kept in self.kept.items():
             student = history.students.setdefault(key, StudentHistory())
             grade, score = plain_grade(kept.grade), _number(kept.cell)
+            student.grades += [f"{offered:g}" for offered in student.offered]  # an older class list may have these
             student.offered = []
             student.decide("kept", grade, score)
             if is_open := kept.is_in_question or grade == "0":  # that version kept a 0 for missing work unasked

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import shlex
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -84,6 +85,7 @@ class _Upload:
     files: list[str] = field(default_factory=list)  # each file to upload, with its contents
     notes: list[str] = field(default_factory=list)  # a command prints the new ones, and `status` prints all
     questions: list[str] = field(default_factory=list)
+    has_new_list: bool = False  # whether the command has got another class list than the last one
 
 
 def return_grades(
@@ -135,7 +137,7 @@ def return_grades(
     changes = describe_changes(before, now)
     ending = [
         f"{_summary_of_changes(before, now, changes)}; the class page is {out / 'index.html'}",
-        *_before_uploading(out, results, agenda),
+        *_before_uploading(out, results, agenda, upload),
         f"upload {'; then '.join(upload.files)}" if upload.files else "there is nothing to upload",
         *_pointer_to_status(out, agenda, upload),
     ]
@@ -144,7 +146,16 @@ def return_grades(
         grades = [g for g in grades if g.name in answered or any(x.label in students for x in matches.partners(g.name))]
         agenda = _agenda_about(grades, agenda, matches)
     lines = agenda_lines(agenda, grades)
-    for title, items in {"notes": [*new_notes, *agenda.changed_sources], "changed scores": changes}.items():
+    sections = {
+        "notes": [*new_notes, *agenda.changed_sources],
+        "changed scores": changes,
+        "the upload replaces these grades": [
+            f"{each.student}: {each.grade or 'no grade'} by {each.score}"
+            for each in results.differences
+            if each.state == "replaced"
+        ],
+    }
+    for title, items in sections.items():
         if items:
             lines += ["", f"{title}:", *(f"  {item}" for item in items)]
     return [*lines, "", *ending]
@@ -170,7 +181,7 @@ def _summary_of_changes(before: WrittenScores | None, now: WrittenScores | None,
     return "no score has changed"
 
 
-def _before_uploading(out: Path, results: ClassResults, agenda: Agenda) -> list[str]:
+def _before_uploading(out: Path, results: ClassResults, agenda: Agenda, upload: _Upload) -> list[str]:
     """Return the one line, if there is any, with the step before the upload."""
     folder, roster = shlex.quote(str(out)), results.roster
     if agenda.questions:
@@ -179,7 +190,7 @@ def _before_uploading(out: Path, results: ClassResults, agenda: Agenda) -> list[
         if len(about_files := with_left_out.union(_questions_about_files(out, results))) > 1:
             line += f"; `{PROGRAM} accept {folder} --all` confirms the graded files of all {len(about_files)}"
         return [line]
-    if roster and roster.platform and not roster.paths:  # this command has used the folder's copy
+    if roster and roster.platform and not upload.has_new_list:
         command = f"{PROGRAM} return {folder} --roster FILE"
         title, name = roster.platform.title, roster.platform.list_name
         return [f"if a grade has changed on {title}, first pass a new {name}: `{command}`"]
@@ -267,12 +278,12 @@ def _write_for_class_list(
     cells, questions = gradebooks.scores_of_students(roster, column, results.matches, scores)
     upload.questions += questions
     if results.history:
-        cells = results.history.plan_upload(roster.students, cells, column, results.matches)
+        cells = results.history.plan_upload(roster, cells, column, results.matches)
+        digest = hashlib.sha256(roster.data).hexdigest()
+        upload.has_new_list = bool(roster.paths) and digest != results.history.gradebook
+        results.history.gradebook = digest
         results.history.store(out)  # first, so that the folder knows each score that may reach the platform
     gradebooks.write_scores(file, roster, column, cells)
-    for difference in results.differences:
-        if difference.state == "replaced":
-            upload.notes.append(f"the upload changes the grade of {difference.student}: {difference.describe()}")
     upload.notes += _notes_on_excused(roster, results.excused)
     if not cells:
         return
@@ -331,7 +342,8 @@ def _notes_on_excused(roster: Roster, excused: Mapping[Student, str]) -> list[st
 def _write_feedback(out: Path, results: ClassResults, upload: _Upload) -> None:
     """Write the feedback files, and note which pages the staff must send by hand."""
     matches = results.matches
-    submissions = [results.submissions[grade.name] for grade in results.final]
+    in_question = {each.submission for each in results.differences if each.state == "open" and not each.is_shared}
+    submissions = [results.submissions[grade.name] for grade in results.final if grade.name not in in_question]
     names_in_zip = write_feedback(out, submissions, matches)
     if not names_in_zip:
         return
@@ -370,6 +382,9 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     folder = shlex.quote(str(out))
     yield from filter(None, (question_about_left_out(s, folder) for s in results.submissions.values()))
     if question := question_about(results.differences, folder):
+        asked = [results.grades[each.submission] for each in results.differences if each.state == "open"]
+        if any(grade.penalty for grade in asked):
+            question += "\nThe lab's scores include its late penalty: if the platform has one too, students pay twice"
         yield question
     for name, question in _questions_about_files(out, results).items():
         if not results.grades[name].withheld:

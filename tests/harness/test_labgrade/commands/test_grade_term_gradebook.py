@@ -66,14 +66,15 @@ class Term:
         self.scores[student] = points / 2 if student in self.late else points
 
     def change_a_grade(self):
-        """The grader cannot notice a change to a grade that it has last seen, or that its own upload may have made."""
+        """The grader cannot notice a change to a lower grade that it has last seen, or that it has offered."""
         student = self.rng.choice([*self.scores])
         score = self.scores[student]
         waived, deducted, any_grade = 2 * score, max(0, score - 0.25), self.rng.randint(0, ALL_POINTS)
         grade = self.rng.choice([waived, deducted, any_grade])
         if self.rng.random() < 0.5:
             self.pass_list(self.download())
-        if grade not in self.may_be_uploaded[student] and grade != score:
+        is_noticed = grade not in self.may_be_uploaded[student] or grade > max(self.gradebook.get(student, 0), score)
+        if is_noticed and grade != score:
             self.gradebook[student] = self.decided[student] = grade
 
     def return_grades(self):

@@ -62,6 +62,21 @@ def test_upload_lowers_no_grade_unasked(graded):
     assert graded.upload() == {}
 
 
+def test_higher_grade_after_an_accepted_lowering_may_have_been_restored(graded):
+    pass_grade(graded, "7")
+    assert "Bos, Ada: 7 by 5" in graded.run("accept", "out", "abos")
+    assert "Bos, Ada: 7 by 5" in graded.run("return", "out")
+    assert "the gradebook has 7, and the lab 5" in pass_grade(graded, "7")
+    assert graded.upload() == {}
+    assert not Path("out/feedback.zip").exists()
+
+
+def test_same_gradebook_again_gets_a_reminder(graded):
+    reminder = "if a grade has changed on Canvas, first pass a new gradebook"
+    assert reminder not in pass_grade(graded, "")
+    assert reminder in pass_grade(graded, "")
+
+
 def test_zero_that_was_there_first_causes_a_question(course):
     write_grade(course, "0.00")
     course.write(UPLOAD, PASSES)
@@ -114,7 +129,7 @@ def test_members_of_a_group_share_a_question_and_have_their_own_answers(course):
 
 def test_keep_needs_a_differing_grade(graded):
     pass_grade(graded, "5")
-    assert "has no grade for bosada_11 that differs" in graded.run("keep", "out", "abos", status=2)
+    assert "has no other grade than the lab for Bos, Ada" in graded.run("keep", "out", "abos", status=2)
 
 
 def test_command_ends_with_four_lines_and_status_has_the_standing_notes(graded):
