@@ -26,6 +26,7 @@ class Difference:
     state: State
     is_shared: bool = False  # whether the submission has other students
     last_grade: str = ""  # if the gradebook has gone back to an earlier grade: the grade that it had in between
+    is_repeated: bool = False  # whether the staff has already answered a question with these numbers
 
     @property
     def name(self) -> str:
@@ -57,11 +58,20 @@ def question_about(differences: Sequence[Difference], out: str) -> str:
         lines += [f"  {each.student}: {each.describe()} (NAME: {each.name})" for each in asked]
     if any(each.last_grade for each in asked):
         lines.append(f"If this gradebook is an old download, pass a new one: `{PROGRAM} return {out} --roster FILE`")
+    if any(each.is_repeated for each in asked):
+        lines.append("Somebody may have restored a grade since your last answer. If not, answer again, and then upload")
     lines.append(f"To upload the lab's score: `{PROGRAM} accept {out} {names}`")
     lines.append(f"To keep the gradebook's grade: `{PROGRAM} keep {out} {names}`")
     if len(asked) > 1:
         lines.append("To answer for some students, write their NAMEs in place of --listed")
+    lines.append("The feedback waits for your answer, too")
     return "\n".join(lines)
+
+
+def replacements(differences: Sequence[Difference]) -> list[str]:
+    """Return a line for each grade that the upload replaces."""
+    replaced = [each for each in differences if each.state == "replaced"]
+    return [f"{each.student}: {one_line(each.grade) or 'no grade'} by {each.score}" for each in replaced]
 
 
 def line_for_students(differences: Sequence[Difference]) -> str:

@@ -130,7 +130,7 @@ class UploadHistory:
                 self.students[key] = StudentHistory(offered=list(offered))
             history = self.students[key]
             history.see(grade, column)
-            if roster.paths:  # this command has named a class list
+            if roster.paths and grade == history.answered_grade:  # this command has named a class list
                 history.doubt_lowering()
             if student not in cells:
                 continue
@@ -144,8 +144,9 @@ class UploadHistory:
                 state = "open"
             if state:
                 is_shared = len(matches.students[names[0]]) > 1
+                is_repeated = state == "open" and (history.answered_grade, history.answered_score) == (grade, score)
                 self.differences[key] = Difference(
-                    student.label, names[0], grade, f"{score:g}", state, is_shared, last_grade
+                    student.label, names[0], grade, f"{score:g}", state, is_shared, last_grade, is_repeated
                 )
             if state in (None, "replaced"):
                 uploaded[student] = cells[student]

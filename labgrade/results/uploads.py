@@ -17,7 +17,7 @@ from labgrade.platforms.common import Platform
 from labgrade.results import gradebooks
 from labgrade.results.changes import WrittenScores, describe_changes, read_scores, with_new_scores
 from labgrade.results.corrections import list_corrections
-from labgrade.results.differences import Difference, question_about
+from labgrade.results.differences import Difference, question_about, replacements
 from labgrade.results.feedback_files import write_feedback
 from labgrade.results.file_questions import question_about_left_out, question_after_trials
 from labgrade.results.grades import Grade, has_score, is_finished, is_of_test_student, pieces_in_question
@@ -149,11 +149,7 @@ def return_grades(
     sections = {
         "notes": [*new_notes, *agenda.changed_sources],
         "changed scores": changes,
-        "the upload replaces these grades": [
-            f"{each.student}: {each.grade or 'no grade'} by {each.score}"
-            for each in results.differences
-            if each.state == "replaced"
-        ],
+        "the upload replaces these grades": replacements(results.differences),
     }
     for title, items in sections.items():
         if items:

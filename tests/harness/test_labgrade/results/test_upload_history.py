@@ -66,7 +66,7 @@ def test_higher_grade_after_an_accepted_lowering_may_have_been_restored(graded):
     pass_grade(graded, "7")
     assert "Bos, Ada: 7 by 5" in graded.run("accept", "out", "abos")
     assert "Bos, Ada: 7 by 5" in graded.run("return", "out")
-    assert "the gradebook has 7, and the lab 5" in pass_grade(graded, "7")
+    assert "Somebody may have restored a grade since your last answer" in pass_grade(graded, "7")
     assert graded.upload() == {}
     assert not Path("out/feedback.zip").exists()
 
