@@ -68,6 +68,7 @@ class RaftCall(Call, kw_only=True):
     leader: Leader | None = None  # of AppendEntries and InstallSnapshot from a live instance
     opens_term: bool = False  # whether a live sender has sent no request of this term or a later one before
     newer_term: int = 0  # the receiver's term when the handler began, if it had sent requests of a newer one
+    snapshot: int = 0  # the highest index that the receiver's snapshot may have had when it answered
     commit_bound: int = 0  # the highest index that the receiver may consider committed because of it; set by the rules
 
     @property
@@ -92,6 +93,8 @@ class RaftCall(Call, kw_only=True):
     @property
     def acknowledged(self) -> int:
         """The last index that a success acknowledges: the request's, unless the reply says that less is saved."""
+        if self.reply.says_more and (self.previous or 0) < self.snapshot:
+            return min(self.last, self.snapshot, *self.reply.limits)  # the reply may only point to the snapshot's end
         return min(self.last, *self.reply.limits) if self.reply.limits else self.last
 
     @property
@@ -210,6 +213,8 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
         call = super().see_ended(e)
         if call and e.reply is not None:
             call.reply = call.method.reply.read(e.reply)
+            if call.reply.says_more:
+                call.snapshot = self.snapshot_of[call.sent.to]
         return call
 
     def see_delivered(self, e: j.Delivered) -> RaftCall | None:

@@ -217,6 +217,7 @@ class Dispatcher:
                 self._applying.see_success(call, call.began)
                 if call.args.entries:
                     self._acknowledged.see_success(call, call.began)
+                    self._storage.see_success(call.last, call.began)
 
     def _see_lost(self, e: j.Lost) -> None:
         if call := self.cluster.see_lost(e):

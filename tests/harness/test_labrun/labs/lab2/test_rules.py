@@ -793,6 +793,13 @@ def test_further_field_cannot_acknowledge_an_entry_that_has_not_arrived(led_tria
     assert led_trial.rules == ["commits too early"]
 
 
+def test_success_with_a_further_field_may_only_point_to_the_followers_snapshot(led_trial: FakeTrial) -> None:
+    led_trial.journal.made_snapshot(1, 1, 2, b"s")
+    led_trial.call(0, 1, appending(0, 1, entries="1a 1b 1c"), MatchReply(1, True, 2), saves=False)
+    assert not led_trial.broken
+    assert led_trial.monitor._dispatcher.cluster.leader_of[1, 0].stored[1] == 2
+
+
 def test_match_index_acknowledges_all_received_entries(trial: FakeTrial) -> None:
     heartbeat = trial.send(0, 1, appending(0, 1), MatchReply)
     trial.offer(0, "a", 1, 1)
