@@ -17,12 +17,17 @@ _TAKES_LOCK = re.compile(r"\bwith\s+([\w.]+)|([\w.]+)\.acquire\(")
 
 def find_self_deadlocks(threads: Iterable[SimThread], current: SimThread) -> Iterator[SelfDeadlock]:
     """Yield the threads that wait for a lock which they have taken in a function on their own stack."""
+    threads = list(threads)
     for thread in threads:
         lock = thread.waits_for
         if getattr(lock, "_holder", None) is thread:
             (state,) = thread_states([thread], current)
             frames = frames_of_program(state.frame)
-            for caller in (*frames[1:], *frames[:1]):  # a loop may take the lock twice in one function
+            callers = frames[1:]
+            # A loop may take the lock twice in one function. But a single waiter may use the lock as a signal.
+            if any(other is not thread and other.waits_for is lock for other in threads):
+                callers += frames[:1]
+            for caller in callers:
                 if name := _name_if_taken(lock, caller):
                     yield thread.name, f"{name} ({lock})", _place(frames[0]), _place(caller)
                     break

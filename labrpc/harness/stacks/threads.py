@@ -175,7 +175,10 @@ class Stacks:
             if is_reentrant or awaited is None or awaited.holder != thread.ident:
                 continue
             if awaited.holder_place is None:  # only virtual time knows this holder, as when a loop skips a release
-                yield self.name(thread), awaited.name, _place(at), _place(at)
+                # A single waiter may use the lock as a signal, which another thread gives by releasing it.
+                waits = filter(None, map(self._lock_at_line, self._frames))
+                if sum(other is lock for _, _, other in waits) > 1:
+                    yield self.name(thread), awaited.name, _place(at), _place(at)
                 continue
             callers = [frame for frame in frames if is_of_program(frame) and frame is not at]
             holding = next((frame for frame in callers if any(lock is held for _, held in _held_in(frame))), None)
