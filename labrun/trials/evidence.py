@@ -47,7 +47,7 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
 
     if error is not None and cause_of(error) == "race" and run.findings.races:
         return _explain_race(run.findings.races[0], run.source())
-    if run.journal is None:
+    if run.journal is None or _is_misspelled_in_test(error):
         return Explanation()
     try:
         trial = examined_model(run, seen, error)
@@ -69,6 +69,15 @@ def explain(run: TrialRun, seen: Iterable[warnings.WarningMessage], error: BaseE
         code=shown(explanation.code),
         mistake=Mistake(shown(explanation.mistake.kind), shown(explanation.mistake.place)),
     )
+
+
+def _is_misspelled_in_test(error: BaseException | None) -> bool:
+    """Whether a test function itself, such as a student's own scenario, has used a name that does not exist."""
+    if not isinstance(error, NameError | AttributeError):
+        return False
+    functions = [frame.f_code.co_name for frame, _ in traceback.walk_tb(error.__traceback__)]
+    is_of_config = isinstance(error, NameError) or str(error).startswith("'Config' object")
+    return is_of_config and bool(functions) and functions[-1].lower().startswith("test")
 
 
 def _explain_race(race: Race, source: Source) -> Explanation:

@@ -248,3 +248,16 @@ def test_solution_elsewhere_does_not_change_pytest_rootdir(lab: Lab, tmp_path: P
     )
     result.assert_outcomes(passed=3)
     result.stdout.fnmatch_lines([f"rootdir: {REPOSITORY}"])
+
+
+def test_misspelled_name_in_a_test_is_not_blamed_on_the_raft(lab):
+    source = """
+def TestOwn(make_config):
+    with make_config(3) as cfg:
+        cfg.one("apple", 3, True)
+        cfg.start1(0)
+        cfg.conect(0)
+"""
+    output = lab.run_quick("--sim", "--seed=1", source=source).stdout.str()
+    assert "'Config' object has no attribute 'conect'" in output
+    assert "likely cause" not in output
