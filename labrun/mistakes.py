@@ -2,8 +2,8 @@
 
 Facts decide first: a racing field, the line of an exception, a deadlock, a proved wrong step, or a broken rule.
 Findings with the same fact are one mistake, and findings with different facts stay apart. A failure without such a
-fact, such as a missed agreement, joins the failures that have its diagnosis. Only a warning can join a group as an
-effect.
+fact, such as a missed agreement, joins the failures that have its diagnosis. A broken rule may also join the wrong step
+or the rule that has its diagnosis. Only a warning can join a group as an effect.
 
 The groups only choose what to show: verdicts and points count all trials.
 """

@@ -66,7 +66,7 @@ def list_stalled_lines(trial: AnyModel) -> Iterator[Finding]:
     lines = list(dict.fromkeys(str(stall.line) for stall in _stalls_in(trial.state)))
     if lines:
         yield Finding(
-            f"this run fails only because the lab made threads wait, as a busy machine can; "
+            f"this mistake shows only if threads wait, as a busy machine can make them; "
             f"they waited at {listed(lines, MAX_LINES)}"
         )
 
