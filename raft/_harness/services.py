@@ -82,7 +82,7 @@ class Services:
     def applier(self, i: int, incarnation: int, service: Service, applyCh: ApplyCh, rf: Raft) -> None:
         """Receive and check the commands of an instance of server i, until applyCh is closed."""
         while (m := self._receive(i, incarnation, applyCh, rf)) is not None:
-            self.pause(i, service.last_applied + 1)
+            self.pause(i, service.last_command + 1)
             if m.CommandValid and (error := self.checkLogs(i, service, m)):
                 self._fail(error, "")
 
