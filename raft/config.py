@@ -49,6 +49,7 @@ from labrpc.harness.trial import BaseTrial as BaseTrial
 from labrpc.harness.trial import Figures, Host, Makers, maker_attribute
 from labrpc.harness.without_kill import Crasher, has_kill
 from labrpc.harness.wording import MAX_TEXT, counted, short_repr
+from raft._harness.crashes import Crashes
 from raft._harness.delays import Delays
 from raft._harness.differences import describe_command, describe_commands
 from raft._harness.duties import Duties
@@ -107,6 +108,11 @@ class Config(shared.Config, RaftGroup):
     def random_commands(self) -> RandomCommands:
         """The commands that flow during some scenarios of a hunt."""
         return self._random_commands
+
+    @functools.cached_property
+    def crashes(self) -> Crashes:
+        """The crashes at an event, which some scenarios of a hunt have."""
+        return Crashes(self, self.delays)
 
     @functools.cached_property
     def scenario(self) -> RaftSteering:

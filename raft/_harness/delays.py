@@ -22,10 +22,11 @@ within 7 s is lost, so a Call takes no longer than one to a disconnected server.
 
 from __future__ import annotations
 
+import contextlib
 import random
 import threading
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -98,6 +99,7 @@ class Delays:
         self._note = note
         self._rng = random.Random(f"{seed}:delays")
         self._on_reply: Callable[[Message], None] = lambda reply: None
+        self._filter: Callable[[Message], bool] | None = None
         self._slow: frozenset[int] = frozenset()
         self._mu = threading.Lock()  # guards the next three
         self._service_holds: dict[int, int] = {}  # by server: the index
@@ -145,12 +147,22 @@ class Delays:
         self._on_reply = on_reply
         self._net.detain = self._detain
 
+    @contextlib.contextmanager
+    def filtering(self, may_pass: Callable[[Message], bool]) -> Iterator[None]:
+        """Show each message to a function before it is held or dropped. It is lost unless that returns True."""
+        self._filter = may_pass
+        self._net.detain = self._detain
+        try:
+            yield
+        finally:
+            self._filter = None
+
     def count_held(self, senders: Collection[int], receivers: Collection[int]) -> int:
         """Return the number of held messages from these senders to these receivers."""
         return sum(held.sender in senders and held.receiver in receivers for held in self._held)
 
     def hold_service(self, server: int, index: int) -> None:
-        """Stop a server's service when it has received the entry at `index`, before it calls Snapshot (part 2D).
+        """Stop a server's service when it has received the entry at `index`, before it applies that entry (lab 2).
 
         The service continues at `release` or `lose`, or after 0.8 s.
         """
@@ -262,6 +274,10 @@ class Delays:
         message = Message(is_reply, sender, receiver, request)
         if is_reply:
             self._on_reply(message)
+        may_pass = self._filter
+        if may_pass and not may_pass(message):
+            time.sleep(LOSS_TIME)
+            return False
         if not self._holds:
             return True
         with self._mu:

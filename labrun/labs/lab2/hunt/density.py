@@ -17,6 +17,7 @@ from random import Random
 
 from labrun.hunt.activity import Activity
 from labrun.hunt.steps import EVERY_ROLE, LEADER, WAIT, Step, all_but
+from labrun.labs.lab2.hunt.interpreter import CRASHES_AT_EVENTS
 
 INTERVALS = (1, 2, 3, 5, 8, 1000)  # entries between two snapshots
 COMMAND_INTERVALS = (50, 100, 200, 400)  # ms
@@ -25,6 +26,7 @@ DELAYS = (0.5, 2.5, 6)  # election timeouts. A message is delayed for a random p
 LEADER_SHARE = 0.6  # of the faults. The others hit any server
 ONE_KIND_SHARE = 0.4  # of the faults of messages
 DROP_SHARE = 0.4  # of the faults of messages. The others delay them
+EVENT_WAIT = 1.0  # election timeouts for which a crash waits for its event
 STALL_SHARE = 0.7  # of the scenarios
 LASTING_SHARE = 0.3  # of the scenarios
 
@@ -39,6 +41,14 @@ def disturb(rng: Random, routes: Sequence[Route], kinds: Sequence[str] = ()) -> 
     verb, length = ("drop", 0.0) if rng.random() < DROP_SHARE else ("delay", rng.choice(DELAYS))
     for messages, senders, receivers in routes:
         yield Step(f"{verb}_{messages}", roles=senders, receivers=receivers, method=method, length=length)
+
+
+def crash_at_event(rng: Random) -> Step:
+    """Return a step that crashes a server at its `at`-th event. With a `target`, the server lives a little longer."""
+    kind = rng.choice(["crash_in_save", "crash_in_shrinking_save", *["crash_after_commit"] * 2, "crash_after_reply"])
+    if kind == "crash_in_shrinking_save":  # these are rare: a log is cut, or a snapshot replaces it
+        return Step(kind, at=1, length=EVENT_WAIT)
+    return Step(kind, target=rng.choice([0, 1, 1]), at=rng.choice([1, 2, 2, 3]), length=EVENT_WAIT)
 
 
 class DenseSteps:
@@ -63,6 +73,7 @@ class DenseSteps:
             self._mend: 1.2,
             self._depose_leader: 1.5,
             self._restart: 0.7,
+            self._crash_at_event: 1.5,
             self._slow_service: 0.3,
             self._change_stalls: 0.3,
             self._disturb_client: 2 if self._clients else 0,
@@ -77,7 +88,7 @@ class DenseSteps:
             (fault,) = rng.choices(faults, [*shares, 0.5])
             *first, last = list(fault()) or [WAIT]
             for step in (*first, last._replace(timeouts=round(rng.expovariate(1 / pace), 2))):
-                timeouts -= step.timeouts + (1 if step.awaits_a_state else 0)
+                timeouts -= step.timeouts + (1 if step.awaits_a_state or step.kind in CRASHES_AT_EVENTS else 0)
                 yield step
         if rng.random() < LASTING_SHARE:
             yield from self._lasting_fault()
@@ -145,6 +156,16 @@ class DenseSteps:
         yield Step(
             "crash_and_restart", 0 if self._rng.random() < LEADER_SHARE else self._rng.randrange(len(self._roles))
         )
+
+    def _crash_at_event(self) -> Iterator[Step]:
+        """With late replies, a leader repeats entries, and commits several at once."""
+        if self._rng.random() < 0.5:
+            yield from (*self._mend(), Step("delay_replies", roles=all_but(LEADER), receivers=LEADER, length=0.5))
+        step = crash_at_event(self._rng)
+        if step.kind == "crash_after_reply" and self._clients:
+            yield step._replace(roles=LEADER, receivers=sum(self._clients))
+        else:
+            yield step._replace(roles=EVERY_ROLE, receivers=EVERY_ROLE)
 
     def _slow_service(self) -> Iterator[Step]:
         yield Step("slow_services", self._rng.randrange(len(self._roles)))

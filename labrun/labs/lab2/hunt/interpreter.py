@@ -36,6 +36,9 @@ FINAL_COMMAND = 100  # the steps' commands have greater numbers, and those of th
 MAJORITY_COMMAND = 99  # for the check while a minority is still down
 BEATS_PER_ENTRY = 2  # a leader may back up by one entry at each heartbeat, and then send one at each
 
+CRASHES_AT_EVENTS = ("crash_in_save", "crash_in_shrinking_save", "crash_after_commit", "crash_after_reply")
+LAST_MOMENTS = 0.15  # s between its event and a later crash, in which a server that polls acts on the event
+
 POLL = 20  # ms between two looks at the state for which a step waits
 
 
@@ -448,6 +451,29 @@ class RaftInterpreter:
         for i in self._choose(step, self._live):
             self._disconnected.discard(i)
             yield f"cfg.start1({i})\ncfg.connect({i})"
+
+    def crash_in_save(self, step: Step) -> Iterator[str]:
+        """Crash and restart a connected server at an event. The roles are those of this moment."""
+        yield from self.assign_roles(step)
+        if servers := self._choose(step, self._live - self._disconnected):
+            self._time_left -= round(1000 * self._profile.length_of(step))
+            yield crash_line(step, str(servers), str(self._servers(step.receivers)), self._profile)
+
+    crash_in_shrinking_save = crash_after_commit = crash_after_reply = crash_in_save
+
+
+def crash_line(step: Step, servers: str, receivers: str, profile: Profile) -> str:
+    """Return the line of a step that crashes one of the servers at an event."""
+    method = step.kind.removeprefix("crash_").replace("shrinking_", "")
+    arguments = [servers, receivers] if method == "after_reply" else [servers]
+    arguments.append(f"{profile.length_of(step):g}")
+    if step.at > 1:
+        arguments.append(f"nth={step.at}")
+    if step.kind == "crash_in_shrinking_save":
+        arguments.append("shrinking=True")
+    if step.target and method != "in_save":
+        arguments.append(f"later={LAST_MOMENTS:g}")
+    return f"cfg.crashes.{method}({', '.join(arguments)})"
 
 
 def message_fault(step: Step, senders: str, receivers: str, profile: Profile) -> str:

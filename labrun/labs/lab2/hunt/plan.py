@@ -19,7 +19,7 @@ from labrun.hunt.plan import Pattern, Plan, ScenarioRun
 from labrun.hunt.steps import EVERY_ROLE, WAIT, Scenario, Step
 from labrun.labs.lab2.hunt.density import DenseSteps
 from labrun.labs.lab2.hunt.extensions import EXTENSIONS
-from labrun.labs.lab2.hunt.interpreter import RaftInterpreter
+from labrun.labs.lab2.hunt.interpreter import CRASHES_AT_EVENTS, RaftInterpreter
 from labrun.labs.lab2.hunt.profile import SLOWEST, Profile, measure, probe_for
 from labrun.labs.lab2.hunt.run import RaftScenarioRun
 from labrun.solution.solutions import Solutions
@@ -74,6 +74,7 @@ _NEEDS |= {
     "start_random_commands": "start_commands",
 }
 _NEEDS |= dict.fromkeys(("drop_requests", "drop_replies", "delay_requests", "delay_replies"), "hold_requests")
+_NEEDS |= dict.fromkeys(CRASHES_AT_EVENTS, "crash")
 _NEEDS |= dict.fromkeys(("stall", "stop_stalls", "check_majority"), "wait")
 """The kinds of steps that only patterns and dense scenarios have. A part has each of them if it has the other kind."""
 

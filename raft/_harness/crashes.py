@@ -1,0 +1,172 @@
+"""Crashes that come at an event, as `cfg.crashes`. Hunts use them; the lab's tests do not.
+
+    cfg.crashes.in_save([1, 2], 1.5)                 # the first of these servers that saves a change, inside that call
+    cfg.crashes.after_commit([0, 1, 2], 1.5)         # the leader, when a majority has saved something for it
+    cfg.crashes.after_reply([0], [-1, -2], 1.5)      # server 0, when it has answered one of these receivers
+
+Each call waits up to so many seconds for the event, or with `nth=2` for the second one. It then crashes the server,
+starts it again, connects it, and returns True. A crash at a random time seldom hits these moments.
+
+Servers are numbers in the trial. No event needs a field of a message, so all work with any names.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator
+from typing import cast
+
+from labrpc.harness.cluster import Cluster
+from labrpc.harness.group import Group
+from raft._harness.delays import POLL, Delays, Message
+
+__tracebackhide__ = True
+
+HANDLING_TIME = 0.005  # s in which a reply arrives, and its receiver reacts
+
+
+class _Event:
+    """Counts occurrences until the nth one, and remembers its server."""
+
+    def __init__(self, nth: int) -> None:
+        self.server: int | None = None
+        self.has_happened = threading.Event()
+        self._left = nth
+        self._mu = threading.Lock()
+
+    def count(self, server: int) -> bool:
+        """Note an occurrence, and return whether it is the awaited one."""
+        with self._mu:
+            self._left -= 1
+            if self._left != 0:
+                return False
+            self.server = server
+        self.has_happened.set()
+        return True
+
+    def close(self) -> int | None:
+        """Let no later occurrence count. Return the server of the awaited one, if that has happened."""
+        with self._mu:
+            self._left = 0
+            return self.server
+
+
+class Crashes:
+    def __init__(self, cluster: Cluster, delays: Delays) -> None:
+        self._cluster = cluster
+        self._delays = delays
+
+    def in_save(self, servers: Collection[int], seconds: float, *, nth: int = 1, shrinking: bool = False) -> bool:
+        """Crash a server inside a Save, when the bytes are stored. With `shrinking`, only a smaller state counts."""
+        event = _Event(nth)
+
+        def on_save(server: int, growth: int) -> None:
+            group, i = self._place_of(server)
+            instance = group._instances[i]
+            if instance and (growth < 0 or not shrinking) and event.count(server):
+                while not (instance.is_killed or self._cluster.checkFinished()):
+                    time.sleep(POLL)
+
+        with self._watching_saves(servers, on_save):
+            server = self._wait_for(event, seconds)
+        return self._restart(server, "inside a Save")
+
+    def after_commit(self, servers: Collection[int], seconds: float, *, nth: int = 1, later: float = 0.0) -> bool:
+        """Crash a server of a group when a majority has saved something and answered it, as for a commit or a vote.
+
+        Its peers hear nothing from it after these replies. It crashes `later` seconds after them, so it may still
+        apply the entry, and tell clients and other groups.
+        """
+        event = _Event(nth)
+        has_saved: set[int] = set()  # since the server's last reply
+        confirmations: dict[int, set[int]] = defaultdict(set)  # by receiver
+
+        def on_reply(reply: Message) -> None:
+            if reply.sender in has_saved and reply.receiver in servers:
+                has_saved.discard(reply.sender)
+                peers = self._place_of(reply.receiver)[0].n - 1
+                confirmed = confirmations[reply.receiver]
+                if reply.sender in confirmed:  # this reply is about the next entry
+                    confirmed.clear()
+                confirmed.add(reply.sender)
+                if len(confirmed) == (peers + 1) // 2:
+                    event.count(reply.receiver)
+
+        with self._watching_saves(servers, lambda server, growth: has_saved.add(server)):
+            return self._crash_at_reply(event, on_reply, seconds, later, "after a majority has answered it")
+
+    def after_reply(
+        self, senders: Collection[int], receivers: Collection[int], seconds: float, *, nth: int = 1, later: float = 0.0
+    ) -> bool:
+        """Crash a server `later` seconds after a reply to one of the receivers. Its peers hear nothing in between."""
+        event = _Event(nth)
+
+        def on_reply(reply: Message) -> None:
+            if reply.sender in senders and reply.receiver in receivers:
+                event.count(reply.sender)
+
+        return self._crash_at_reply(event, on_reply, seconds, later, "after its reply")
+
+    def _crash_at_reply(
+        self, event: _Event, on_reply: Callable[[Message], None], seconds: float, later: float, moment: str
+    ) -> bool:
+        def may_pass(message: Message) -> bool:
+            if message.is_reply:
+                on_reply(message)
+                return True
+            is_from_victim = event.has_happened.is_set() and message.sender == event.server
+            return not (is_from_victim and message.receiver in self._place_of(message.sender)[0]._numbers)
+
+        with self._delays.filtering(may_pass):
+            server = self._wait_for(event, seconds)
+            if server is not None:
+                self._cluster.sleep(HANDLING_TIME + later)
+            return self._restart(server, moment)
+
+    @contextlib.contextmanager
+    def _watching_saves(self, servers: Collection[int], on_save: Callable[[int, int], None]) -> Iterator[None]:
+        """Call `on_save` in each Save that changes something, with the server and the state's growth in bytes."""
+        with contextlib.ExitStack() as undo:
+            for server in servers:
+                group, i = self._place_of(server)
+                if group._instances[i]:
+                    self._watch_saves_of(server, on_save, undo)
+            yield
+
+    def _watch_saves_of(self, server: int, on_save: Callable[[int, int], None], undo: contextlib.ExitStack) -> None:
+        group, i = self._place_of(server)
+        persister = group._saved[i]
+        assert persister is not None
+        observer = persister._observer
+        saved = persister.ReadRaftState(), persister.ReadSnapshot()
+
+        def observe(state: bytes, snapshot: bytes) -> None:
+            nonlocal saved
+            if observer:
+                observer(state, snapshot)
+            before, saved = saved, (state, snapshot)
+            if saved != before:
+                on_save(server, len(state) - len(before[0]))
+
+        persister._observer = observe
+        undo.callback(setattr, persister, "_observer", observer)
+
+    def _wait_for(self, event: _Event, seconds: float) -> int | None:
+        event.has_happened.wait(seconds)
+        return event.close()
+
+    def _restart(self, server: int | None, moment: str) -> bool:
+        if server is not None:
+            self._cluster._note(f"server {server} crashes {moment}")
+            group, i = self._place_of(server)
+            group.start1(i)
+            group.connect(i)
+        self._cluster.check()
+        return server is not None
+
+    def _place_of(self, server: int) -> tuple[Group, int]:
+        group = cast(Group, next(group for group in self._cluster._groups if server in group._numbers))
+        return group, group._numbers.index(server)
