@@ -32,7 +32,8 @@ from kvraft._harness.operation import Operation
 from labrpc.harness.instance import Instance
 from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.trial import Figures
-from raft._harness.delays import Delays
+from raft._harness.crashes import Crashes
+from raft._harness.delays import Delays, Message
 from shardctrler.config import ControllerClient
 from shardkv import api
 from shardkv._harness.ends import MortalEnd, NamedEnds
@@ -47,6 +48,7 @@ __tracebackhide__ = True  # a failure points at the line of the lab test, not in
 
 CONTROLLER_SERVERS = 3
 GIDS = (100, 101, 102)
+SILENCE = 0.3  # s without a message between the groups, after which their transfers have probably ended
 LAST_QUERY = 2.0  # s for the Query with which the harness explains a hang
 
 
@@ -106,6 +108,11 @@ class Config(ClerkConfig):
 
     def __repr__(self) -> str:
         return f"<Config of a controller and the groups {GIDS}, at {self.seconds():.2f} s>"
+
+    @functools.cached_property
+    def crashes(self) -> Crashes:
+        """The crashes at an event, which some scenarios of a hunt have."""
+        return Crashes(self, self.delays)
 
     @functools.cached_property
     def scenario(self) -> ShardSteering:
@@ -228,6 +235,28 @@ class Config(ClerkConfig):
                     kind="snapshot too large",
                     servers=group.numbers,
                 )
+
+    def check_sizes(self) -> None:
+        """Fail the test if the saved states of a running group stay too large. For --hunt."""
+        self._check_sizes([group for group in self.groups if all(group.rafts)], self.maxraftstate)
+
+    def wait_for_transfers(self, seconds: float) -> bool:
+        """Wait up to `seconds` until the groups have stopped calling each other, and return whether they have."""
+        gids = {number: group.gid for group in self.groups for number in group.numbers}
+        last_call = began = self.seconds()
+
+        def note(message: Message) -> bool:
+            nonlocal last_call
+            if message.sender in gids and message.receiver in gids and gids[message.sender] != gids[message.receiver]:
+                last_call = self.seconds()
+            return True
+
+        with self.delays.filtering(note):
+            while (now := self.seconds()) < last_call + SILENCE:
+                if now > began + seconds:
+                    return False
+                self.sleep(SILENCE / 5)
+        return True
 
     def saved_bytes(self) -> int:
         """Return the size of the Raft states and snapshots of all servers in `groups`."""

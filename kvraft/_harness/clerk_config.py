@@ -12,6 +12,7 @@ from typing import Any, Generic, Protocol, Self, TypeVar
 import raft.config
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.history import Judgement, Operation, describe, judge
+from kvraft._harness.service_group import ServiceGroup
 from labrpc.harness.cluster import Cluster
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
@@ -25,6 +26,7 @@ from raft._harness.raft_group import CALLERS
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
 PATIENCE = 10.0  # s for an operation that has to return
+TRIMMING_TIME = 5.0  # s in which a group elects a leader, applies its log, and makes a snapshot
 
 SLOW_ENDS = 10
 """In virtual time, clients pause so many ms for each operation on average, times the number of clients."""
@@ -216,6 +218,27 @@ class ClerkConfig(Cluster):
                         facts = f"client {user.number} has reached a connected majority for {MAX_DELAY:g} s"
                         self.fail(f"{call.as_call} has not returned", facts, kind="duty", cause="duty")
                     self.sleep(POLL)
+
+    def _check_sizes(self, groups: Sequence[ServiceGroup], maxraftstate: int) -> None:
+        """Fail the test if a group's saved states stay beyond their limit. Each group must be able to commit.
+
+        A state may exceed the limit until its server has applied its log. A deposed leader even keeps its uncommitted
+        entries until others replace them, so only a majority counts.
+        """
+        deadline = self.seconds() + TRIMMING_TIME
+        for group in groups:
+            if maxraftstate < 0 and group.SnapshotSize() > 0:
+                message = "maxraftstate is -1, but snapshot is non-empty!"
+                self.fail(message, f"in {group._name}", kind="snapshot too large", servers=group._numbers)
+            while maxraftstate >= 0 and (size := group._state_size_of_majority()) > 8 * maxraftstate:
+                if self.seconds() > deadline:
+                    self.fail(
+                        f"logs were not trimmed ({size} > 8*{maxraftstate})",
+                        f"most of the servers {list(group._numbers)} had so much after {TRIMMING_TIME:g} s",
+                        kind="log too large",
+                        servers=group._numbers,
+                    )
+                self.sleep(POLL)
 
     def check_history(self) -> None:
         """Fail the test if the recorded operations are not linearizable."""

@@ -1,7 +1,7 @@
 """Run one scenario in one simulated world, and describe how it failed.
 
 A scenario that fails only in the last check runs a second time, with a pause before that check, because a Call to a
-disconnected server may take seconds.
+disconnected server may take seconds, and so may a series of transfers.
 
 `execute` raises SolutionError and labsim.Unsupported, because no scenario can run then, and exceptions that end a run,
 such as KeyboardInterrupt.
@@ -129,7 +129,8 @@ def execute(
         cause, outcome.message = cause_of(e), message_of(e)
         outcome.kind = cause, e.rule if isinstance(e, PaperBroken) else without_numbers(outcome.message)
         failed_in_background = trial.trial is not None and trial.trial.failure is not None
-        if outcome.has_reached_check and cause == "lab" and not failed_in_background and not wait_for_calls:
+        may_be_delay = outcome.has_reached_check and cause == outcome.cause_of_delay
+        if may_be_delay and not failed_in_background and not wait_for_calls:
             return execute(target, scenario, seed, wait_for_calls=True, depth=depth, activity=activity)
     else:
         outcome = trial.outcome()

@@ -1,6 +1,7 @@
 """The clients of a hunt in part 4B, as `cfg.random_clients`, and the check of their history.
 
 cfg.random_clients.start()                  # they use random keys, in all shards
+cfg.random_clients.focus([3, 4], 7)         # from now on, two of them use shard 7, and the others shards 3 and 4
 cfg.random_clients.wait_for_answers(3)      # each has completed operations, or 3 s have passed
 cfg.random_clients.pause()                  # they begin no operation until the next `start`
 cfg.random_clients.finish()                 # each key answers, and the histories are correct
@@ -9,20 +10,21 @@ cfg.random_clients.finish()                 # each key answers, and the historie
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from kvraft._harness.clerk_config import ClerkConfig
 from kvraft._harness.client import Client
 from kvraft._harness.workers import Workers
 from shardctrler._harness.client import ControllerClient
 from shardctrler._harness.random_clients import check_all_configs
-from shardkv.api import NShards
+from shardkv.api import NShards, key2shard
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
 CLIENTS = 5
 READER = 0  # the client that only reads. It stays with a deposed leader for as long as that one answers Gets
 KEYS = [str(number) for number in range(NShards)]  # one in each shard
+STAYING_CLIENTS = 2  # with `focus`. They go on while the others wait for a moving shard
 GET_SHARE, PUT_SHARE = 0.15, 0.03  # of the other clients' operations. A Put hides the Appends before it
 ANSWERS = 2  # for which `wait_for_answers` waits: the first operation may have been executed before
 POLL = 0.02  # s
@@ -37,6 +39,7 @@ class RandomClients:
         self._mck = mck
         self._may_work = threading.Event()
         self._counts = [0] * CLIENTS  # of completed operations
+        self._keys: list[Sequence[str]] = [KEYS] * CLIENTS  # of each client
         self._clients = [make_client() for _ in range(CLIENTS)]
         self.numbers = [-1 - client.number for client in self._clients]  # in the trial, for `cfg.delays`
         self._workers = Workers(cfg, CLIENTS, self._operate, clients=self._clients)
@@ -44,6 +47,12 @@ class RandomClients:
     def start(self) -> None:
         self._cfg._note("the clients work")
         self._may_work.set()
+
+    def focus(self, moving: Sequence[int], staying: int) -> None:
+        """Let the clients use only the keys of some shards."""
+        key_of = {key2shard(key): key for key in KEYS}
+        moving_keys = [key_of[shard] for shard in moving]
+        self._keys = [*[moving_keys] * (CLIENTS - STAYING_CLIENTS), *[[key_of[staying]]] * STAYING_CLIENTS]
 
     def pause(self) -> None:
         """Let the clients begin no further operation. Do not wait for their open ones."""
@@ -79,7 +88,7 @@ class RandomClients:
         self._may_work.wait()
         if self._workers.done.is_set():
             return
-        key, draw = self._cfg.rng.choice(KEYS), self._cfg.rng.random()
+        key, draw = self._cfg.rng.choice(self._keys[number]), self._cfg.rng.random()
         element = f"({client.number}.{self._counts[number]})"
         if number == READER or draw < GET_SHARE:
             client.Get(key)

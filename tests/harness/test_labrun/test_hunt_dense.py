@@ -41,6 +41,7 @@ def test_dense_scenarios_contain_only_steps_of_their_part(part):
         part > "2B",
         part > "2C",
     )
+    assert ("crash_in_save" in kinds) == ("crash_after_commit" in kinds) == (part > "2B")
 
 
 def test_each_service_has_its_own_snapshot_interval():
@@ -113,3 +114,14 @@ def test_correct_service_answers_while_a_leader_stays_cut_off(part):
 @pytest.mark.parametrize("part", PARTS)
 def test_reference_passes_dense_scenarios(part):
     assert findings_of(reference(part), seed=1, scenarios=3) == []
+
+
+@pytest.mark.filterwarnings("ignore:a thread still runs after Kill")
+@pytest.mark.parametrize(
+    ("name", "message"),
+    [("never_makes_snapshots", "logs were not trimmed"), ("makes_snapshots_without_being_asked", "maxraftstate is -1")],
+)
+def test_scenario_of_a_service_checks_the_saved_state(name, message):
+    part = "3B" if name == "never_makes_snapshots" else "3A"
+    scenario = Scenario(part, 3, (Step("wait", pause=4000), Step("check_sizes")))
+    assert execute(target_for(part, SOLUTIONS / f"broken_services/{name}.py"), scenario, 1).message.startswith(message)

@@ -11,9 +11,10 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
 from labrun.hunt.steps import Scenario, Step
-from labrun.labs.lab2.hunt.interpreter import message_fault, stall_line
+from labrun.labs.lab2.hunt.interpreter import crash_line, message_fault, stall_line
 from labrun.labs.lab2.hunt.profile import Profile
 from labrun.watchers.rule_check import RuleCheck
+from shardkv.api import NShards
 from shardkv.config import GIDS, Config
 
 __tracebackhide__ = True
@@ -24,6 +25,9 @@ EVERY_GROUP = sum(GROUPS)
 LEADER_ONLY = 1  # as the `target` of a hold: of the senders, only their current leader
 
 MAX_CHANGES = 6  # a solution may take a second for each, and an operation has 10 s after the faults
+MAX_DENSE_CHANGES = 24  # for a scenario that runs again, with a second for each change, if an operation does not return
+CATCHING_UP = 5  # s that such a second run waits besides
+MIN_CHECKED_LIMIT = 1000  # of maxraftstate, as in the lab's tests. A single entry may exceed 8 times a smaller limit
 MAX_STEP_TIME = 30_000  # ms for the pauses of all steps
 MAX_WAIT = 3  # s for a message to be held, or for the clients' answers
 
@@ -44,23 +48,33 @@ def config_of(scenario: Scenario) -> Mapping[str, int]:
 
 
 class ShardInterpreter:
-    """Executes a scenario once. Each kind of step is a method that yields its lines."""
+    """Executes a scenario once. Each kind of step is a method that yields its lines.
 
-    def __init__(self, scenario: Scenario, profile: Profile, rules: RuleCheck) -> None:
+    With `is_patient`, it pauses before the last check until a slow solution has made all transfers.
+    """
+
+    def __init__(self, scenario: Scenario, profile: Profile, rules: RuleCheck, *, is_patient: bool) -> None:
         self.scenario = scenario
         self.lines: list[str] = []  # the executed lines, including the one that failed
         self.steps: list[Step] = []  # the steps that had an effect
         self.step_lines = 0  # the number of lines without those that repair and check the cluster
         self.has_missed_a_state = False  # whether a step has waited in vain
         self.moments: dict[Moment, None] = {}
+        self.may_need_patience = False  # whether the last check has begun, and transfers may still be under way
+        self._is_patient = is_patient
+        self._is_dense = any(step.kind == "focus_clients" for step in scenario.steps)
+        self._has_line_failed = False  # whether the last line has returned False
+        self._seems_stuck = False
         self._profile = profile
         self._rules = rules
         self._time_left = MAX_STEP_TIME
         self._changes = 0
         self._joined: set[int] = set()  # groups, by their indices
         self._down: dict[int, list[int]] = {}  # by group: its crashed servers
+        self._gone: set[int] = set()  # the groups that are shut down for good
         self._split: set[str] = set()  # the parties with a partition
         self._is_lossy = self._do_clients_work = self._has_stalls = False
+        self._has_faults_in_groups = False  # whether messages between the servers of a group are held, lost or delayed
         self._is_holding = self._has_held = False  # whether new messages are held, and whether some may be waiting
 
     def run(self, make_config: Callable[..., Config]) -> None:
@@ -68,12 +82,17 @@ class ShardInterpreter:
         with make_config(self.scenario.servers, **config_of(self.scenario)) as cfg:
             for line in self._all_lines(cfg):
                 self.lines.append(line)
-                self.has_missed_a_state |= eval(line, {"cfg": cfg}) is False
+                self._has_line_failed = eval(line, {"cfg": cfg}) is False
+                self.has_missed_a_state |= self._has_line_failed
                 if self._rules.failing:
                     return
 
     def _all_lines(self, cfg: Config) -> Iterator[str]:
         for step in self.scenario.steps:
+            if self._seems_stuck and step.kind not in ("check_sizes", "retire"):
+                continue  # a further fault might repair the groups
+            if step.roles and not step.roles & ~sum(GROUPS[g] for g in self._gone):
+                continue
             moment = Moment(step.kind, step.roles == CONTROLLER, cfg.delays.has_held, bool(self._down))
             lines = list(getattr(self, step.kind)(step))
             if lines:
@@ -84,8 +103,18 @@ class ShardInterpreter:
             for line in lines:
                 self.step_lines += 1
                 yield line
+            if lines and step.kind == "wait_for_transfers":
+                self._seems_stuck = self._has_line_failed
         yield from self._repair()
+        if self._is_dense:
+            yield from self._catch_up()
         yield "cfg.random_clients.finish()"
+
+    def _catch_up(self) -> Iterator[str]:
+        """In the second run of a scenario, give the groups the time that the assignment allows for their transfers."""
+        if self._is_patient and not self.may_need_patience:
+            yield f"cfg.sleep({CATCHING_UP + self._changes})"
+        self.may_need_patience = True
 
     def _pause(self, step: Step) -> Iterator[str]:
         if (pause := min(self._profile.pause_of(step), self._time_left)) > 0:
@@ -94,7 +123,7 @@ class ShardInterpreter:
 
     def _repair(self, parties: int = EVERY_GROUP | CONTROLLER) -> Iterator[str]:
         """End the faults of the network and of some parties."""
-        step = Step("wait", roles=parties)
+        step = Step("wait", roles=parties & ~sum(GROUPS[g] for g in self._gone))
         for repair in (
             self.stop_stalls,
             self.set_reliable,
@@ -105,8 +134,9 @@ class ShardInterpreter:
         ):
             yield from repair(step)
         if not self._joined:
-            self._joined.add(0)
-            yield "cfg.join(0)"
+            first = min({0, 1, 2} - self._gone)
+            self._joined.add(first)
+            yield f"cfg.join({first})"
 
     def check_majority(self, step: Step) -> Iterator[str]:
         """Leave one server of a group down or cut off, end all other faults, and check that the clerks get answers."""
@@ -114,6 +144,42 @@ class ShardInterpreter:
         if _party(g) in self._split or len(self._down.get(g, ())) == 1:
             yield from self._repair((EVERY_GROUP | CONTROLLER) & ~step.roles)
             yield "cfg.check_answers()"
+
+    def check_sizes(self, step: Step) -> Iterator[str]:
+        """Let each group commit again, and check the saved states. The faults between the groups stay."""
+        if 0 <= config_of(self.scenario).get("maxraftstate", -1) < MIN_CHECKED_LIMIT:
+            return
+        if self._has_faults_in_groups:
+            yield from self._repair()
+        yield from self.stop_stalls(step)
+        yield from self.connect_all(Step("wait", roles=EVERY_GROUP))
+        yield "cfg.check_sizes()"
+
+    def retire(self, step: Step) -> Iterator[str]:
+        """Let a group hand over all its shards without faults and clients, shut it down, and restart the others."""
+        (g,) = _groups(step.roles)
+        if not self._joined - {g}:
+            return
+        yield from self.pause_clients(step)
+        yield from self._repair()
+        if g in self._joined:
+            self._joined.remove(g)
+            self._changes += 1
+            yield f"cfg.leave({g})"
+        yield "cfg.sleep(1)"  # for an election, after which the groups may only begin
+        yield f"cfg.wait_for_transfers({MAX_WAIT})"
+        yield from self._catch_up()
+        yield from self._shut_down(g)
+        yield from self.restart(Step("restart", roles=sum(GROUPS[other] for other in self._joined)))
+
+    def shut_down(self, step: Step) -> Iterator[str]:
+        """Shut a group down before the first Join, because its heartbeats and polls would only cost processor time."""
+        if not self._changes:
+            yield from self._shut_down(*_groups(step.roles))
+
+    def _shut_down(self, g: int) -> Iterator[str]:
+        self._gone.add(g)
+        yield from self.crash(Step("crash", roles=GROUPS[g]))
 
     def wait(self, step: Step) -> Iterator[str]:
         """Do nothing: a step has a pause after it."""
@@ -145,12 +211,23 @@ class ShardInterpreter:
 
     def _count_change(self) -> bool:
         """Count a change of the configuration, or return False if none is possible now."""
-        is_possible = self._changes < MAX_CHANGES and self._split.isdisjoint(_parties(CONTROLLER))
+        most = MAX_DENSE_CHANGES if self._is_dense else MAX_CHANGES
+        is_possible = self._changes < most and self._split.isdisjoint(_parties(CONTROLLER))
         if is_possible:
             self._changes += 1
         return is_possible
 
+    def wait_for_transfers(self, step: Step) -> Iterator[str]:
+        if self._joined and self._time_left > 0:
+            self._time_left -= 1000
+            yield f"cfg.wait_for_transfers({MAX_WAIT})"
+
     # --- clients ---
+
+    def focus_clients(self, step: Step) -> Iterator[str]:
+        """`at` has a bit for each shard that moves, and `target` is a shard that stays."""
+        moving = [shard for shard in range(NShards) if step.at >> shard & 1]
+        yield f"cfg.random_clients.focus({moving}, {step.target})"
 
     def start_clients(self, step: Step) -> Iterator[str]:
         if self._joined and not self._do_clients_work:
@@ -196,6 +273,15 @@ class ShardInterpreter:
     def restart_leader(self, step: Step) -> Iterator[str]:
         yield from (f"{party}.restart_leader()" for party in self._running(step))
 
+    def crash_in_save(self, step: Step) -> Iterator[str]:
+        """Crash and restart a server of a group at an event. Only the leader's replies count as events."""
+        if self._running(step):
+            self._time_left -= round(1000 * self._profile.length_of(step))
+            servers = _numbers(step.roles, is_leader_only=step.kind == "crash_after_reply")
+            yield crash_line(step, servers, _numbers(step.receivers), self._profile)
+
+    crash_in_shrinking_save = crash_after_commit = crash_after_reply = crash_in_save
+
     def partition_leader(self, step: Step) -> Iterator[str]:
         """Cut a leader off from its followers. Clients and other groups still reach it."""
         for party in self._running(step):
@@ -236,8 +322,10 @@ class ShardInterpreter:
     def hold_requests(self, step: Step) -> Iterator[str]:
         """Hold the requests from one party to another one, or within a group."""
         self._is_holding = self._has_held = True
+        self._has_faults_in_groups |= step.roles == step.receivers
         senders = _numbers(step.roles, is_leader_only=step.target == LEADER_ONLY)
-        yield f"cfg.delays.{step.kind}({senders}, {_numbers(step.receivers)})"
+        method = f', "{step.method}"' if step.method else ""
+        yield f"cfg.delays.{step.kind}({senders}, {_numbers(step.receivers)}{method})"
 
     hold_replies = hold_requests
 
@@ -245,6 +333,7 @@ class ShardInterpreter:
         """Lose the messages from one party to another one, or delay them if the step has a length."""
         self._is_holding = True
         self._has_held |= bool(step.length)
+        self._has_faults_in_groups |= step.roles == step.receivers
         senders = _numbers(step.roles, is_leader_only=step.target == LEADER_ONLY)
         yield message_fault(step, senders, _numbers(step.receivers), self._profile)
 
@@ -257,7 +346,7 @@ class ShardInterpreter:
 
     def stop_holding(self, step: Step) -> Iterator[str]:
         if self._is_holding:
-            self._is_holding = False
+            self._is_holding = self._has_faults_in_groups = False
             yield "cfg.delays.stop_holding()"
 
     def release(self, step: Step) -> Iterator[str]:

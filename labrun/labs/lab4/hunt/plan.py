@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from fractions import Fraction
 from random import Random
 from typing import Any
 
@@ -14,6 +13,7 @@ from labrun.hunt.steps import Scenario, Step
 from labrun.labs.lab2.hunt.density import LASTING_SHARE, STALL_SHARE, disturb
 from labrun.labs.lab2.hunt.profile import Profile
 from labrun.labs.lab3.hunt import ServicePlan
+from labrun.labs.lab4.hunt.density import TransferSteps
 from labrun.labs.lab4.hunt.extensions import CHANGES, EXTENSIONS
 from labrun.labs.lab4.hunt.interpreter import (
     CLIENTS,
@@ -32,6 +32,7 @@ from shardkv.api import NShards
 __tracebackhide__ = True
 
 SERVERS = 3  # in each group
+CONCENTRATED_SHARE = 0.85  # of the dense scenarios; a guess
 MIN_STEPS, MAX_STEPS = 4, 14  # of a random scenario
 PAUSES = (*(Step("wait", pause=ms) for ms in (0, 0, 0, 10, 30, 100, 100, 250, 500)), ELECTION)
 
@@ -73,7 +74,6 @@ class ShardPlan(ServicePlan):
     """How to hunt in part 4B. It varies scenarios and probes the Raft as lab 3 does."""
 
     stored_kinds = STORED_KINDS
-    ungraded_share = Fraction(1, 5)  # the other patterns attack the service, too
 
     def generate(self, rng: Random) -> Scenario:
         """Return changes of the configuration between faults of some kinds."""
@@ -101,7 +101,9 @@ class ShardPlan(ServicePlan):
         return replace(scenario, steps=tuple(rng.choice(EXTENSIONS)(rng, scenario.steps)))
 
     def intensify(self, rng: Random, scenario: Scenario, activity: Activity) -> Scenario:
-        """Add stalls, further changes, and faults of single directions and kinds between the parties."""
+        """Usually concentrate on a few shards. Otherwise add stalls, changes, and faults between all parties."""
+        if rng.random() < CONCENTRATED_SHARE:
+            return replace(scenario, steps=tuple(TransferSteps(rng, activity).steps()))
         steps = list(activity.random_stalls(rng)) if rng.random() < STALL_SHARE else []
         for step in scenario.steps:
             steps.append(step)
@@ -117,7 +119,7 @@ class ShardPlan(ServicePlan):
                 self._random_step(rng, "move"),
                 Step("check_majority", roles=fault.roles),
             ]
-        return replace(scenario, steps=tuple(steps))
+        return replace(scenario, steps=(*steps, Step("check_sizes")))
 
     def simpler(self, step: Step) -> Iterator[Step]:
         """Yield the step for each one of its parties."""
@@ -150,7 +152,7 @@ class ShardScenarioRun(ScenarioRun):
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Any]], object]:
         assert self.rules is not None
-        self.interpreter = ShardInterpreter(self.scenario, self.profile, self.rules)
+        self.interpreter = ShardInterpreter(self.scenario, self.profile, self.rules, is_patient=self.wait_for_calls)
         return self.interpreter.run
 
     def outcome(self) -> Outcome:
@@ -159,4 +161,5 @@ class ShardScenarioRun(ScenarioRun):
             outcome.scenario = replace(self.scenario, steps=tuple(run.steps))
             outcome.lines, outcome.steps, outcome.timed_steps = run.lines, run.step_lines, tuple(run.steps)
             outcome.situations, outcome.has_missed_a_state = list(run.moments), run.has_missed_a_state
+            outcome.has_reached_check, outcome.cause_of_delay = run.may_need_patience, "deadlock"
         return outcome
