@@ -159,7 +159,7 @@ class Timers:
             text = (
                 f"server {e.server} started an election at {time_of(e)}, only {delay} ms "
                 f"after a {call.sent.request.method} of its leader, which had reached it steadily since "
-                f"{time_of(timer.first_heartbeat)}; each such request postpones an election, by 150 ms or more "
+                f"{time_of(timer.first_heartbeat)}; each such request postpones an election by at least 150 ms "
                 "(Figure 2, Followers; section 5.2)"
             )
             question = "does each such request restart the wait for an election, or is the timeout too short?"
