@@ -234,7 +234,7 @@ class ClerkConfig(Cluster):
                 if self.seconds() > deadline:
                     self.fail(
                         f"logs were not trimmed ({size} > 8*{maxraftstate})",
-                        f"most of the servers {list(group._numbers)} had so much after {TRIMMING_TIME:g} s",
+                        f"a majority of the servers {list(group._numbers)} stayed above it for {TRIMMING_TIME:g} s",
                         kind="log too large",
                         servers=group._numbers,
                     )

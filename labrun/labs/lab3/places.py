@@ -49,6 +49,10 @@ class ServicePlaces(CallGraph):
         """The functions that decide to make a snapshot."""
         return distinct([*self.first_readers("RaftStateSize"), self._receiver()])
 
+    def size_check(self) -> Line | None:
+        """The line at which a server looks at the size of its saved state."""
+        return next(iter(self._read_by_server("RaftStateSize")), None)
+
     def polling(self) -> list[Line]:
         """The line at which a server of a sharded service asks the controller."""
         return self._read_by_server("Query")[:1]

@@ -126,6 +126,7 @@ def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[Finding]:
             f"{said}, and its service did not call Snapshot for {len(applied)} applied entries",
             "does every server compare RaftStateSize() with maxraftstate after each entry?",
             places=service.places.trimming(),
+            quoted=service.places.size_check(),
             servers=[server],
             times=[full.time],
         )
