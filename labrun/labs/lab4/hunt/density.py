@@ -89,7 +89,7 @@ class TransferSteps:
         yield Step("move", roles=self._new, at=self._staying)
         yield from (Step("move", roles=self._old, at=shard) for shard in self._owners)
         yield Step("focus_clients", at=sum(1 << shard for shard in self._owners), target=self._staying)
-        yield from (Step("start_clients"), ANSWERED)
+        yield from (Step("start_clients"), ANSWERED, Step("wait_for_first_transfers"))
         if self._is_quiet:
             yield Step("pause_clients", pause=300)
         if self._is_quiet or rng.random() < 0.3:

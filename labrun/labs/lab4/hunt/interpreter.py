@@ -65,6 +65,7 @@ class ShardInterpreter:
         self._is_dense = any(step.kind == "focus_clients" for step in scenario.steps)
         self._has_line_failed = False  # whether the last line has returned False
         self._seems_stuck = False
+        self._is_never_silent = False  # whether the groups call each other even without a transfer
         self._profile = profile
         self._rules = rules
         self._time_left = MAX_STEP_TIME
@@ -104,7 +105,9 @@ class ShardInterpreter:
                 self.step_lines += 1
                 yield line
             if lines and step.kind == "wait_for_transfers":
-                self._seems_stuck = self._has_line_failed
+                self._seems_stuck = self._has_line_failed and not self._is_never_silent
+            if lines and step.kind == "wait_for_first_transfers":
+                self._is_never_silent = self._has_line_failed
         yield from self._repair()
         if self._is_dense:
             yield from self._catch_up()
@@ -221,6 +224,8 @@ class ShardInterpreter:
         if self._joined and self._time_left > 0:
             self._time_left -= 1000
             yield f"cfg.wait_for_transfers({MAX_WAIT})"
+
+    wait_for_first_transfers = wait_for_transfers  # before any fault
 
     # --- clients ---
 

@@ -102,3 +102,11 @@ def test_leader_crashes_after_its_reply_to_a_client(plain):
     (line,) = [line for line in outcome.lines if "crashes" in line]
     assert line.startswith("cfg.crashes.after_reply(cfg.groups[0].leader_numbers(), cfg.random_clients.numbers")
     assert (outcome.message, outcome.has_missed_a_state) == ("", False)
+
+
+@pytest.mark.parametrize(("first_wait", "goes_on"), [("wait", False), ("wait_for_first_transfers", True)])
+def test_groups_that_call_each_other_seem_stuck_only_if_they_were_silent_before(plain, first_wait, goes_on):
+    chatty = plain({"state.ToDelete.pop(transfer, None)": "pass"})
+    steps = Step("pause_clients"), Step("leave", roles=OLD), Step(first_wait), Step("wait_for_transfers")
+    outcome = run(chatty, *steps, Step("join", roles=OLD))
+    assert (outcome.message, "cfg.join(0)" in outcome.lines) == ("", goes_on)
