@@ -75,9 +75,10 @@ def _is_misspelled_in_test(error: BaseException | None) -> bool:
     """Whether a test function itself, such as a student's own scenario, has used a name that does not exist."""
     if not isinstance(error, NameError | AttributeError):
         return False
+    if isinstance(error, AttributeError) and error.obj is None:
+        return False  # the solution may have returned that None
     functions = [frame.f_code.co_name for frame, _ in traceback.walk_tb(error.__traceback__)]
-    is_of_config = isinstance(error, NameError) or str(error).startswith("'Config' object")
-    return is_of_config and bool(functions) and functions[-1].lower().startswith("test")
+    return bool(functions) and functions[-1].lower().startswith("test")
 
 
 def _explain_race(race: Race, source: Source) -> Explanation:
