@@ -18,7 +18,6 @@ from typing import Literal, NamedTuple, TypeVar
 
 from labrun.record import Kind, Record, without_numbers
 from labrun.worded_finding import Excerpt, WordedFinding
-from labwatch.findings.finding import LOCK_CYCLE, LOCK_TAKEN_TWICE
 
 MAX_SYMPTOM = 60  # characters; the rest of a message has mostly values
 
@@ -114,6 +113,8 @@ class Occurrence:
 
 
 def _proof_of_failure(main: WordedFinding, record: Record) -> Proof | None:
+    from labwatch.findings.finding import LOCK_CYCLE, LOCK_TAKEN_TWICE  # not above: every project loads this module
+
     if record.cause == "race":  # trials meet the race on a field at different pairs of lines
         return Proof("race", main.kind)
     if record.cause == "died" and (line := main.place or main.code):
