@@ -175,9 +175,9 @@ class Stacks:
             if is_reentrant or awaited is None or awaited.holder != thread.ident:
                 continue
             if awaited.holder_place is None:  # only virtual time knows this holder, as when a loop skips a release
-                # A single waiter may use the lock as a signal, which another thread gives by releasing it.
+                # The thread may also have just got the lock. And a single waiter may use the lock as a signal.
                 waits = filter(None, map(self._lock_at_line, self._frames))
-                if sum(other is lock for _, _, other in waits) > 1:
+                if "waits for it" in _state_of(lock) and sum(other is lock for _, _, other in waits) > 1:
                     yield self.name(thread), awaited.name, _place(at), _place(at)
                 continue
             callers = [frame for frame in frames if is_of_program(frame) and frame is not at]
