@@ -30,9 +30,10 @@ class ShardKV(base.ShardKV):
             super().PutAppend(args, reply)
 
     def is_changing(self):
-        leads = self.rf.GetState()[1]
+        """A deposed leader must not say so, because a clerk would stay with it for as long as it is cut off."""
         with self.mu:
-            return leads and not self.state.is_settled()
+            is_settled = self.state.is_settled()
+        return not is_settled and self.commit(base.NoOp())
 
     def commit(self, op):
         if isinstance(op, Config):
