@@ -112,9 +112,12 @@ def test_hunt_of_a_policy_has_no_fixed_scenario(lab, truncates):
 
 @pytest.mark.usefixtures("short_checks")
 def test_check_lists_a_fixed_scenario_with_a_command_that_shows_it(lab):
+    """With a second worker, a generated scenario might show the mistake first."""
     PLANTED["counts-old-votes"].designs["at-once"](lab.pytester.path)
-    output = lab.run_as_given("-m2A", "--raft=myraft.py", "--check", "--seed=1").stdout.str()
-    command = next(line for line in output.partition("situation: ")[2].splitlines() if line.startswith("pytest "))
+    output = lab.run_as_given("-m2A", "--raft=myraft.py", "--check", "--seed=1", "-n1").stdout.str()
+    command = next(
+        line for line in output.partition("this scenario aims at: ")[2].splitlines() if line.startswith("pytest ")
+    )
     assert "cfg.scenario as scenario" in lab.run_as_given(*shlex.split(command)[1:]).stdout.str()
 
 

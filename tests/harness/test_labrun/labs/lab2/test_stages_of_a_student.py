@@ -21,7 +21,7 @@ STEPS_2A = {
     "GetState": "does GetState return the current term",
     "counting": "votes in term .* does it become leader",
     "heartbeats": "no server ever sent AppendEntries",
-    "following": "AppendEntries .* has no code yet|reset the timer.* See AppendEntries",
+    "following": "AppendEntries .* has no code yet|restart the wait for an election.* See AppendEntries",
 }
 STEPS_2B = {
     "Start": "does Start append the command",
