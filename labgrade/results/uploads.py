@@ -80,7 +80,7 @@ class ClassResults:
 
 @dataclass
 class _Upload:
-    """What the staff must know about the files that a command has written."""
+    """The files that the staff must upload, and the notes and questions that the grader prints about them."""
 
     files: list[str] = field(default_factory=list)  # each file to upload, with its contents
     notes: list[str] = field(default_factory=list)  # a command prints the new ones, and `status` prints all
