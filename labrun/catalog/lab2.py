@@ -53,6 +53,7 @@ LAB = Lab(
         "virtual-time.md",
         "rules.md",
         "hunting.md",
+        "scenarios.md",
         "picture.png",
     ),
     package="raft",

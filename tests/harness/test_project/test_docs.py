@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import ast
 import importlib
+import inspect
 import io
 import re
 import runpy
@@ -15,6 +17,7 @@ import pytest
 
 import labgob
 from conftest import REPOSITORY, needs_fork
+from kvraft._harness.duties import ServiceDuties
 from kvraft.config import Config as ServiceConfig
 from labgrade.__main__ import _parser
 from labgrade.base import policy
@@ -25,9 +28,17 @@ from labrpc.harness.cluster import KILL_PATIENCE
 from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS
+from labrun.trials.stalls import Stalls
+from raft._harness.crashes import Crashes
+from raft._harness.delays import Delays
+from raft._harness.random_commands import RandomCommands
+from raft._harness.steering import RaftSteering
 from raft.config import Config as RaftConfig
 from raft.persister import Persister
 from raft.raft import LogEntry
+from shardkv._harness.groups import ShardGroup
+from shardkv._harness.random_clients import RandomClients
+from shardkv._harness.steering import ShardSteering
 from shardkv.config import Config as ShardConfig
 from support.changes import REFERENCE, changed, write_raft, write_service
 from support.course.own_lab_example import write_example
@@ -118,8 +129,34 @@ def test_page_of_options_is_up_to_date() -> None:
 
 def test_documented_methods_exist() -> None:
     owners = {"cfg": [RaftConfig, ServiceConfig, ShardConfig], "persister": [Persister], "labgob": [labgob]}
-    for owner, method in re.findall(r"`(cfg|persister|labgob)\.(\w+)\(", PAGES["api.md"] + PAGES["hunting.md"]):
+    for owner, method in re.findall(r"`(cfg|persister|labgob)\.(\w+)\(", PAGES["api.md"] + PAGES["scenarios.md"]):
         assert any(hasattr(candidate, method) for candidate in owners[owner]), f"{owner}.{method}"
+
+
+@pytest.mark.parametrize(
+    ("owner", "classes"),
+    [
+        ("cfg.delays", [Delays]),
+        ("cfg.stalls", [Stalls]),
+        ("cfg.crashes", [Crashes]),
+        ("cfg.duties", [ServiceDuties]),
+        ("cfg.random_commands", [RandomCommands]),
+        ("cfg.random_clients", [RandomClients]),
+        ("cfg.groups[0]", [ShardGroup]),
+        ("scenario", [RaftSteering, ShardSteering]),
+    ],
+)
+def test_documented_calls_of_scenarios_fit_their_methods(owner: str, classes: list[type]) -> None:
+    calls = re.findall(rf"`(?:[^`=]* = )?({re.escape(owner)}\.\w+\([^`]*\))`", PAGES["scenarios.md"])
+    assert calls
+    methods = {name: getattr(cls, name) for cls in classes for name in dir(cls)}
+    for text in calls:
+        call = ast.parse(text, mode="eval").body
+        keywords = {keyword.arg: keyword.value for keyword in call.keywords}
+        signature = inspect.signature(methods[call.func.attr])
+        unpacks_arguments = any(isinstance(argument, ast.Starred) for argument in call.args)
+        bind = signature.bind_partial if unpacks_arguments else signature.bind
+        bind("self", *call.args, **keywords)
 
 
 @pytest.mark.parametrize("vote", [None, -1, 0])
