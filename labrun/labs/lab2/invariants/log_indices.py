@@ -1,17 +1,20 @@
 """Learn the indices of the items in a Raft's log from the messages.
 
-After a follower has added the entries of a request, its log ends with the request's last index. A way to compute this
-index from the fields is confirmed if it gives the right result each time.
+After a follower has added the entries of a request, its log ends with the request's last index. A *formula* computes
+this index from the fields. It is confirmed if it gives the right result each time. A *container* is the track of the
+solution's own list or dict, whose items have no indices yet.
 """
 
 from __future__ import annotations
 
+import functools
 import math
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance, Log
 from labrun.labs.lab2.model.cluster import RaftCall
+from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.variables.log_layout import find_log
 from labrun.labs.lab2.variables.names import is_name_of_index
 from labwatch.findings.state_index import concerns
@@ -21,24 +24,32 @@ from labwatch.state.recording import Change
 from labwatch.state.values import Key, Value, parts_of
 
 
-class Numbering(NamedTuple):
-    """A way to compute a log's last index, up to a constant. By default, from the list's length or the dict's keys."""
+class IndexFormula(NamedTuple):
+    """A way to compute a log's last index from the fields, up to a constant that `_constant_shift` finds.
 
-    offset: Variable = ()  # a field that is added to the length
-    index_part: str | Key | None = None  # the part of an entry that has its index
+    Without `offset` and `index_part`, the result is the length of a list, or the highest key of a dict.
+    """
 
-    def last(self, log: Value, offset: Value) -> int | None:
+    offset: Variable = ()  # a field that is added to the length, such as lastIncludedIndex
+    index_part: str | Key | None = None  # the attribute or key under which an entry has its own index
+
+    def last_index(self, log: Value, offset: Value) -> int | None:
+        """Return the result for the values of the log's field and the offset's field; None if these do not fit."""
         items = _items(log)
         if items is None:
             return None
         if isinstance(log, dict):
             return max(log, default=None)
         if self.index_part is not None:
-            index = parts_of(items[-1]).get(self.index_part) if items else None
+            index = _parts_of_last_item(log).get(self.index_part)
             return index if type(index) is int else None
         if self.offset:
             return len(items) + offset if type(offset) is int else None
         return len(items)
+
+    def offset_track(self, instance: Instance) -> Track[Any]:
+        """Return the history of the offset's field. Its value is always None if the formula has no offset."""
+        return Track[Any](instance.state, instance.owner, [self.offset])
 
 
 class Growth(NamedTuple):
@@ -47,172 +58,287 @@ class Growth(NamedTuple):
     instance: Instance
     call: RaftCall
     change: Change  # the last one of the transition
-    log: Value  # afterwards
+    log: Value  # the field's value afterwards
 
 
 def log_tracks(
     instances: Sequence[Instance], field: Variable, offsets: Sequence[Variable]
 ) -> dict[Instance, Track[Log | None]] | None:
-    """Return each instance's track of a field as its log, or {} if the messages do not confirm that.
+    """Return each instance's track of a field as its log, or {} if the messages do not confirm the field as the log.
 
-    `offsets` are the fields that may say where a trimmed log begins. If the messages confirm no numbering for a trimmed
+    `offsets` are the fields that may say where a trimmed log begins. If the messages confirm no formula for a trimmed
     log, the tracks end before the trial's first snapshot. The result is None if the trial cannot tell, for example
     because no follower's log has grown before that.
     """
-    state, history = instances[0].state, instances[0].history
+    state = instances[0].state
+    history = instances[0].history
     changes = [change for change in state.in_order if concerns(change, field)]
     layout = find_log(changes, history.accepted, min(state.events, default=0))
-    if layout is None or layout.path != field or history.counts_from_snapshots:
-        return {}
-    term_part = layout.term
-    lists = {instance: Track[Any](state, instance.owner, [field]) for instance in instances}
-    growths = [growth for instance in instances for growth in _growths(instance, lists[instance])]
-    if not growths or not all(track.is_exact for track in lists.values()):
+    if layout is None or layout.path != field:
+        return {}  # the field's own items are not entries with a term
+    if history.counts_from_snapshots:
+        return {}  # the requests do not show the indices of Start
+
+    containers = {instance: Track[Any](state, instance.owner, [field]) for instance in instances}
+    growths: list[Growth] = []
+    for instance, container in containers.items():
+        growths += _growths(instance, container)
+    if not growths or not all(container.is_exact for container in containers.values()):
         return None
-    if any(_passes_entries_on(instance, log) for instance, log in lists.items()):
+    if any(_is_only_the_tail(instance, container) for instance, container in containers.items()):
         return {}
 
-    until = _first_snapshot(instances[0])
-    numbering = _numbering_of_trimmed_logs(lists, growths, offsets) if until != math.inf else None
-    if numbering:
-        until = math.inf
-    else:  # after a mistake, a log may be too long, so only the first request to each server counts
-        numbering = Numbering()
-        growths = list({g.instance.me: g for g in reversed(growths) if g.change.time < until}.values())
+    first_snapshot = _time_of_first_snapshot(history)
+    formula = None
+    if first_snapshot != math.inf:
+        formula = _formula_for_trimmed_logs(containers, growths, offsets)
+    if formula is not None:
+        valid_until = math.inf
+    else:
+        # Until the first snapshot, if there is one, the length of the log gives its last index.
+        formula = IndexFormula()
+        valid_until = first_snapshot
+        # After a mistake, a log may be too long. So only the first request to each server must fit.
+        growths = _first_growth_of_each_server(growths, valid_until)
         if not growths:
             return None
-    shifts = _shifts(numbering, growths)
-    shift = shifts.pop() if len(shifts) == 1 else None
-    if shift is None or not all(_has_term_in(growth, term_part) for growth in growths):
+
+    shift = _constant_shift(formula, growths)
+    if shift is None or not all(_ends_with_sent_term(growth, layout.term) for growth in growths):
         return {}
 
-    def combine(log: Value, offset: Value) -> Log | None:
-        last = numbering.last(log, offset)
-        return None if last is None else Log(last + shift, _items(log) or (), term_part)
+    read_log = functools.partial(_read_log, formula, shift, layout.term)
+    tracks: dict[Instance, Track[Log | None]] = {}
+    for instance in instances:
+        tracks[instance] = Track(state, instance.owner, [field, formula.offset], read_log, valid_until)
+    if any(_is_born_with_entries(instance, track) for instance, track in tracks.items()):
+        return {}
+    return tracks
 
-    tracks = {each: Track(state, each.owner, [field, numbering.offset], combine, until) for each in instances}
-    empty = (track.first for each, track in tracks.items() if each.owner.incarnation == 1 and not state.recording.since)
-    return {} if any(log and log.last > 0 for log in empty) else tracks
+
+def _read_log(formula: IndexFormula, shift: int, term_part: str | Key, log: Value, offset: Value) -> Log | None:
+    """Return the Log that the values of the log's field and the offset's field stand for, if the formula fits them."""
+    last_index = formula.last_index(log, offset)
+    if last_index is None:
+        return None
+    return Log(last_index + shift, _items_or_empty(log), term_part)
+
+
+def _is_born_with_entries(instance: Instance, track: Track[Log | None]) -> bool:
+    """Whether a server seems to have entries at its very first start, which shows that the indices are wrong."""
+    is_first_start = instance.owner.incarnation == 1 and not instance.state.recording.since
+    return is_first_start and track.first is not None and track.first.last > 0
+
+
+# --- the items of a field ---
 
 
 def _items(log: Value) -> Sequence[Value] | None:
-    """The items of a list, or of a dict whose keys are consecutive numbers."""
-    if isinstance(log, dict) and all(type(key) is int for key in log):
-        indices = range(min(log, default=0), max(log, default=-1) + 1)
-        return tuple(log[index] for index in indices) if len(indices) == len(log) else None
-    return log if isinstance(log, tuple) else None
+    """Return the items of a list, or of a dict whose keys are consecutive numbers; None for any other value."""
+    if isinstance(log, tuple):  # a recorded list
+        return log
+    if not isinstance(log, dict) or not all(type(key) is int for key in log):
+        return None
+    if not log:
+        return ()
+    indices = range(min(log), max(log) + 1)
+    has_gaps = len(indices) != len(log)
+    if has_gaps:
+        return None
+    return tuple(log[index] for index in indices)
 
 
-def _growths(instance: Instance, log: Track[Any]) -> list[Growth]:
-    found = {}
-    for edit in log.edits:
+def _items_or_empty(log: Value) -> Sequence[Value]:
+    return _items(log) or ()
+
+
+def _length(log: Value) -> int:
+    return len(_items_or_empty(log))
+
+
+def _parts_of_last_item(log: Value) -> dict[str | Key, Value]:
+    """Return the attributes or items of a log's last entry; {} if the log is empty."""
+    items = _items(log)
+    return parts_of(items[-1]) if items else {}
+
+
+# --- what the requests and snapshots show ---
+
+
+def _growths(instance: Instance, container: Track[Any]) -> list[Growth]:
+    """Return the accepted requests that have made an instance's list or dict longer."""
+    growths: dict[RaftCall, Growth] = {}  # if a request adds its entries in several transitions, the last one counts
+    for edit in container.edits:
+        if _length(edit.after) <= _length(edit.before):
+            continue
         calls = [call for call in instance.requests_in(edit.transition) if call.entries]
-        grows = len(_items(edit.after) or ()) > len(_items(edit.before) or ())
-        if grows and len(calls) == 1 and calls[0].reply.success and calls[0].previous is not None:
-            found[calls[0]] = Growth(instance, calls[0], edit.transition.changes[-1], edit.after)
-    return list(found.values())
+        if len(calls) != 1:
+            continue  # the entries come from Start, or it is unclear from which request
+        call = calls[0]
+        if call.reply.success and call.previous is not None:
+            growths[call] = Growth(instance, call, edit.transition.changes[-1], edit.after)
+    return list(growths.values())
 
 
-def _first_snapshot(instance: Instance) -> float:
-    """The time (s) before which no server has trimmed its log."""
-    servers = instance.history.servers.values()
-    made = [snapshot.time for server in servers for snapshot in server.snapshots]
-    saved = [saved.time - SETTLING_TIME for server in servers for saved in server.saves if saved.snapshot]
-    return min(made + saved, default=math.inf)
+def _first_growth_of_each_server(growths: Sequence[Growth], until: float) -> list[Growth]:
+    """Return each server's first growth, if that happened before a time (s)."""
+    first_growths: dict[int, Growth] = {}
+    for growth in growths:
+        if growth.change.time < until:
+            first_growths.setdefault(growth.instance.me, growth)
+    return list(first_growths.values())
 
 
-def _passes_entries_on(instance: Instance, log: Track[Any]) -> bool:
-    """Whether a list loses its first items before any snapshot. It is then only a part of the log, such as its tail."""
-    made = (snapshot.time for server in instance.history.servers.values() for snapshot in server.snapshots)
-    until = min(made, default=_first_snapshot(instance))
-    for edit in log.edits:
-        old, new = _items(edit.before) or (), _items(edit.after) or ()
-        is_suffix = 0 < len(new) < len(old) and old[-len(new) :] == new
-        if is_suffix and edit.change.time < until and not instance.requests_in(edit.transition):
+def _constant_shift(formula: IndexFormula, growths: Sequence[Growth]) -> int | None:
+    """Return the constant that turns a formula's result into the last index of each request; None if there is none."""
+    instances = {growth.instance for growth in growths}
+    offsets = {instance: formula.offset_track(instance) for instance in instances}
+    shifts = set()
+    for growth in growths:
+        offset = offsets[growth.instance].after(growth.change)
+        computed_index = formula.last_index(growth.log, offset)
+        if computed_index is None:
+            return None
+        shifts.add(growth.call.last - computed_index)
+    return shifts.pop() if len(shifts) == 1 else None
+
+
+def _ends_with_sent_term(growth: Growth, term_part: str | Key) -> bool:
+    """Whether the log's last item has the term of the request's last entry, under the attribute or key `term_part`."""
+    call = growth.call
+    stored_term = _parts_of_last_item(growth.log).get(term_part)
+    entry_fields = call.method.args.entry
+    sent_term = entry_fields.decode(call.entries[-1]).term if entry_fields else None
+    if type(stored_term) is not int:
+        return False
+    if sent_term is None:
+        return stored_term <= call.term  # the lab cannot read the entry, but no entry is newer than its request
+    return stored_term == sent_term
+
+
+def _time_of_first_snapshot(history: History) -> float:
+    """Return a time (s) before which no server has trimmed its log; infinity if the trial has no snapshots."""
+    times = _times_of_snapshots(history)
+    for server in history.servers.values():
+        for save in server.saves:
+            if save.snapshot:
+                times.append(save.time - SETTLING_TIME)  # a server may trim its log a moment before it saves
+    return min(times, default=math.inf)
+
+
+def _times_of_snapshots(history: History) -> list[float]:
+    """Return the times (s) at which a service has made a snapshot, or has got one from applyCh."""
+    times = []
+    for server in history.servers.values():
+        for snapshot in server.snapshots:
+            times.append(snapshot.time)
+    return times
+
+
+def _is_only_the_tail(instance: Instance, container: Track[Any]) -> bool:
+    """Whether a list loses its first items before any snapshot, and without a request.
+
+    A correct Raft may move its committed entries into a second list (`log-in-two-parts`).
+    """
+    snapshot_times = _times_of_snapshots(instance.history)
+    until = min(snapshot_times) if snapshot_times else _time_of_first_snapshot(instance.history)
+    for edit in container.edits:
+        old_items = _items_or_empty(edit.before)
+        new_items = _items_or_empty(edit.after)
+        keeps_only_its_end = 0 < len(new_items) < len(old_items) and old_items[-len(new_items) :] == new_items
+        if keeps_only_its_end and edit.change.time < until and not instance.requests_in(edit.transition):
             return True
     return False
 
 
-def _numbering_of_trimmed_logs(
-    logs: dict[Instance, Track[Any]], growths: Sequence[Growth], offsets: Sequence[Variable]
-) -> Numbering | None:
+# --- logs that a snapshot has trimmed ---
+
+
+def _formula_for_trimmed_logs(
+    containers: dict[Instance, Track[Any]], growths: Sequence[Growth], offsets: Sequence[Variable]
+) -> IndexFormula | None:
     """Find out how a solution computes an entry's index after a snapshot has trimmed its log; None if that is unclear.
 
-    `offsets` are the fields that may count the trimmed entries. A numbering must fit all requests in `growths`. An
-    entry keeps its index, so the best numberings are those under which the fewest entries seem to move.
+    `offsets` are the fields that may count the trimmed entries. A formula must fit all requests in `growths`. An
+    entry keeps its index, so the best formulas are those under which the fewest entries seem to move.
     """
-    moves: dict[Numbering, int] = {}
-    for numbering in _numberings(growths[0].log, offsets):
-        shifts = _shifts(numbering, growths)
-        if len(shifts) == 1 and None not in shifts:  # it differs from all requests by the same constant
-            moves[numbering] = sum(_moves(numbering, instance, log) for instance, log in logs.items())
+    moves: dict[IndexFormula, int] = {}
+    for formula in _possible_formulas(growths[0].log, offsets):
+        if _constant_shift(formula, growths) is not None:
+            moves[formula] = sum(_count_moves(formula, instance, log) for instance, log in containers.items())
     if not moves:
         return None
     fewest_moves = min(moves.values())
-    candidates = [numbering for numbering in moves if moves[numbering] == fewest_moves]
+    best_formulas = [formula for formula in moves if moves[formula] == fewest_moves]
 
-    # The gap between a log's last index and its length changes when the log is trimmed.
-    gaps = {growth.call.last - len(_items(growth.log) or ()) for growth in growths}
-    has_trimmed_log_grown = len(gaps) > 1
-    if has_trimmed_log_grown:
-        return candidates[0]
-    # The requests say nothing about trimmed logs, but correct trimming keeps the last index
+    # The gap between a log's last index and its length changes when the log is trimmed. With several gaps, the requests
+    # have tested the formulas on a trimmed log.
+    gaps = {growth.call.last - _length(growth.log) for growth in growths}
+    if len(gaps) > 1:
+        return best_formulas[0]
+
+    # The requests say nothing about trimmed logs, but correct trimming keeps the last index.
     if fewest_moves == 0:
-        for numbering in candidates:
-            if all(_keeps_end(numbering, instance, log) for instance, log in logs.items()):
-                return numbering
-    if growths[0].instance.state.failure:  # then the trimming itself may be the mistake
-        return next((numbering for numbering in candidates if numbering.offset), None)
+        for formula in best_formulas:
+            if all(_trimming_keeps_last_index(formula, instance, log) for instance, log in containers.items()):
+                return formula
+
+    # No formula fits the trimming. If the trial has failed, the trimming itself may be the mistake.
+    if growths[0].instance.state.failure:
+        for formula in best_formulas:
+            if formula.offset:
+                return formula
     return None
 
 
-def _moves(numbering: Numbering, instance: Instance, log: Track[Any]) -> int:
-    """Count the transitions after which a log still has its last entry, but at another index."""
-    offset, count = Track[Any](instance.state, instance.owner, [numbering.offset]), 0
-    for transition in {edit.transition for edit in (*log.edits, *offset.edits)}:
-        first, last = transition.changes[0], transition.changes[-1]
-        before, after = log.before(first), log.after(last)
-        old, new = _items(before) or (), _items(after) or ()
-        growth = (numbering.last(after, offset.after(last)) or 0) - (numbering.last(before, offset.before(first)) or 0)
-        if len(old) > 1 and not (0 <= growth < len(new) and new[-1 - growth] == old[-1]):
-            count += old[-1] in new
-    return count
-
-
-def _keeps_end(numbering: Numbering, instance: Instance, log: Track[Any]) -> bool:
-    """Whether the last index stays the same whenever a server trims its log for its own snapshot."""
-    offset = Track[Any](instance.state, instance.owner, [numbering.offset])
-    return all(
-        numbering.last(before, offset.before(transition.changes[0]))
-        == numbering.last(after, offset.after(transition.changes[-1]))
-        for transition, _, before, after in log.edits
-        if len(_items(after) or ()) < len(_items(before) or ()) and not instance.requests_in(transition)
-    )
-
-
-def _numberings(log: Value, offsets: Sequence[Variable]) -> Iterator[Numbering]:
-    """The candidates. A dict needs no offset."""
+def _possible_formulas(log: Value, offsets: Sequence[Variable]) -> Iterator[IndexFormula]:
+    """Yield the formulas that may survive trimming, given one value of the log's field."""
     if isinstance(log, dict):
-        yield Numbering()
-    yield from (Numbering(offset=field) for field in offsets)
-    last = (_items(log) or [None])[-1]
-    for part in parts_of(last):
+        yield IndexFormula()  # the keys are the indices
+    for field in offsets:
+        yield IndexFormula(offset=field)
+    for part in _parts_of_last_item(log):
         name = part.value if isinstance(part, Key) else part
-        if is_name_of_index(str(name)):
-            yield Numbering(index_part=part)
+        if is_name_of_index(str(name)):  # by its values alone, a command could pass for an index
+            yield IndexFormula(index_part=part)
 
 
-def _shifts(numbering: Numbering, growths: Sequence[Growth]) -> set[int | None]:
-    """The differences between the last indices in the requests and those of a numbering; None where it has none."""
-    instances = {growth.instance for growth in growths}
-    offsets = {each: Track[Any](each.state, each.owner, [numbering.offset]) for each in instances}
-    lasts = ((g.call.last, numbering.last(g.log, offsets[g.instance].after(g.change))) for g in growths)
-    return {None if own is None else sent - own for sent, own in lasts}
+def _count_moves(formula: IndexFormula, instance: Instance, container: Track[Any]) -> int:
+    """Count the transitions after which a log still has its last entry, but the formula gives it another index."""
+    offset = formula.offset_track(instance)
+    transitions = {edit.transition for edit in (*container.edits, *offset.edits)}
+    moves = 0
+    for transition in transitions:
+        first_change = transition.changes[0]
+        last_change = transition.changes[-1]
+        old_log = container.before(first_change)
+        new_log = container.after(last_change)
+        old_items = _items_or_empty(old_log)
+        new_items = _items_or_empty(new_log)
+        if len(old_items) <= 1:
+            continue  # a single item may be only a placeholder
+
+        old_last_index = formula.last_index(old_log, offset.before(first_change)) or 0
+        new_last_index = formula.last_index(new_log, offset.after(last_change)) or 0
+        added = new_last_index - old_last_index
+        # If the old last entry has kept its index, exactly `added` items follow it now.
+        old_last_entry = old_items[-1]
+        has_kept_its_index = 0 <= added < len(new_items) and new_items[-1 - added] == old_last_entry
+        if not has_kept_its_index and old_last_entry in new_items:
+            moves += 1
+    return moves
 
 
-def _has_term_in(growth: Growth, part: str | Key) -> bool:
-    """Whether the last item of the log has the term of the request's last entry in this part."""
-    call, term = growth.call, parts_of((_items(growth.log) or [None])[-1]).get(part)
-    names = call.method.args.entry
-    sent = names.decode(call.entries[-1]).term if names else None
-    return type(term) is int and (term <= call.term if sent is None else term == sent)
+def _trimming_keeps_last_index(formula: IndexFormula, instance: Instance, container: Track[Any]) -> bool:
+    """Whether the formula's result stays the same whenever a server trims its log for its own snapshot."""
+    offset = formula.offset_track(instance)
+    for edit in container.edits:
+        if _length(edit.after) >= _length(edit.before):
+            continue
+        if instance.requests_in(edit.transition):
+            continue  # a leader's entries or snapshot may change the last index
+        old_last_index = formula.last_index(edit.before, offset.before(edit.transition.changes[0]))
+        new_last_index = formula.last_index(edit.after, offset.after(edit.transition.changes[-1]))
+        if old_last_index != new_last_index:
+            return False
+    return True

@@ -15,43 +15,73 @@ from labwatch.state.values import Value
 
 
 def next_is_reset(server: Instance) -> Iterator[Finding]:
-    """A new leader has a nextIndex that does not follow its log, and only replies have ever changed that field.
+    """A new leader sets nextIndex anew, in the paper to its last log index + 1 (Figure 2, State).
 
-    A Raft may begin anywhere in its log, so this is only a warning, and any other assignment makes it silent.
+    A correct leader may begin anywhere in its log, for example at index 1. So a finding is only a warning, and it needs
+    both an unusual value and a solution in which nothing but constructors and replies assigns the field.
     """
-    elections = [edit for edit in server.role.edits if server.roles and edit.after == server.roles.leader]
-    fields = RecordedFields(server.state).named("next") if elections else []
-    if len(fields) != 1 or len(fields[0]) != 1 or not _only_replies_change(server, fields[0]):
+    if server.roles is None:
         return
-    track: Track[Value] = Track(server.state, server.owner, fields)
-    me = server.me - server.history.numbers.start  # within its group
-    for election in elections:
-        log = server.log.after(election.change)
+    victories = [edit.change for edit in server.role.edits if edit.after == server.roles.leader]
+    if not victories:
+        return
+    field = _field_for_next_index(server)
+    if field is None or not _only_replies_change(server, field):
+        return
+
+    next_indices: Track[Value] = Track(server.state, server.owner, [field])
+    own_key = server.me - server.history.numbers.start  # the field's keys count within the server's group
+    for victory in victories:
+        log = server.log.after(victory)
         if log is None:
             continue
-        for peer, index in by_key(track.after(election.change)).items():
-            if peer != me and type(index) is int and index not in (log.last, log.last + 1):
-                yield wrong_step(
-                    "nextIndex not reset",
-                    f"{server} began to lead at {election.change.time:.3f} s with {fields[0][0]}[{peer}] = {index}, "
-                    f"{'beyond' if index > log.last else 'before'} the end of its log at index {log.last}, and only "
-                    "replies have changed that field (Figure 2, State: reinitialized after election)",
-                    event=server.event_before(election.change),
-                    change=election.change,
-                    certainty="warning",
-                    has_effect=index > log.last,
-                )
-                break
+        for peer, index in by_key(next_indices.after(victory)).items():
+            if peer == own_key or type(index) is not int:
+                continue
+            if index in (log.last, log.last + 1):
+                continue  # the value follows the end of the log
+            is_beyond_log = index > log.last
+            side = "beyond" if is_beyond_log else "before"
+            yield wrong_step(
+                "nextIndex not reset",
+                f"{server} began to lead at {victory.time:.3f} s with {field[0]}[{peer}] = {index}, "
+                f"{side} the end of its log at index {log.last}, and only "
+                "replies have changed that field (Figure 2, State: reinitialized after election)",
+                event=server.event_before(victory),
+                change=victory,
+                certainty="warning",
+                has_effect=is_beyond_log,
+            )
+            break  # one finding for each election
+
+
+def _field_for_next_index(server: Instance) -> Variable | None:
+    """Return the only field with a usual name of nextIndex, if it is an attribute of the server itself."""
+    fields = RecordedFields(server.state).named("next")
+    if len(fields) != 1:
+        return None
+    field = fields[0]
+    is_in_another_object = len(field) != 1
+    return None if is_in_another_object else field
 
 
 def _only_replies_change(server: Instance, field: Variable) -> bool:
-    """Whether each executed line that assigns a field has done so in a constructor, or for a leader's reply."""
+    """Whether all servers have assigned a field only in constructors, or after a follower's reply to its leader."""
     state = server.state
-    explained: set[tuple[str, int]] = set()
+    changing_lines: set[tuple[str, int]] = set()
     for change in state.in_order:
-        if concerns(change, field):
-            call = state.transition_of[change].answered if change in state.transition_of else None
-            if not (change.is_initial or (call and call.kind in ("append", "install"))):
-                return False
-            explained.update(line.location for line in change.origin.stack[:1])
-    return all(line.location in explained for line in state.code.writers(field) if state.source.has_run(line))
+        if not concerns(change, field):
+            continue
+        transition = state.transition_of.get(change)
+        call = transition.answered if transition else None
+        is_after_reply = call is not None and call.kind in ("append", "install")
+        if not change.is_initial and not is_after_reply:
+            return False
+        if change.origin.line:
+            changing_lines.add(change.origin.line.location)
+
+    # A reset that assigns the old value leaves no change in the recording, but its line has run.
+    for line in state.code.writers(field):
+        if state.source.has_run(line) and line.location not in changing_lines:
+            return False
+    return True

@@ -29,14 +29,25 @@ def wrong_step(
     """Return the finding of a wrong change, or of the lack of a change.
 
     `event` is the last one before the transition, or the one that shows that the transition was wrong. The finding
-    blames the line of `change`, or else that of `decision`, or else `line`. `context` is worth showing with the
-    transition.
+    blames the line of `change`, or else the line of `decision`, or else `line`. The report shows the items of `context`
+    with the transition; an item may be None. The other parameters are fields of Finding.
     """
-    stack = change.origin.stack if change else ()
-    stack = stack or tuple(filter(None, [decision.line if decision else line]))
-    server = j.name_of(event.server) if isinstance(event, j.OfServer) else None
-    wrong = change or decision or Fact(event.time, server, kind, stack)
-    named = [each for each in stack if not each.function.startswith("<")] or stack  # such as <listcomp>
+    stack = _blamed_stack(change, decision, line)
+
+    culprit: Change | Decision | Fact | None = change or decision
+    servers: Sequence[int]
+    if isinstance(culprit, Change | Decision):
+        servers = [culprit.owner.server]
+    else:
+        # The recording has nothing to show for a missing change, so a fact stands for it.
+        server_name = j.name_of(event.server) if isinstance(event, j.OfServer) else None
+        culprit = Fact(event.time, server_name, kind, stack)
+        servers = ()  # a Finding then takes the server from its event
+
+    # Prefer the functions that the student has named to frames such as <listcomp> and <lambda>.
+    named_frames = [frame for frame in stack if not frame.function.startswith("<")]
+    frames = named_frames or stack
+    recorded_context = [item for item in context if item and item is not culprit]
     return Finding(
         observation,
         question,
@@ -45,10 +56,21 @@ def wrong_step(
         certainty=certainty,
         has_effect=has_effect,
         events=[event],
-        servers=[wrong.owner.server] if isinstance(wrong, Change | Decision) else (),
-        times=[wrong.time],
-        blamed=named[0] if named else None,
+        servers=servers,
+        times=[culprit.time],
+        blamed=frames[0] if frames else None,
         lines=lines,
-        places=[*named[:2], *places],
-        recorded=[wrong, *(each for each in context if each and each is not wrong)],
+        places=[*frames[:2], *places],  # the blamed line and its caller come first
+        recorded=[culprit, *recorded_context],
     )
+
+
+def _blamed_stack(change: Change | None, decision: Decision | None, line: Line | None) -> tuple[Line, ...]:
+    """Return the line to blame and its known callers, innermost first. A change that was found later has no stack."""
+    if change and change.origin.stack:
+        return change.origin.stack
+    if decision:
+        return (decision.line,)
+    if line:
+        return (line,)
+    return ()
