@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance, Roles
 from labrun.labs.lab2.invariants.match_index import acknowledged_in
+from labrun.labs.lab2.model.cluster import RaftCall
+from labwatch import journal as j
 from labwatch.findings.track import Track, by_key
 from labwatch.state.values import Value
 
 Tracks = dict[Instance, Track[Any]]
+"""The history of one field in each instance."""
+
+ALL = 1
+"""The share of checks that must pass if a single failure rules the field out."""
 
 MOST = 0.9
-"""The share of messages that must agree. A mistake can make some of them disagree."""
+"""The usual share of checks that must pass. A mistake can make some messages disagree with the right field."""
 
 MANY = 0.3
 """The share for an index that changes before or after its message. Another number agrees only by chance."""
@@ -24,159 +29,275 @@ MIN_REST = 0.01  # s after a reply in which its thread may still wait for the lo
 
 
 class Comparison(NamedTuple):
-    """A function with a result for each telling message, and the share of these results that must be True."""
+    """A check of a field, and the share of its results that must be True.
+
+    `compare` yields one result for each message or value that says something about the variable.
+    """
 
     compare: Callable[[Instance, Track[Any]], Iterable[bool]]
-    least: float = MOST
+    min_share: float = MOST
 
     def results(self, tracks: Tracks) -> list[bool]:
-        return [fits for instance, track in tracks.items() for fits in self.compare(instance, track)]
+        """Return the results of all instances."""
+        results: list[bool] = []
+        for instance, track in tracks.items():
+            results.extend(self.compare(instance, track))
+        return results
+
+    def count_agreeing(self, tracks: Tracks) -> int:
+        return sum(self.results(tracks))
 
     def agrees(self, tracks: Tracks) -> bool | None:
-        """Return None if the messages do not tell. Among hundreds of short scenarios, a few disagree by chance."""
+        """Return True if enough results agree, False if the field clearly disagrees, and None if that is unclear."""
         results = self.results(tracks)
         if not results:
             return None
         share = sum(results) / len(results)
-        if share >= self.least:
+        if share >= self.min_share:
             return True
-        is_clear = self.least == 1 or (len(results) >= MIN_EVIDENCE and share < self.least / 2)
-        return False if is_clear else None
-
-
-def is_number(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    return (type(value) is int for value in (track.first, *map(track.after, track.changes)))
-
-
-def has_had_terms(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field has had each term in which its server has sent requests, or that GetState has returned."""
-    for term, sent in (instance.led | instance.candidacies).items():
-        yield term in track.until(sent)
-    for answer in instance.states:
-        yield answer.term in track.until(answer)
-
-
-def has_terms(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field still has these terms, unlike a counter that has passed them."""
-    for term, sent in (instance.led | instance.candidacies).items():
-        yield term == track.at(sent)
-    for answer in instance.states:
-        yield answer.term == track.at(answer)
-
-
-def has_had_terms_of_votes(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    return (call.term in track.until(ended) for call, _, ended in instance.grants)
-
-
-def has_votes(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    for call, _, ended in instance.grants:
-        if instance.term.at(ended) == call.term:
-            vote = track.at(ended)
-            yield type(vote) is int and vote == call.sent.server
-
-
-def usual_roles(tracks: Tracks) -> Roles | None:
-    """The usual values of a field when a server first asks for votes in a term, and when it first acts as leader."""
-    candidates = [track.at(sent) for instance, track in tracks.items() for sent in instance.candidacies.values()]
-    leaders = [track.at(sent) for instance, track in tracks.items() for sent in instance.led.values()]
-    if not candidates or not leaders:
+        if self.min_share == ALL:
+            return False
+        # A report tells the student of a field that disagrees. Among hundreds of short scenarios, a right field misses
+        # the share in a few by chance, so False needs several messages and a wide margin.
+        if len(results) >= MIN_EVIDENCE and share < self.min_share / 2:
+            return False
         return None
-    return Roles(max(candidates, key=candidates.count), max(leaders, key=leaders.count))
-
-
-def has_roles(roles: Roles, instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """A server is no leader after it has granted a vote, and a leader says that it leads."""
-    for _, _, ended in instance.grants:
-        yield track.at(ended) != roles.leader
-    for answer in instance.states:
-        yield answer.leads == (track.at(answer) == roles.leader)
-
-
-def has_reached_commits(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field has reached each new LeaderCommit. A leader may send less, such as the receiver's matchIndex."""
-    firsts = {call.commit: call.sent for call in reversed(instance.sent) if call.commit > 0}
-    return (commit <= max(track.until(sent)) for commit, sent in firsts.items())
-
-
-def has_commits(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field has each LeaderCommit when one of the requests with it leaves, unlike a length or a counter."""
-    requests = [call for call in instance.sent if call.commit > 0]
-    matched = {call.commit for call in requests if call.commit == track.at(call.sent)}
-    return (commit in matched for commit in {call.commit for call in requests})
-
-
-def has_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field has the highest index that each peer has acknowledged."""
-    return (value == index for index, value in _values_by_acknowledgement(instance, track))
-
-
-def counts_like_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field is no length, which would be one more than this index."""
-    return (type(value) is int and value != index + 1 for index, value in _values_by_acknowledgement(instance, track))
-
-
-def _values_by_acknowledgement(instance: Instance, track: Track[Any]) -> Iterator[tuple[int, Value]]:
-    """Yield each index that was a peer's highest for a while, with the peer's item once the leader has reacted."""
-    for (peer, term), calls in instance.sent_to.items():
-        replies = sorted((call.delivered.time, acknowledged_in(call)) for call in calls if call.delivered)
-        arrivals: dict[int, float] = {}  # by index
-        highest = 0
-        for time, index in replies:
-            if index > highest:
-                highest = index
-                arrivals[index] = time
-        periods = itertools.pairwise([*arrivals.values(), instance.end])
-        for index, (start, end) in zip(arrivals, periods, strict=True):
-            moment = min(start + SETTLING_TIME, end, instance.end)
-            if moment >= start + MIN_REST and instance.term.at_time(moment) == term:
-                yield index, by_key(track.at_time(moment)).get(peer)
-
-
-def is_by_server(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The keys can be the numbers of the servers. In a list without the leader's own item, they are not."""
-    servers = instance.history.numbers
-    for edit in track.edits:
-        if keys := set(by_key(edit.after)):
-            yield keys <= set(servers) and (isinstance(edit.after, dict) or len(keys) == len(servers))
-
-
-def has_committed_entries(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """A leader's log reaches as far as the leader has committed or applied, unlike a part of the log."""
-    for call in instance.sent:
-        log = track.at(call.sent)
-        if log and call.kind == "append" and instance.term.at(call.sent) == call.term:
-            yield log.last >= min(call.commit, call.last)
-    server = instance.history.servers[instance.me]
-    # A wrong Snapshot can remove entries that are already on their way to applyCh.
-    until = min([instance.end, *(snapshot.time for snapshot in server.made_snapshots)])
-    for applied in server.applied_in(instance.owner.incarnation):
-        log = track.at(applied)
-        if log and applied.time < until and instance.term.at(applied) in instance.led:
-            yield log.last >= applied.index
-
-
-def has_snapshots(instance: Instance, track: Track[Any]) -> Iterator[bool]:
-    """The field only gets snapshots, and never becomes empty."""
-    servers = instance.history.servers.values()
-    sizes = {saved.snapshot for server in servers for saved in (*server.saves, *server.late_saves)} - {0}
-    settled = (edit for edit in track.edits if edit.change.time + SETTLING_TIME < instance.end)
-    return (type(edit.after) is bytes and len(edit.after) in sizes for edit in settled)
-
-
-OF_TERM = Comparison(has_had_terms), Comparison(has_terms, MANY), Comparison(is_number, 1)
-OF_VOTE = (Comparison(has_votes),)
-OF_COMMIT = Comparison(has_commits, MANY), Comparison(is_number, 1), Comparison(has_reached_commits)
-OF_MATCH = Comparison(has_acknowledgements, MANY), Comparison(is_by_server, 1)
-OF_PAPERS_MATCH = Comparison(counts_like_acknowledgements, MANY), Comparison(is_by_server, 1)
-"""A wrong matchIndex can be wrong after most replies. So with this very name, it only has to count in the same way."""
-OF_LOG = (Comparison(has_committed_entries, 1),)
-OF_SNAPSHOT = (Comparison(has_snapshots, 1),)
 
 
 def agrees(tracks: Tracks, comparisons: Iterable[Comparison]) -> bool | None:
-    """Whether a field passes all comparisons. Return None if the messages do not tell."""
+    """Whether a field passes all comparisons. The first one that it does not pass decides between False and None."""
     for comparison in comparisons:
         verdict = comparison.agrees(tracks)
         if not verdict:
             return verdict
+    # The invariants depend on the moment of each change, which is unknown for a change that was found later.
     return all(track.is_exact for track in tracks.values())
+
+
+def is_number(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each value of the field whether it is an int."""
+    yield type(track.first) is int
+    for change in track.changes:
+        yield type(track.after(change)) is int
+
+
+# --- currentTerm ---
+
+
+def has_had_terms(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each term that the server has shown whether the field has had this term by then."""
+    for term, event in _shown_terms(instance):
+        yield term in track.until(event)
+
+
+def has_terms(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each term that the server has shown whether the field still has it, unlike a counter that passed it."""
+    for term, event in _shown_terms(instance):
+        yield term == track.at(event)
+
+
+def _shown_terms(instance: Instance) -> Iterator[tuple[int | None, j.Event]]:
+    """Yield each term in which a server has sent requests, with one request; then each answer of GetState."""
+    first_requests = instance.led | instance.candidacies
+    yield from first_requests.items()
+    for answer in instance.states:
+        yield answer.term, answer
+
+
+def has_had_terms_of_votes(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each vote that the server has granted whether the field has had the candidate's term by then."""
+    for grant in instance.grants:
+        yield grant.call.term in track.until(grant.ended)
+
+
+# --- votedFor ---
+
+
+def has_votes(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each vote that the server has granted whether the field has the candidate when the handler ends."""
+    for grant in instance.grants:
+        if instance.term.at(grant.ended) != grant.call.term:
+            continue  # the field has the vote of another term
+        vote = track.at(grant.ended)
+        yield type(vote) is int and vote == grant.call.sent.server
+
+
+# --- the role ---
+
+
+def usual_roles(tracks: Tracks) -> Roles | None:
+    """Return a field's most common values when a server first asks for votes in a term, and first acts as leader.
+
+    Return None if the trial has no candidate or no leader.
+    """
+    of_candidates = []
+    of_leaders = []
+    for instance, track in tracks.items():
+        for request in instance.candidacies.values():
+            of_candidates.append(track.at(request))
+        for request in instance.led.values():
+            of_leaders.append(track.at(request))
+    if not of_candidates or not of_leaders:
+        return None
+    return Roles(candidate=max(of_candidates, key=of_candidates.count), leader=max(of_leaders, key=of_leaders.count))
+
+
+def has_roles(roles: Roles, instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield whether the field shows no leader after each granted vote, and agrees with each answer of GetState."""
+    for grant in instance.grants:
+        yield track.at(grant.ended) != roles.leader
+    for answer in instance.states:
+        field_shows_leader = track.at(answer) == roles.leader
+        yield answer.leads == field_shows_leader
+
+
+# --- commitIndex ---
+
+
+def has_reached_commits(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each LeaderCommit whether the field had reached it when the leader first sent it.
+
+    A leader may send less than its commitIndex, such as the receiver's matchIndex.
+    """
+    first_requests: dict[int, j.Sent] = {}  # by LeaderCommit
+    for call in instance.sent:
+        if call.commit > 0:
+            first_requests.setdefault(call.commit, call.sent)
+    for commit, request in first_requests.items():
+        yield commit <= max(track.until(request))
+
+
+def has_commits(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each LeaderCommit whether the field had exactly this value when some request with it left.
+
+    This tells commitIndex from a length or a counter, which reaches each LeaderCommit, too.
+    """
+    sent_commits = set()
+    matched_commits = set()
+    for call in instance.sent:
+        if call.commit > 0:
+            sent_commits.add(call.commit)
+            if call.commit == track.at(call.sent):
+                matched_commits.add(call.commit)
+    for commit in sent_commits:
+        yield commit in matched_commits
+
+
+# --- matchIndex ---
+
+
+class Acknowledgement(NamedTuple):
+    """The arrival of a follower's reply at its leader."""
+
+    time: float  # s
+    last_index: int  # that the reply acknowledges; 0 for a refusal
+
+
+def has_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each new highest index that a peer has acknowledged whether the field has this index for the peer."""
+    for acknowledged, value in _values_after_acknowledgements(instance, track):
+        yield value == acknowledged
+
+
+def counts_like_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each new highest index that a peer has acknowledged whether the field has a number that is no length.
+
+    A length would be one more than the index.
+    """
+    for acknowledged, value in _values_after_acknowledgements(instance, track):
+        yield type(value) is int and value != acknowledged + 1
+
+
+def _values_after_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[tuple[int, Value]]:
+    """Yield each index that was a peer's highest for a while, with the peer's item once the leader has reacted."""
+    for (peer, term), calls in instance.sent_to.items():
+        rises = _rising_acknowledgements(calls)
+        for position, rise in enumerate(rises):
+            # Read the field as late as SETTLING_TIME allows, but not after a higher acknowledgement has arrived.
+            moment = min(rise.time + SETTLING_TIME, instance.end)
+            if position + 1 < len(rises):
+                moment = min(moment, rises[position + 1].time)
+
+            has_had_time_to_react = moment >= rise.time + MIN_REST
+            if has_had_time_to_react and instance.term.at_time(moment) == term:
+                yield rise.last_index, by_key(track.at_time(moment)).get(peer)
+
+
+def _rising_acknowledgements(calls: Iterable[RaftCall]) -> list[Acknowledgement]:
+    """Return the delivered replies that acknowledge more than all earlier ones, in the order of their arrival."""
+    replies = [Acknowledgement(call.delivered.time, acknowledged_in(call)) for call in calls if call.delivered]
+    rises = []
+    highest = 0
+    for reply in sorted(replies):
+        if reply.last_index > highest:
+            highest = reply.last_index
+            rises.append(reply)
+    return rises
+
+
+def is_by_server(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each new list or dict in the field whether its keys can be the numbers of the servers."""
+    servers = set(instance.history.numbers)
+    for edit in track.edits:
+        keys = set(by_key(edit.after))
+        if not keys:
+            continue
+        if isinstance(edit.after, dict):
+            yield keys <= servers  # a dict may leave out servers, such as the leader itself
+        else:
+            yield keys == servers  # in a list without the leader's own item, the positions are not the numbers
+
+
+# --- the log and the snapshot ---
+
+
+def has_committed_entries(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each AppendEntries and each applied entry of a leader whether its log reaches the committed index.
+
+    This tells the whole log from a field that holds only a part of it.
+    """
+    for call in instance.sent:
+        log = track.at(call.sent)
+        is_current_append = call.kind == "append" and instance.term.at(call.sent) == call.term
+        if log and is_current_append:
+            yield log.last >= min(call.commit, call.last)
+
+    # A wrong Snapshot can remove entries that are already on their way to applyCh. So stop at the first Snapshot.
+    server = instance.history.servers[instance.me]
+    snapshot_times = [snapshot.time for snapshot in server.made_snapshots]
+    until = min([instance.end, *snapshot_times])
+    for applied in server.applied_in(instance.owner.incarnation):
+        log = track.at(applied)
+        is_leader = instance.term.at(applied) in instance.led
+        if log and applied.time < until and is_leader:
+            yield log.last >= applied.index
+
+
+def has_snapshots(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+    """Yield for each new value of the field whether it is as long as a saved snapshot. An empty value never is."""
+    saved_sizes = set()
+    for server in instance.history.servers.values():
+        for save in (*server.saves, *server.late_saves):
+            if save.snapshot != 0:
+                saved_sizes.add(save.snapshot)
+
+    for edit in track.edits:
+        has_had_time_to_save = edit.change.time + SETTLING_TIME < instance.end
+        if has_had_time_to_save:
+            yield type(edit.after) is bytes and len(edit.after) in saved_sizes
+
+
+# --- the comparisons that a field must pass, in this order ---
+
+OF_TERM = (Comparison(has_had_terms), Comparison(has_terms, MANY), Comparison(is_number, ALL))
+OF_VOTE = (Comparison(has_votes),)
+OF_LOG = (Comparison(has_committed_entries, ALL),)
+OF_SNAPSHOT = (Comparison(has_snapshots, ALL),)
+
+EQUALS_COMMITS = Comparison(has_commits, MANY)
+OF_COMMIT = (EQUALS_COMMITS, Comparison(is_number, ALL), Comparison(has_reached_commits))
+
+EQUALS_ACKNOWLEDGEMENTS = Comparison(has_acknowledgements, MANY)
+OF_MATCH = (EQUALS_ACKNOWLEDGEMENTS, Comparison(is_by_server, ALL))
+OF_PAPERS_MATCH = (Comparison(counts_like_acknowledgements, MANY), Comparison(is_by_server, ALL))
+"""A wrong matchIndex can be wrong after most replies. So with this very name, it only has to count in the same way."""

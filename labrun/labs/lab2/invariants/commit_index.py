@@ -19,7 +19,7 @@ def commit_has_a_reason(server: Instance) -> Iterator[Finding]:
     if server.may_know_more:
         return
     for edit in server.commit.edits:
-        change, index = edit.change, min(edit.after or 0, server.completed(server.commit, edit.change) or 0)
+        change, index = edit.change, min(edit.after or 0, server.final_value(server.commit, edit.change) or 0)
         if index <= (edit.before or 0):
             continue
         if index <= _highest_known_commit(server, change):
@@ -70,7 +70,7 @@ def _highest_known_commit(server: Instance, change: Change) -> int:
 def _highest_commits(server: Instance, change: Change) -> Iterator[tuple[int, int]]:
     """For each instance that has started before a change: its server's number, and its highest commitIndex so far."""
     event = server.event_before(change)
-    for instance in server.others:
+    for instance in server.all_instances:
         first_change = server.state.changes[instance.owner][0]
         if first_change.time <= change.time:
             indices = [instance.commit.before(change), *instance.commit.until(event)]
@@ -83,7 +83,7 @@ def _check_entry(server: Instance, index: int, change: Change) -> Trouble | None
     if applied is None or applied.number <= change.origin.event or server.state.owner_of(applied) != server.owner:
         return None
     log, later = server.log.after(change), server.log.at(applied)
-    leader, of_leader = leader_with_log(server, server.terms_at(change)[-1], change)
+    leader, of_leader = leader_with_log(server, server.possible_terms(change)[-1], change)
     if not (log and later and of_leader) or index <= max(log.first, later.first, of_leader.first):
         return None
     own, other = log.term(index), of_leader.term(index)

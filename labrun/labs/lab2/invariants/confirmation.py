@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from labrpc.harness.wording import joined
 from labrun.labs.lab2.invariants import agreement
@@ -22,9 +22,6 @@ from labwatch.findings.track import Track, by_key
 from labwatch.source.code import Variable
 from labwatch.state.values import Value
 
-Verdict = tuple[bool | None, Tracks]
-"""Whether a field agrees with the messages, or None if they do not tell; and the field's tracks."""
-
 OF_ELECTIONS: tuple[Name, ...] = ("term", "vote", "role")
 OF_LOGS: tuple[Name, ...] = ("log", "commit", "match")
 
@@ -40,66 +37,98 @@ MEANINGS: dict[Name, str] = {
 }
 
 
-class Reading:
-    """The instances of a trial, with the tracks of the confirmed fields. Without the term, there are no instances.
+class Verdict(NamedTuple):
+    """The result of comparing a field with the messages."""
 
-    A field in `assumed` takes the place of those with the variable's usual names.
+    agrees: bool | None  # None if the messages do not tell
+    tracks: Tracks  # the field's history, in the form that the invariants need
+
+
+class Reading:
+    """A choice of fields for the paper's variables, and the instances of a trial with the tracks of these fields.
+
+    Without a confirmed term, there are no instances. A field in `assumed` takes the place of the fields with the
+    variable's usual names; it must still agree with the messages.
     """
 
     def __init__(self, state: StateIndex[RaftCall], history: History, assumed: Variables | None = None) -> None:
         self.state = state
         self.history = history
-        self.variables: Variables = dict.fromkeys(USUAL_NAMES, ())
+        self.variables: Variables = dict.fromkeys(USUAL_NAMES, ())  # the chosen fields; all instances share this dict
         self._assumed = assumed or {}
         self._fields = RecordedFields(state)
-        self._candidates = {name: self._fields.named(name) for name in USUAL_NAMES}
-        self._candidates |= {name: [field] for name, field in self._assumed.items()}
-        self._disagreeing: list[Name] = []
+        self._disagreeing: list[Name] = []  # the variables whose candidates all clearly disagree with the messages
 
-        owners = [owner for owner, changes in state.changes.items() if owner.part == "server" and changes]
-        self.instances = [Instance(state, history, self.variables, owner) for owner in owners]
+        self._candidates = {name: self._fields.named(name) for name in USUAL_NAMES}
+        for name, field in self._assumed.items():
+            self._candidates[name] = [field]
+
+        self.instances: list[Instance] = []
+        for owner, changes in state.changes.items():
+            if owner.part == "server" and changes:
+                self.instances.append(Instance(state, history, self.variables, owner))
         for instance in self.instances:
-            instance.others = self.instances
+            instance.all_instances = self.instances
+
+        # A field called `term` may say only when the role was set. So the best fit comes first, whatever its name.
         self._candidates["term"].sort(key=self._fit_as_term, reverse=True)
-        if self._confirm("term", self._as_term):
-            self._confirm_others()
+        if self._confirm("term", self._compare_as_term):
+            self._confirm_other_variables()
         else:
             self.instances = []
 
-    def _confirm_others(self) -> None:
-        self._confirm("vote", self._as_vote)
-        self._confirm("commit", self._as_commit)
-        self._confirm("log", self._as_log)
-        if self._confirm("match", self._as_match):
-            numbering = self._numbering(self.variables["match"], agreement.OF_MATCH, "prevlogindex")
+    # --- choosing the fields ---
+
+    def _confirm_other_variables(self) -> None:
+        """Choose the fields for all variables but the term. Their comparisons need the track of the term."""
+        self._confirm("vote", self._compare_as_vote)
+        self._confirm("commit", self._compare_as_commit)
+        self._confirm("log", self._compare_as_log)
+
+        if self._confirm("match", self._compare_as_match):
+            numbering = self._numbering_of_match(self.variables["match"])
             for instance in self.instances:
                 instance.match_numbering = numbering
-        if tracks := self._confirm("role", self._as_role):
-            roles = agreement.usual_roles(tracks)
+
+        role_tracks = self._confirm("role", self._compare_as_role)
+        if role_tracks:
+            roles = agreement.usual_roles(role_tracks)
             for instance in self.instances:
                 instance.roles = roles
+
         self._confirm_snapshot()
+
         # No invariant judges the values of these. A change only shows that a thread has acted on a reply or a snapshot.
         for name in ("next", "votes", "base"):
-            self.variables[name] = next(iter(self._candidates[name]), ())
+            candidates = self._candidates[name]
+            if candidates:
+                self.variables[name] = candidates[0]
 
     def _confirm(self, name: Name, compare: Callable[[Variable], Verdict]) -> Tracks:
-        """Give the instances the tracks of a variable's first field that agrees with the messages, and return them."""
-        verdicts = set()
+        """Choose a variable's first candidate that agrees with the messages, and give its tracks to the instances.
+
+        Return these tracks, or {} if no candidate agrees.
+        """
+        outcomes = set()
         for field in self._candidates[name]:
-            verdict, tracks = compare(field)
-            if verdict:
+            verdict = compare(field)
+            if verdict.agrees:
                 self.variables[name] = field
-                for instance, track in tracks.items():
+                for instance, track in verdict.tracks.items():
                     setattr(instance, name, track)
-                return tracks
-            verdicts.add(verdict)
-        if verdicts == {False}:
+                return verdict.tracks
+            outcomes.add(verdict.agrees)
+
+        # If the messages do not tell for some candidate (None), it may be right, and the report does not complain.
+        if outcomes == {False}:
             self._disagreeing.append(name)
         return {}
 
     def _confirm_snapshot(self) -> None:
-        """This field needs no usual name: it only explains why a message or a Save had an empty snapshot."""
+        """Give the instances the tracks of the first field that holds copies of the saved snapshots.
+
+        This field needs no usual name: it only explains why a message or a Save had an empty snapshot.
+        """
         for field in self._fields.of_type(bytes):
             tracks = self._tracks(field)
             if agrees(tracks, agreement.OF_SNAPSHOT):
@@ -107,75 +136,121 @@ class Reading:
                     instance.snapshot = track
                 return
 
-    def _as_term(self, field: Variable) -> Verdict:
+    # --- comparing one field with the messages ---
+
+    def _compare_as_term(self, field: Variable) -> Verdict:
         tracks = self._tracks(field)
-        return agrees(tracks, agreement.OF_TERM), tracks
+        return Verdict(agrees(tracks, agreement.OF_TERM), tracks)
 
-    def _as_vote(self, field: Variable) -> Verdict:
-        tracks = self._tracks(field, self._as_server)
-        return agrees(tracks, agreement.OF_VOTE), tracks
+    def _compare_as_vote(self, field: Variable) -> Verdict:
+        tracks = self._tracks(field, self._to_server_number)
+        return Verdict(agrees(tracks, agreement.OF_VOTE), tracks)
 
-    def _as_role(self, field: Variable) -> Verdict:
+    def _compare_as_role(self, field: Variable) -> Verdict:
+        """Learn a field's values for a candidate and for a leader, and compare the field with votes and GetState."""
         tracks = self._tracks(field)
         roles = agreement.usual_roles(tracks)
         if roles is None:
-            return None, tracks
+            return Verdict(None, tracks)
         comparison = Comparison(functools.partial(agreement.has_roles, roles))
-        verdict = agrees(tracks, [comparison])
-        if verdict and roles.candidate == roles.leader:  # a request may have left after the role had changed
-            return None, tracks
-        return verdict, tracks
+        does_agree = agrees(tracks, [comparison])
+        if does_agree and roles.candidate == roles.leader:
+            # The candidate's value is unknown: the requests for votes may have left after the role had changed.
+            return Verdict(None, tracks)
+        return Verdict(does_agree, tracks)
 
-    def _as_commit(self, field: Variable) -> Verdict:
-        tracks = self._index_tracks(field, self._numbering(field, agreement.OF_COMMIT, "leadercommit"))
-        return agrees(tracks, agreement.OF_COMMIT), tracks
+    def _compare_as_commit(self, field: Variable) -> Verdict:
+        numbering = self._choose_numbering(field, agreement.EQUALS_COMMITS, "leadercommit")
+        tracks = self._index_tracks(field, numbering)
+        return Verdict(agrees(tracks, agreement.OF_COMMIT), tracks)
 
-    def _as_match(self, field: Variable) -> Verdict:
-        tracks = self._index_tracks(field, self._numbering(field, agreement.OF_MATCH, "prevlogindex"))
+    def _compare_as_match(self, field: Variable) -> Verdict:
+        """Compare a field with the acknowledgements. The comparison is more lenient for the name matchIndex itself."""
+        tracks = self._index_tracks(field, self._numbering_of_match(field))
         comparisons = agreement.OF_PAPERS_MATCH if has_best_name(field, "match") else agreement.OF_MATCH
-        return agrees(tracks, comparisons), tracks
+        return Verdict(agrees(tracks, comparisons), tracks)
 
-    def _as_log(self, field: Variable) -> Verdict:
-        if not any(call.entries and call.yes for call in self.history.calls_of("append")):
-            return None, {}
+    def _compare_as_log(self, field: Variable) -> Verdict:
+        """Learn the indices of a field's items, and check that the field holds the whole log."""
+        has_accepted_entries = any(call.entries and call.yes for call in self.history.calls_of("append"))
+        if not has_accepted_entries:
+            return Verdict(None, {})  # only the entries that a follower accepts show the indices
         tracks = log_tracks(self.instances, field, self._candidates["base"])
         if tracks is None:
-            return None, {}
-        return bool(tracks) and agrees(tracks, agreement.OF_LOG), tracks
+            return Verdict(None, {})
+        if not tracks:
+            return Verdict(False, {})
+        return Verdict(agrees(tracks, agreement.OF_LOG), tracks)
 
-    def _tracks(self, field: Variable, read: Callable[[Value], Value] = lambda value: value) -> Tracks:
-        return {instance: Track[Any](self.state, instance.owner, [field], read) for instance in self.instances}
+    def _fit_as_term(self, field: Variable) -> int:
+        """Count the terms in the servers' requests, answers of GetState and granted votes that a field has had."""
+        tracks = self._tracks(field)
+        own_terms = Comparison(agreement.has_had_terms).count_agreeing(tracks)
+        terms_of_votes = Comparison(agreement.has_had_terms_of_votes).count_agreeing(tracks)
+        return own_terms + terms_of_votes
+
+    # --- translating the values of a field ---
+
+    def _tracks(self, field: Variable, translate: Callable[[Value], Value] = lambda value: value) -> Tracks:
+        return {instance: Track[Any](self.state, instance.owner, [field], translate) for instance in self.instances}
 
     def _index_tracks(self, field: Variable, numbering: Numbering) -> Tracks:
         """Return tracks with the indices of Start, for a field with one index or with an index for each peer."""
-        return self._tracks(field, lambda value: self._by_server(_as_indices(value, numbering)))
 
-    def _numbering(self, field: Variable, comparisons: Sequence[Comparison], name: str) -> Numbering:
-        """A field counts as `name` does in messages, or as Start does. In doubt, the lower indices accuse no server."""
-        of_messages = self.history.conventions.numbering(name)
+        def translate(value: Value) -> Value:
+            return self._key_by_server_number(_to_indices(value, numbering))
+
+        return self._tracks(field, translate)
+
+    def _numbering_of_match(self, field: Variable) -> Numbering:
+        return self._choose_numbering(field, agreement.EQUALS_ACKNOWLEDGEMENTS, "prevlogindex")
+
+    def _choose_numbering(self, field: Variable, comparison: Comparison, message_field: str) -> Numbering:
+        """Return how a field counts entries: as `message_field` does in the messages, or as Start does.
+
+        The numbering with which more messages agree wins.
+        """
+        of_messages = self.history.conventions.numbering(message_field)
         if of_messages.shift == 0:
+            return of_messages  # the messages count as Start does
+
+        hits_as_messages = comparison.count_agreeing(self._index_tracks(field, of_messages))
+        hits_as_start = comparison.count_agreeing(self._index_tracks(field, AS_IN_THE_PAPER))
+        if hits_as_messages > hits_as_start:
             return of_messages
+        if hits_as_start > hits_as_messages:
+            return AS_IN_THE_PAPER
+        # In doubt, take the numbering that gives the lower indices, because these accuse no server.
+        return of_messages if of_messages.shift < AS_IN_THE_PAPER.shift else AS_IN_THE_PAPER
 
-        def score(numbering: Numbering) -> tuple[int, int]:
-            return sum(comparisons[0].results(self._index_tracks(field, numbering))), -numbering.shift
-
-        return max(of_messages, AS_IN_THE_PAPER, key=score)
-
-    def _as_server(self, value: Value) -> Value:
-        """Convert an index into `peers` to the server's number in the trial."""
-        return value + self.history.numbers.start if type(value) is int and value >= 0 else value
-
-    def _by_server(self, value: Value) -> Value:
-        """Give a list or dict with an item for each peer the servers' numbers in the trial as keys."""
-        servers = self.history.numbers
-        if servers.start and (isinstance(value, dict) or len(by_key(value)) == len(servers)):
-            return {self._as_server(key): item for key, item in by_key(value).items()}
+    def _to_server_number(self, value: Value) -> Value:
+        """Convert an index into `peers` to the server's number in the trial. A value such as -1 or None stays."""
+        if type(value) is int and value >= 0:
+            return value + self.history.numbers.start
         return value
 
+    def _key_by_server_number(self, value: Value) -> Value:
+        """Convert a list or dict with an item for each peer to a dict whose keys are the numbers in the trial."""
+        servers = self.history.numbers
+        if servers.start == 0:
+            return value  # in the trial's first group, an index into `peers` is the server's number
+        items = by_key(value)
+        if not isinstance(value, dict) and len(items) != len(servers):
+            return value  # a single index, or a list that does not have one item for each server
+        return {self._to_server_number(key): item for key, item in items.items()}
+
+    # --- other readings of the same trial ---
+
     def with_guesses(self, guesses: Variables) -> Reading | None:
-        """Return a reading with guessed fields where no field has a usual name, or None if it would be the same."""
-        assumed = {name: field for name, field in guesses.items() if field and not self._candidates[name]}
-        if assumed.keys().isdisjoint(BEST_NAMES):
+        """Return a reading that takes a guessed field for each variable whose usual names no field has.
+
+        Return None if that would add no variable that the invariants judge.
+        """
+        assumed: Variables = {}
+        for name, field in guesses.items():
+            if field and not self._candidates[name]:
+                assumed[name] = field
+        if not any(name in BEST_NAMES for name in assumed):
             return None
         return Reading(self.state, self.history, assumed)
 
@@ -184,76 +259,102 @@ class Reading:
 
         A confirmed field may be a mere copy of that field. No message tells, but a copy need not be saved or restored.
         """
-        rivals: list[tuple[Name, list[Variable], Callable[[Variable], object]]] = [
-            ("term", self._fields.of_type(int), self._may_be_term),
-            ("vote", self._fields.of_type(int), self._may_be_vote),
-            ("log", self._fields.of_type(tuple, dict), lambda field: self._as_log(field)[0]),
-        ]
-        for name, fields, fits in rivals:
-            for field in fields:
-                if self.variables[name] and field not in self.variables.values() and fits(field):
-                    yield Reading(self.state, self.history, {**self._assumed, name: field})
+        numbers = self._fields.of_type(int)
+        containers = self._fields.of_type(tuple, dict)
+        yield from self._readings_with_rivals("term", numbers, self._may_be_term)
+        yield from self._readings_with_rivals("vote", numbers, self._may_be_vote)
+        yield from self._readings_with_rivals("log", containers, self._may_be_log)
+
+    def _readings_with_rivals(
+        self, name: Name, fields: Sequence[Variable], fits: Callable[[Variable], bool]
+    ) -> Iterator[Reading]:
+        """Yield a reading for each unused field that fits in the place of a variable's confirmed field."""
+        if not self.variables[name]:
+            return  # no finding depends on a variable that is not confirmed
+        for field in fields:
+            is_unused = field not in self.variables.values()
+            if is_unused and fits(field):
+                yield Reading(self.state, self.history, {**self._assumed, name: field})
 
     def _may_be_term(self, field: Variable) -> bool:
-        """Whether a field fits as well as the confirmed term. A counter of elections fits only at the candidates."""
-        verdict, tracks = self._as_term(field)
-        current = Comparison(agreement.has_terms)
-        least = current.least * sum(current.results(self._tracks(self.variables["term"])))
-        if not verdict or sum(current.results(tracks)) < least:
+        """Whether a field agrees with the messages as the term, and about as well as the confirmed field."""
+        verdict = self._compare_as_term(field)
+        if not verdict.agrees:
             return False
-        return self._fit_as_term(field) >= self._fit_as_term(self.variables["term"])
-
-    def _fit_as_term(self, field: Variable) -> int:
-        """Count the terms in a server's messages that the field has had."""
-        tracks = self._tracks(field)
-        comparisons = Comparison(agreement.has_had_terms), Comparison(agreement.has_had_terms_of_votes)
-        return sum(sum(comparison.results(tracks)) for comparison in comparisons)
+        confirmed_field = self.variables["term"]
+        has_current_term = Comparison(agreement.has_terms)
+        hits_of_confirmed = has_current_term.count_agreeing(self._tracks(confirmed_field))
+        if has_current_term.count_agreeing(verdict.tracks) < agreement.MOST * hits_of_confirmed:
+            return False
+        # A counter of elections can get this far. It fits at the candidates, but not at the voters.
+        return self._fit_as_term(field) >= self._fit_as_term(confirmed_field)
 
     def _may_be_vote(self, field: Variable) -> bool:
-        """Whether a field has the votes, and no server at first. If only server 0 gets votes, any 0 has them."""
-        verdict, tracks = self._as_vote(field)
-        return bool(verdict) and any(track.first not in self.history.numbers for track in tracks.values())
+        """Whether a field has the granted votes, and begins in some instance with a value that is no server."""
+        verdict = self._compare_as_vote(field)
+        if not verdict.agrees:
+            return False
+        # If only server 0 gets votes, any field that is always 0 has the votes. But it has no value for "nobody".
+        return any(track.first not in self.history.numbers for track in verdict.tracks.values())
+
+    def _may_be_log(self, field: Variable) -> bool:
+        return bool(self._compare_as_log(field).agrees)
+
+    # --- the lines about what is not checked ---
 
     def unchecked(self) -> Iterator[str]:
-        """Say which variables the invariants cannot judge, and what would help.
+        """Yield lines that say which variables the invariants cannot judge, and what would help.
 
         A line is the same in all trials that need its variables, so that a run shows it once.
         """
-        needed = [OF_ELECTIONS] if self.history.leaders else []
-        if self.history.put and self.instances:
-            needed.append(OF_LOGS)
-        for names in needed:
-            if unnamed := [name for name in names if not self._candidates[name]]:
-                advice = joined([ADVICE[name] for name in unnamed])
-                yield f"{_subject(unnamed)}, {NO_NAME}; use {advice}"
+        if self.history.leaders:
+            yield from self._line_about_unnamed(OF_ELECTIONS)
+        has_applied_entries = bool(self.history.put)
+        if has_applied_entries and self.instances:  # without the term, no other name would help
+            yield from self._line_about_unnamed(OF_LOGS)
+
         if self._has_lost_the_log() and not self._candidates["base"]:
             yield (
-                f"{_subject(['log'])} after a snapshot, {NO_NAME} for the snapshot's last index; "
+                f"{_not_checked(['log'])} after a snapshot, {NO_NAME} for the snapshot's last index; "
                 f"use {BEST_NAMES['base']}"
             )
+
         for name in self._disagreeing:
-            field = ".".join(map(as_written, self._candidates[name][0]))
+            best_candidate = self._candidates[name][0]
+            field = ".".join(as_written(attribute) for attribute in best_candidate)
             yield (
-                f"{_subject([name])}, because your field {field} does not agree with the messages, perhaps after "
+                f"{_not_checked([name])}, because your field {field} does not agree with the messages, perhaps after "
                 f"another mistake; the lab expects {MEANINGS[name]}"
             )
 
+    def _line_about_unnamed(self, names: Sequence[Name]) -> Iterator[str]:
+        """Yield one line if some of these variables have no field with a usual name."""
+        unnamed = [name for name in names if not self._candidates[name]]
+        if unnamed:
+            advice = joined([ADVICE[name] for name in unnamed])
+            yield f"{_not_checked(unnamed)}, {NO_NAME}; use {advice}"
+
     def _has_lost_the_log(self) -> bool:
-        """Whether the log was confirmed only until the first snapshot."""
+        """Whether the log was confirmed only until the first snapshot, so that its track ends with None."""
         return any(instance.log.first and not instance.log.at_time(instance.end) for instance in self.instances)
 
 
-def _subject(names: Sequence[Name]) -> str:
+def _not_checked(names: Sequence[Name]) -> str:
+    """Return the beginning of a line about variables that are not checked. Without the term, nothing is checked."""
     if "term" in names:
         return "not checked: the changes of all fields"
-    return f"not checked: the changes of {joined([BEST_NAMES[name] for name in names])}"
+    best_names = [BEST_NAMES[name] for name in names]
+    return f"not checked: the changes of {joined(best_names)}"
 
 
-def _as_indices(value: Value, numbering: Numbering) -> Value:
+def _to_indices(value: Value, numbering: Numbering) -> Value:
+    """Convert a number, or the numbers in a list or dict, from a field's own numbering to the indices of Start."""
     if numbering == AS_IN_THE_PAPER:
         return value
     if isinstance(value, tuple):
-        return tuple(_as_indices(item, numbering) for item in value)
+        return tuple(_to_indices(item, numbering) for item in value)
     if isinstance(value, dict):
-        return {key: _as_indices(item, numbering) for key, item in value.items()}
-    return numbering.to_index(value) if type(value) is int else value
+        return {key: _to_indices(item, numbering) for key, item in value.items()}
+    if type(value) is int:
+        return numbering.to_index(value)
+    return value

@@ -69,11 +69,13 @@ def _may_have_kept_a_request(server: Instance, change: Change, new: Log) -> bool
 
 def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
     """The log has lost an entry that its leader has, so nothing conflicts with this entry."""
-    if new.has(old.last, old) or (server.completed(server.log, edit.change) or new).has(old.last, old):
+    if new.has_same_entry(old.last, old) or (server.final_value(server.log, edit.change) or new).has_same_entry(
+        old.last, old
+    ):
         return None  # by Log Matching, the earlier entries are the same, too
-    index = next(i for i in range(min(old.first, new.last + 1), old.last + 1) if not new.has(i, old))
+    index = next(i for i in range(min(old.first, new.last + 1), old.last + 1) if not new.has_same_entry(i, old))
     change = _removal(edit)
-    for term in server.terms_at(edit.changes[0]):
+    for term in server.possible_terms(edit.changes[0]):
         leader, of_leader = leader_with_log(server, term, edit.changes[0])
         if leader is None or of_leader is None or old.term(index) is None or of_leader.term(index) != old.term(index):
             return None
@@ -102,7 +104,7 @@ def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log)
         if index == old.last and not _uses_kept_term(server, call, old.term(index)):
             continue  # the item may only stand for the snapshot
         conflicts = old.term(index) != term and (index, term) in {(e.index, e.term) for e in server.history.accepted}
-        if conflicts and (server.completed(server.log, edit.change) or new).term(old.last) == old.term(old.last):
+        if conflicts and (server.final_value(server.log, edit.change) or new).term(old.last) == old.term(old.last):
             return wrong_step(
                 "keeps a conflict",
                 f"at {edit.change.time:.3f} s {server} installed a snapshot that ends with entry {index} of term "
@@ -132,7 +134,7 @@ def leader_with_log(server: Instance, own: int, change: Change) -> tuple[Instanc
     """The only leader of the server's term or of the newest one before, and its last log in that term so far."""
     terms = [
         (term, other)
-        for other in server.others
+        for other in server.all_instances
         for term, sent in other.led.items()
         if term <= own and sent.number <= change.origin.event
     ]

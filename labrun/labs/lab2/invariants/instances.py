@@ -27,7 +27,7 @@ SETTLING_TIME = 0.05  # s in which another critical section or thread may comple
 
 
 class Exchange(NamedTuple):
-    """A request that an instance has answered."""
+    """A request that an instance has answered, with the beginning and the end of its handler."""
 
     call: RaftCall
     began: j.Began
@@ -35,12 +35,20 @@ class Exchange(NamedTuple):
 
     @property
     def is_accepted(self) -> bool:
+        """Whether the reply has VoteGranted or Success. With a newer term it is a refusal: the sender steps down."""
         reply = self.call.reply
-        return bool(reply.votegranted or reply.success) and (reply.term or 0) <= self.call.term
+        says_yes = bool(reply.votegranted or reply.success)
+        has_newer_term = (reply.term or 0) > self.call.term
+        return says_yes and not has_newer_term
+
+    @property
+    def is_promise(self) -> bool:
+        """Whether the reply grants a vote or acknowledges entries. The success of a heartbeat promises nothing."""
+        return self.is_accepted and (self.call.asks_for_vote or bool(self.call.entries))
 
 
 class Roles(NamedTuple):
-    """The values in the field for the role."""
+    """The values that the solution's field for the role has in a candidate and in a leader."""
 
     candidate: Value
     leader: Value
@@ -48,70 +56,90 @@ class Roles(NamedTuple):
 
 @dataclass(frozen=True)
 class Log:
-    """The items of a log, with the indices of Start. The first item may only stand for the snapshot."""
+    """The items of a log, with the indices of Start. The first item may be only a placeholder for the snapshot."""
 
-    last: int
+    last: int  # the index of the last item
     items: Sequence[Value]
-    term_part: str | Key  # of an item
+    term_part: str | Key  # the attribute or key under which an item has its term
 
     @property
     def first(self) -> int:
+        """The index of the first item; `last + 1` if there are no items."""
         return self.last - len(self.items) + 1
 
-    def term(self, index: int) -> Value:
-        """The term of an entry; None if the log does not have it."""
-        is_inside = self.first <= index <= self.last
-        return parts_of(self.items[index - self.first]).get(self.term_part) if is_inside else None
+    def part(self, index: int, name: str | Key) -> Value:
+        """Return an attribute or item of the entry at an index; None if the log does not have that entry."""
+        if not self.first <= index <= self.last:
+            return None
+        entry = self.items[index - self.first]
+        return parts_of(entry).get(name)
 
-    def has(self, index: int, other: Log) -> bool:
-        """Whether this log has another log's entry, or may have it in its snapshot."""
+    def term(self, index: int) -> Value:
+        """Return the term of the entry at an index; None if the log does not have that entry."""
+        return self.part(index, self.term_part)
+
+    def has_same_entry(self, index: int, other: Log) -> bool:
+        """Whether this log has the entry that another log has at an index. In doubt, the answer is True."""
         if index > self.last:
             return False
-        return index <= max(self.first, other.first) or self.term(index) == other.term(index)
+        if index <= max(self.first, other.first):
+            return True  # one log may have only a snapshot or a placeholder there, so the terms cannot be compared
+        return self.term(index) == other.term(index)
 
 
 class Instance:
-    """An incarnation, as far as it was recorded. `confirmation` fills in the tracks; others always have None."""
+    """One incarnation of a server, as far as it was recorded.
+
+    `confirmation` fills in the tracks of the confirmed fields. Any other track always has the value None, and no edits.
+    """
 
     def __init__(self, state: StateIndex[RaftCall], history: History, variables: Variables, owner: Owner) -> None:
-        self.state, self.history, self.variables, self.owner = state, history, variables, owner
+        self.state = state
+        self.history = history
+        self.variables = variables
+        self.owner = owner
         self.me = owner.server
-        self.others: Sequence[Instance] = ()  # all instances of the trial
+        self.all_instances: Sequence[Instance] = ()  # of all servers in the trial, including this instance
+
         server = history.servers[self.me]
         self.crash = server.crashes.get(owner.incarnation, math.inf)  # s
-        self.end = min(self.crash, state.end, state.recording.until or math.inf)  # s
-        self.states = [said for said in server.states if self._is_own(said)]
-        self.saves = [saved for saved in server.saves if self._is_own(saved)]
+        self.end = min(self.crash, state.end, state.recording.until or math.inf)  # s; later events are left out
+        self.states = [answer for answer in server.states if self._is_own(answer)]  # the answers of GetState
+        self.saves = [save for save in server.saves if self._is_own(save)]
 
-        self.sent: list[RaftCall] = []  # these two have only the paper's requests, with a term
-        self.handled: list[Exchange] = []
+        # `sent` and `handled` have only the paper's kinds of requests, and only requests with a term.
+        self.sent: list[RaftCall] = []
+        self.handled: list[Exchange] = []  # in the order in which the handlers ended
         self.led: dict[int, j.Sent] = {}  # by term: its first request as leader
         self.campaigns: set[int] = set()  # the terms in which it has asked for votes or for PreVotes
         for call in history.calls.values():
             if call.term and call.kind in PAPER_KINDS:
-                self._add(call)
+                self._add_if_own(call)
             if call.method.kind == "vote" and self._is_own(call.sent):
                 self.campaigns.add(call.term)
         self.handled.sort(key=lambda exchange: exchange.ended.number)
 
-        unknown: Track[Any] = Track(state, owner, [()])
-        self.term: Track[int] = unknown
-        self.vote: Track[Value] = unknown
-        self.role: Track[Value] = unknown
-        self.commit: Track[int | None] = unknown
-        self.match: Track[Value] = unknown
-        self.log: Track[Log | None] = unknown
-        self.snapshot: Track[Value] = unknown
-        self.roles: Roles | None = None
-        self.match_numbering = AS_IN_THE_PAPER  # of the field; the tracks have the indices of Start
+        unconfirmed: Track[Any] = Track(state, owner, [()])
+        self.term: Track[int] = unconfirmed
+        self.vote: Track[Value] = unconfirmed
+        self.role: Track[Value] = unconfirmed
+        self.commit: Track[int | None] = unconfirmed
+        self.match: Track[Value] = unconfirmed
+        self.log: Track[Log | None] = unconfirmed
+        self.snapshot: Track[Value] = unconfirmed
+        self.roles: Roles | None = None  # None unless the role is confirmed
+        self.match_numbering = AS_IN_THE_PAPER  # how the field matchIndex counts; its track has the indices of Start
 
-    def _add(self, call: RaftCall) -> None:
+    def _add_if_own(self, call: RaftCall) -> None:
+        """Note a request if this instance has sent or answered it."""
         if self._is_own(call.sent):
             self.sent.append(call)
             if not call.asks_for_vote:
                 self.led.setdefault(call.term, call.sent)
-        # Unless its reply has left, a handler may have run in an older incarnation.
-        elif call.replied and call.began and call.ended and self._is_own(call.began) and self._is_own(call.ended):
+            return
+        if not call.replied:
+            return  # unless its reply has left, a handler may have run in an older incarnation
+        if call.began and call.ended and self._is_own(call.began) and self._is_own(call.ended):
             self.handled.append(Exchange(call, call.began, call.ended))
 
     def _is_own(self, event: j.OfServer) -> bool:
@@ -122,91 +150,166 @@ class Instance:
     def __str__(self) -> str:
         return f"server {self.me}"
 
+    # --- other instances ---
+
+    def all_incarnations(self) -> list[Instance]:
+        """Return the instances of this server before and after its restarts, including this instance."""
+        return [instance for instance in self.all_instances if instance.me == self.me]
+
     @functools.cached_property
-    def places(self) -> Places:
-        return Places(self.state.source.pieces[0], self.variables, self.history)
+    def predecessor(self) -> Instance | None:
+        """The incarnation of this server before its last restart, if the recording has one."""
+        for instance in self.all_incarnations():
+            if instance.owner.incarnation == self.owner.incarnation - 1:
+                return instance
+        return None
+
+    @property
+    def peers(self) -> list[int]:
+        """The numbers of the other servers in the group."""
+        return [number for number in self.history.numbers if number != self.me]
+
+    # --- messages and saves ---
+
+    @functools.cached_property
+    def sent_to(self) -> dict[tuple[int, int], list[RaftCall]]:
+        """The requests that this instance has sent, by receiver and term."""
+        requests: dict[tuple[int, int], list[RaftCall]] = {}
+        for call in self.sent:
+            requests.setdefault((call.sent.to, call.term), []).append(call)
+        return requests
+
+    @functools.cached_property
+    def may_know_more(self) -> bool:
+        """Whether this instance may have learned of copies or commits from messages that the lab cannot follow."""
+        history = self.history
+        if history.calls_other_methods:
+            return True  # such as a separate RPC for heartbeats (`heartbeat-rpc`)
+        if history.counts_from_snapshots:
+            return True  # the indices in the messages are not the indices of Start
+        if self.state.recording.since > 0:
+            return True  # the recording lacks the beginning of the trial
+
+        for call in history.calls.values():
+            if call.kind in ("append", "install") and not call.term:
+                return True  # `sent` and `handled` leave out a request without a term
+        for call in self.sent:
+            is_answered_append = call.kind == "append" and call.delivered
+            if is_answered_append and (call.args.last is None or call.reply.success is None):
+                return True  # the lab cannot tell what this reply acknowledges
+        return False
+
+    @functools.cached_property
+    def received(self) -> list[RaftCall]:
+        """The requests that have reached any incarnation of this server. Of equal requests, only the first counts."""
+        by_arrival: dict[int, RaftCall] = {}  # by the number of the event with which the handler began
+        for call in self.history.calls.values():
+            if call.began and call.sent.to == self.me:
+                by_arrival[call.began.number] = call
+
+        first_by_contents = {}
+        for number in sorted(by_arrival, reverse=True):  # backwards, so that an earlier request replaces a later one
+            call = by_arrival[number]
+            first_by_contents[call.sent.request.args] = call
+        return list(first_by_contents.values())
+
+    @functools.cached_property
+    def grants(self) -> list[Exchange]:
+        """The requests for a vote that this instance has granted."""
+        return [exchange for exchange in self.handled if exchange.call.asks_for_vote and exchange.is_accepted]
+
+    @functools.cached_property
+    def candidacies(self) -> dict[int, j.Sent]:
+        """By term: the first request with which this instance has asked for a vote."""
+        first_requests = {}
+        for call in reversed(self.sent):  # backwards, so that an earlier request replaces a later one
+            if call.asks_for_vote:
+                first_requests[call.term] = call.sent
+        return first_requests
+
+    def requests_in(self, transition: Transition[RaftCall]) -> list[RaftCall]:
+        """Return the requests that a transition may have worked on."""
+        if transition.handling:
+            return [transition.handling]
+
+        # A handler may pass its request to another thread, and wait. So each handler that ran meanwhile counts.
+        event_before_start = transition.changes[0].origin.event
+        event_before_end = transition.changes[-1].origin.event
+        ended_earlier = bisect_right(self.handled, event_before_start, key=lambda exchange: exchange.ended.number)
+        requests = []
+        for exchange in self.handled[ended_earlier:]:
+            if exchange.began.number <= event_before_end:
+                requests.append(exchange.call)
+        return requests
+
+    def last_save(self, event: j.Event) -> j.Saved | None:
+        """Return this instance's last Save before an event."""
+        earlier_saves = bisect_left(self.saves, event.number, key=lambda save: save.number)
+        return self.saves[earlier_saves - 1] if earlier_saves else None
+
+    # --- changes ---
 
     @functools.cached_property
     def transitions(self) -> list[Transition[RaftCall]]:
         return [transition for transition in self.state.transitions if transition.owner == self.owner]
 
-    @functools.cached_property
-    def sent_to(self) -> dict[tuple[int, int], list[RaftCall]]:
-        """Its requests, by receiver and term."""
-        found: dict[tuple[int, int], list[RaftCall]] = {}
-        for call in self.sent:
-            found.setdefault((call.sent.to, call.term), []).append(call)
-        return found
+    @property
+    def start_time(self) -> float:
+        """The time (s) of this instance's first recorded change."""
+        return self.state.changes[self.owner][0].time
 
-    @functools.cached_property
-    def may_know_more(self) -> bool:
-        """Whether it may have learned something from messages that were not recorded, or that the lab cannot read."""
-        history = self.history
-        if history.calls_other_methods or history.counts_from_snapshots or self.state.recording.since > 0:
-            return True
-        if any(call.kind in ("append", "install") and not call.term for call in history.calls.values()):
-            return True
-        answered = (call for call in self.sent if call.kind == "append" and call.delivered)
-        return any(call.args.last is None or call.reply.success is None for call in answered)
+    def final_value(self, track: Track[T], change: Change) -> T:
+        """Return a variable's value after a change, and after the changes that the same thread adds at once.
 
-    @functools.cached_property
-    def received(self) -> list[RaftCall]:
-        """The different requests that have reached any incarnation of its server, each at its first arrival."""
-        arrivals = {c.began.number: c for c in self.history.calls.values() if c.began and c.sent.to == self.me}
-        return list({arrivals[n].sent.request.args: arrivals[n] for n in sorted(arrivals, reverse=True)}.values())
-
-    @functools.cached_property
-    def grants(self) -> list[Exchange]:
-        return [exchange for exchange in self.handled if exchange.call.asks_for_vote and exchange.is_accepted]
-
-    @functools.cached_property
-    def candidacies(self) -> dict[int, j.Sent]:
-        """By term: its first request for a vote."""
-        return {call.term: call.sent for call in reversed(self.sent) if call.asks_for_vote}
-
-    @functools.cached_property
-    def predecessor(self) -> Instance | None:
-        before = self.owner._replace(incarnation=self.owner.incarnation - 1)
-        return next((other for other in self.others if other.owner == before), None)
-
-    def requests_in(self, transition: Transition[RaftCall]) -> list[RaftCall]:
-        """The requests that a transition may have worked on. A handler may pass its request to another thread."""
-        if transition.handling:
-            return [transition.handling]
-        first, last = transition.changes[0].origin.event, transition.changes[-1].origin.event
-        start = bisect_left(self.handled, first + 1, key=lambda exchange: exchange.ended.number)
-        return [call for call, began, _ in self.handled[start:] if began.number <= last]
-
-    def last_save(self, event: j.Event) -> j.Saved | None:
-        count = bisect_left(self.saves, event.number, key=lambda saved: saved.number)
-        return self.saves[count - 1] if count else None
-
-    def completed(self, track: Track[T], change: Change) -> T:
-        """A variable's value when a change's thread has finished what it does at once, before any Save.
-
-        A thread that owns the state may still take a small lock for each access.
+        A thread that owns the state may still take a small lock for each access, so one step of its work can consist of
+        several transitions. The step ends with a Save, after MAX_TRANSITION_TIME, or when another thread changes the
+        variable.
         """
+        next_save = self._number_of_next_save(change)
         position = self.state.position
-        saves = (saved.number for saved in self.saves if saved.number > change.origin.event)
-        next_save, value = next(saves, math.inf), track.after(change)
-        for later in track.changes[bisect_right(track.changes, position[change], key=position.__getitem__) :]:
-            is_at_once = later.time < change.time + MAX_TRANSITION_TIME and later.origin.event < next_save
-            if later.origin.ident != change.origin.ident or not is_at_once:
+        first_later = bisect_right(track.changes, position[change], key=position.__getitem__)
+
+        value = track.after(change)
+        for later in track.changes[first_later:]:
+            is_same_thread = later.origin.ident == change.origin.ident
+            is_at_once = later.time < change.time + MAX_TRANSITION_TIME
+            is_before_save = later.origin.event < next_save
+            if not (is_same_thread and is_at_once and is_before_save):
                 break
             value = track.after(later)
         return value
 
-    def terms_at(self, change: Change) -> list[int]:
-        """The terms to which a change may belong, because a transition may adopt a term in its last statement."""
-        return sorted(
-            {self.term.before(change), self.completed(self.term, self.state.transition_of[change].changes[-1])}
-        )
+    def _number_of_next_save(self, change: Change) -> float:
+        """Return the event number of the first Save after a change; infinity if no Save follows."""
+        for save in self.saves:
+            if save.number > change.origin.event:
+                return save.number
+        return math.inf
+
+    def possible_terms(self, change: Change) -> list[int]:
+        """Return the one or two terms to which a change may belong, in ascending order.
+
+        A handler may first do its work, and adopt the request's term in its last statement.
+        """
+        transition = self.state.transition_of[change]
+        term_before = self.term.before(change)
+        term_after = self.final_value(self.term, transition.changes[-1])
+        return sorted({term_before, term_after})
 
     def event_before(self, change: Change) -> j.Event:
+        """Return the journal's last event before a change."""
         return self.state.events[change.origin.event]
 
+    # --- lines of the solution ---
+
+    @functools.cached_property
+    def places(self) -> Places:
+        return Places(self.state.source.pieces[0], self.variables, self.history)
+
     def line_of(self, event: j.Event) -> Line | None:
+        """Return the line that has caused an event, such as a Call or a Save."""
         return self.state.recording.origins[event.number].line
 
     def handler_of(self, call: RaftCall) -> Line | None:
+        """Return the `def` line of a request's handler."""
         return self.state.source.head(call.sent.method_name)

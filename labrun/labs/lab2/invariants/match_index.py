@@ -68,7 +68,7 @@ def _has_reset(server: Instance) -> bool:
     """Whether a line has assigned matchIndex, other than in Make or after a reply. It may have kept the old value."""
     state = server.state
     usual_changes = [server.match.made]
-    for instance in server.others:
+    for instance in server.all_instances:
         for update in instance.match.changes:
             call = state.transition_of[update].answered
             if call and call.kind != "vote":  # a vote may make a leader, which then resets matchIndex

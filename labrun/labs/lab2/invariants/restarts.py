@@ -44,7 +44,7 @@ def _check_log(server: Instance, old: Instance, saved: j.Saved) -> Iterator[Find
     logs = [each for each in _restored(server, server.log) if each]
     if not (log and at_save and at_crash and server.log.first):
         return
-    is_short = at_crash.has(log.last, log) and not any(each.has(log.last, log) for each in logs)
+    is_short = at_crash.has_same_entry(log.last, log) and not any(each.has_same_entry(log.last, log) for each in logs)
     longest = max(log.last, at_save.last, at_crash.last)
     is_long = saved.time + MAX_TRANSITION_TIME < old.crash and all(each.last > longest for each in logs)
     if is_short or is_long:
@@ -71,7 +71,7 @@ def _other_command(server: Instance, one: Log, other: Log) -> int | None:
 def _check_vote(server: Instance, old: Instance, saved: j.Saved, term: int) -> Iterator[Finding]:
     vote, votes = _saved(old, old.vote, saved), _restored(server, server.vote)
     has_voted = any(call.term == term for call, _, _ in old.grants) or term in old.led
-    no_vote = [other.vote.first for other in server.others if other.owner.incarnation == 1]
+    no_vote = [other.vote.first for other in server.all_instances if other.owner.incarnation == 1]
     if has_voted and vote == old.vote.at(saved) and vote not in no_vote and all(each in no_vote for each in votes):
         before = f"had voted for server {value_text(vote)} in term {term}"
         has_effect = any(call.term == term and call.sent.server != vote for call, _, _ in server.grants)

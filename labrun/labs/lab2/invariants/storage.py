@@ -21,7 +21,7 @@ T = TypeVar("T")
 
 def vote_is_saved(server: Instance) -> Iterator[Finding]:
     """A candidate may ask for votes while it saves its own one, but it must have saved that before it leads."""
-    if all(_follows_a_save(each, c) for each in server.others for c in each.vote.changes):
+    if all(_follows_a_save(each, c) for each in server.all_instances for c in each.vote.changes):
         return  # a single line tells nothing, because a voter has usually just saved the new term
     if not _saves_contain_votes(server):
         return
@@ -59,13 +59,13 @@ def entries_are_saved(server: Instance) -> Iterator[Finding]:
     else:
         uses += [(event, index, "was counted for the commit of") for event, index in _unsafe_commits(server)]
     for edit in () if server.may_know_more else server.commit.edits:
-        event, term = _event_after(edit.change), server.terms_at(edit.change)[-1]
+        event, term = _event_after(edit.change), server.possible_terms(edit.change)[-1]
         counts_itself = edit.after and _copies(server, term, edit.after, event) <= server.history.n // 2
         if edit.after and term in server.led and counts_itself and not _saves_after(server, event, SETTLING_TIME):
             uses.append((event, edit.after, "committed"))
     for event, index, act in uses:
         log, saved = server.log.at(event), _saved(server, server.log, event)
-        if not log or not saved or log.term(index) is None or saved.has(index, log):
+        if not log or not saved or log.term(index) is None or saved.has_same_entry(index, log):
             continue
         change = _adding(server, index, log, event)
         if change and not _is_saved_ahead(server, change, lambda each: each.log):
@@ -74,19 +74,19 @@ def entries_are_saved(server: Instance) -> Iterator[Finding]:
 
 def _unsafe_commits(server: Instance) -> Iterator[tuple[j.Event, int]]:
     """The commits of entries that this follower has accepted, and that too few followers have saved."""
-    for leader in (other for other in server.others if other.me != server.me):
+    for leader in (other for other in server.all_instances if other.me != server.me):
         for edit in leader.commit.edits:
             event, index, log = _event_after(edit.change), edit.after, leader.log.after(edit.change)
             accepted = acknowledged_by(leader, server.me, leader.term.after(edit.change), event)
             if index and log and event.time < server.end and max(accepted, default=0) >= index:
-                savers = {each.me for each in server.others if _may_have_saved(each, index, log, event)}
+                savers = {each.me for each in server.all_instances if _may_have_saved(each, index, log, event)}
                 if len({leader.me, *savers}) <= server.history.n // 2:
                     yield event, index
 
 
 def _may_have_saved(server: Instance, index: int, log: Log, event: j.Event) -> bool:
     saved = _saved(server, server.log, event)
-    return saved is None or saved.has(index, log)
+    return saved is None or saved.has_same_entry(index, log)
 
 
 def term_is_saved(server: Instance) -> Iterator[Finding]:
@@ -138,14 +138,14 @@ def _saves_after(server: Instance, event: j.Event, seconds: float) -> bool:
 def _adding(server: Instance, index: int, log: Log, event: j.Event) -> Change | None:
     """The last change before an event that gave the log an entry. Indices may be in disorder within a transition."""
     for edit in reversed(server.log.edits):
-        if edit.before and edit.before.has(index, log):
+        if edit.before and edit.before.has_same_entry(index, log):
             continue
         changes: Sequence[Change] = edit.changes
         for change in reversed(changes):
             if change.origin.event >= event.number:
                 continue
             old_log = server.log.before(change)
-            had_entry = old_log and old_log.has(index, log)
+            had_entry = old_log and old_log.has_same_entry(index, log)
             if not had_entry:
                 return change
     return None
@@ -160,7 +160,9 @@ def _copies(server: Instance, term: int, index: int, event: j.Event) -> int:
 def _is_saved_ahead(server: Instance, change: Change, track_of: Callable[[Instance], Track[Any]]) -> bool:
     """Whether a change's line always runs right after a Save, which may then contain the value that it assigns."""
     place = change.origin.stack[:2]
-    changes = ((each, c) for each in server.others for c in track_of(each).changes if c.origin.stack[:2] == place)
+    changes = (
+        (each, c) for each in server.all_instances for c in track_of(each).changes if c.origin.stack[:2] == place
+    )
     return all(_follows_a_save(each, c) for each, c in changes)
 
 
@@ -180,7 +182,7 @@ def _event_after(change: Change) -> j.Event:
 def _saves_contain_votes(server: Instance) -> bool:
     """Whether different votes give different Saves. A Raft may save only the term, and not vote in it again."""
     votes: dict[int, set[str]] = defaultdict(set)  # by digest
-    for other in server.others:
+    for other in server.all_instances:
         for saved in other.saves:
             votes[saved.digest].add(repr(other.vote.at(saved)))
     return all(len(each) == 1 for each in votes.values())

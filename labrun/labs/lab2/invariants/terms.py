@@ -40,10 +40,10 @@ def vote_is_constant(server: Instance) -> Iterator[Finding]:
 
     It is safe to note the term's leader instead, or for a candidate that never leads to withdraw its own vote.
     """
-    own = [other for other in server.others if other.me == server.me]
+    own = [other for other in server.all_instances if other.me == server.me]
     for edit in server.vote.edits:
         term, event = server.term.before(edit.transition.changes[0]), server.event_before(edit.change)
-        if term != server.completed(server.term, edit.transition.changes[-1]):
+        if term != server.final_value(server.term, edit.transition.changes[-1]):
             continue
         votes: list[tuple[int, j.Event]] = []
         votes += [(call.sent.server, ended) for each in own for call, _, ended in each.grants if call.term == term]
@@ -155,7 +155,7 @@ def voter_is_no_candidate(server: Instance) -> Iterator[Finding]:
 
 def _followers_look_like(server: Instance, role: Value) -> bool:
     """Whether the field has this value for followers, too, as `isLeader` has for candidates."""
-    return any(other.role.first == role for other in server.others)
+    return any(other.role.first == role for other in server.all_instances)
 
 
 def candidate_yields(server: Instance) -> Iterator[Finding]:
