@@ -10,171 +10,303 @@ from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labwatch import journal as j
-from labwatch.findings.finding import STRICT, Finding
+from labwatch.findings.finding import STRICT, Certainty, Finding
+from labwatch.findings.state_index import Transition
 from labwatch.state.recording import Change, Decision
 
 LEADS_ON = "leads on in a newer term"
 
 MIN_LEASE = 1.5  # s for which any server may ignore candidates, however short its election timeout is
+PROMPT_TIME = SETTLING_TIME / 2  # s after a reply in which a change or a test of its thread is a reaction to it
 
 
 def leader_steps_down(server: Instance) -> Iterator[Finding]:
-    """A server acts as leader of a term that it has only learned from another server."""
-    for term, sent in server.led.items():
-        adopted = next((edit.change for edit in server.term.edits if edit.after == term), None)
-        has_asked = any(
-            call.term == term and call.method.kind not in ("append", "install") and call.sent.server == server.me
-            for call in server.history.calls.values()
-        )
-        if adopted is None or has_asked or not _has_learned(server, term, adopted):
+    """A server that adopts a newer term converts to follower, so it never leads a term that it has only learned.
+
+    A correct leader has run for its term. It may have asked for the votes with any RPC other than AppendEntries and
+    InstallSnapshot, also with one that the lab does not recognise.
+    """
+    for term, first_request in server.led.items():
+        adoption = _first_change_to_term(server, term)
+        if adoption is None or _may_have_asked_for_votes(server, term):
             continue
-        said = f"{server} learned of term {term} at {adopted.time:.3f} s, and at {time_of(sent)} acted as its leader"
-        transition = server.state.transition_of[adopted]
-        office = server.role.last_change(sent)
-        if server.roles and office and office.time > adopted.time and office.new == server.roles.leader:
-            said += f", after it had become leader at {office.time:.3f} s"
-            question = "does it check its term and its role in the critical section in which it becomes leader?"
-            yield wrong_step(LEADS_ON, said, question, event=sent, change=office, context=[adopted])
-        elif server.roles and server.role.after(transition.changes[-1]) != server.role.before(transition.changes[0]):
-            question = "does it check its role before each request, under the lock?"
-            context = [adopted, server.role.last_change(sent)]
-            yield wrong_step(LEADS_ON, said, question, event=sent, line=server.line_of(sent), context=context)
-        else:
-            question = "does it become a follower whenever it adopts a term?"
-            event, context = server.event_before(adopted), [server.role.last_change(sent)]
-            yield wrong_step(LEADS_ON, said, question, event=event, change=adopted, context=context)
+        if _has_received_term(server, term, adoption):
+            yield _describe_leading_on(server, term, adoption, first_request)
 
 
-def _has_learned(server: Instance, term: int, change: Change) -> bool:
-    """Whether a message with a term had reached a server before a change."""
-    arrivals: list[j.Event | None] = [began for call, began, _ in server.handled if call.term == term]
-    arrivals += [call.delivered for call in server.sent if call.reply_term == term]
-    return any(event and event.number <= change.origin.event for event in arrivals)
+def _first_change_to_term(server: Instance, term: int) -> Change | None:
+    for edit in server.term.edits:
+        if edit.after == term:
+            return edit.change
+    return None
+
+
+def _may_have_asked_for_votes(server: Instance, term: int) -> bool:
+    """Whether any incarnation of a server has sent a request in a term, other than the requests of a leader."""
+    for call in server.history.calls.values():
+        is_own_in_term = call.sent.server == server.me and call.term == term
+        if is_own_in_term and call.method.kind not in ("append", "install"):
+            return True
+    return False
+
+
+def _has_received_term(server: Instance, term: int, change: Change) -> bool:
+    """Whether a request or a reply with a term had reached a server before a change."""
+    for exchange in server.handled:
+        if exchange.call.term == term and exchange.began.number <= change.origin.event:
+            return True
+    for call in server.sent:
+        if call.reply_term == term and call.delivered and call.delivered.number <= change.origin.event:
+            return True
+    return False
+
+
+def _describe_leading_on(server: Instance, term: int, adoption: Change, request: j.Sent) -> Finding:
+    """Return the finding for a leader's request in an adopted term. The history of the role shows the line to blame."""
+    observation = (
+        f"{server} learned of term {term} at {adoption.time:.3f} s, and at {time_of(request)} acted as its leader"
+    )
+    role_change = server.role.last_change(request)
+
+    if server.roles:
+        if role_change and role_change.time > adoption.time and role_change.new == server.roles.leader:
+            # The server became leader after the adoption, without an election in this term.
+            return wrong_step(
+                LEADS_ON,
+                f"{observation}, after it had become leader at {role_change.time:.3f} s",
+                "does it check its term and its role in the critical section in which it becomes leader?",
+                event=request,
+                change=role_change,
+                context=[adoption],
+            )
+        transition = server.state.transition_of[adoption]
+        if server.role.after(transition.changes[-1]) != server.role.before(transition.changes[0]):
+            # The server did step down, but a thread has sent the request anyway.
+            return wrong_step(
+                LEADS_ON,
+                observation,
+                "does it check its role before each request, under the lock?",
+                event=request,
+                line=server.line_of(request),
+                context=[adoption, role_change],
+            )
+
+    # The adoption has left the role as it was, or the role is not confirmed.
+    return wrong_step(
+        LEADS_ON,
+        observation,
+        "does it become a follower whenever it adopts a term?",
+        event=server.event_before(adoption),
+        change=adoption,
+        context=[role_change],
+    )
 
 
 def term_of_request_is_adopted(server: Instance) -> Iterator[Finding]:
-    """A handler may leave it to another thread to adopt the term, unless it grants a vote or accepts entries."""
+    """A server adopts the newer term of a request (Figure 2, All Servers, rule 2).
+
+    A handler that grants a vote or accepts entries must have adopted the term when it ends. In other cases, a correct
+    server may:
+    - leave the adoption to another thread, for up to REACTION_TIME;
+    - refuse a request without looking at it;
+    - ignore a candidate while it believes that a leader exists (section 6; `stickiness`, `loyal-until-timeout`).
+    """
     for exchange in server.handled:
         call, began, ended = exchange
-        term = server.term.at(ended)
-        if term >= call.term or server.term.at(began) > term:
+        own_term = server.term.at(ended)
+        if own_term >= call.term:
             continue
-        obeys = exchange.is_accepted and (call.asks_for_vote or bool(call.entries))
-        if obeys or (_is_seen(server, exchange) and _stays_below(server, call.term, ended.time + REACTION_TIME)):
-            remark = "" if obeys else f" ({STRICT})"
-            yield wrong_step(
-                "ignores a newer term",
-                f"{server} stayed in term {term} after {call.sent.method_name} of term {call.term} at "
-                f"{time_of(began)}{remark}",
-                "does the handler first adopt a newer term?",
-                event=ended,
-                decision=_guard_of_adoption(server, server.state.decisions_in_handler(call)),
-                line=server.handler_of(call),
-                context=[server.term.last_change(ended)],
-                certainty="proved" if obeys or not call.asks_for_vote else "warning",
-            )
+        if server.term.at(began) > own_term:
+            continue  # the term has decreased meanwhile, which is the subject of another invariant
+
+        certainty: Certainty = "proved"
+        remark = ""
+        if not exchange.is_promise:
+            if not _must_have_seen_term(server, exchange):
+                continue
+            if not _stays_below(server, call.term, ended.time + REACTION_TIME):
+                continue
+            remark = f" ({STRICT})"
+            if call.asks_for_vote:
+                certainty = "warning"  # the lab can only estimate how long the server may ignore candidates
+
+        yield wrong_step(
+            "ignores a newer term",
+            f"{server} stayed in term {own_term} after {call.sent.method_name} of term {call.term} at "
+            f"{time_of(began)}{remark}",
+            "does the handler first adopt a newer term?",
+            event=ended,
+            decision=_decision_against_adoption(server, server.state.decisions_in_handler(call)),
+            line=server.handler_of(call),
+            context=[server.term.last_change(ended)],
+            certainty=certainty,
+        )
 
 
-def _is_seen(server: Instance, exchange: Exchange) -> bool:
-    """Whether a request's term must have been looked at. A busy server may refuse at once, with an empty reply."""
-    call, _, ended = exchange
-    if not call.asks_for_vote:
-        return exchange.is_accepted or call.reply.term == server.term.at(ended) > 0
-    return not _may_be_loyal(server, exchange)
+def _must_have_seen_term(server: Instance, exchange: Exchange) -> bool:
+    """Whether a server has no excuse for overlooking the term of a request."""
+    if exchange.call.asks_for_vote:
+        return not _may_believe_in_a_leader(server, exchange)
+    if exchange.is_accepted:
+        return True
+    # A busy server may refuse at once, with an empty reply. A reply with its term shows that it has done more.
+    own_term = server.term.at(exchange.ended)
+    return exchange.call.reply.term == own_term and own_term > 0
 
 
-def _may_be_loyal(server: Instance, exchange: Exchange) -> bool:
-    """Whether a server may ignore a candidate, because it believes that a leader exists (section 6).
+def _may_believe_in_a_leader(server: Instance, exchange: Exchange) -> bool:
+    """Whether a server may ignore a candidate's request, because it believes that a leader exists (section 6).
 
-    That belief lasts for an election timeout, whose length only the server's own next election shows. The longest
-    timeout may be twice as long as this one.
+    That belief lasts for an election timeout, whose length only the server's own next election shows.
     """
     now = exchange.ended.time
-    contact = server.state.changes[server.owner][0].time  # a restarted server cannot know when it last heard a leader
+    last_contact = _last_contact_with_leader(server, now)
+    waits = []  # s from the last contact to each election that the server has begun since
+    for request in server.candidacies.values():
+        if last_contact < request.time <= now:
+            waits.append(request.time - last_contact)
+    if not waits:
+        return True  # its election timeout has not expired yet
+
+    longest_timeout = 2 * min(waits)  # timeouts are random, and this one may have been the shortest
+    return exchange.began.time < last_contact + max(MIN_LEASE, longest_timeout)
+
+
+def _last_contact_with_leader(server: Instance, now: float) -> float:
+    """Return the last time (s) up to `now` at which a server may have sent or received a leader's request."""
+    last_contact = server.start_time  # a restarted server cannot know when it last heard a leader
     for call in server.history.calls.values():
-        if call.kind in ("append", "install") or call.method.is_unknown:
-            for event in (call.sent, call.began):
-                if event and event.server == server.me and event.time <= now:
-                    contact = max(contact, event.time)
-    timeouts = [sent.time - contact for sent in server.candidacies.values() if contact < sent.time <= now]
-    return not timeouts or exchange.began.time < contact + max(MIN_LEASE, 2 * min(timeouts))
+        may_be_from_leader = call.kind in ("append", "install") or call.method.is_unknown  # such as a heartbeat RPC
+        if not may_be_from_leader:
+            continue
+        for event in (call.sent, call.began):
+            if event and event.server == server.me and event.time <= now:
+                last_contact = max(last_contact, event.time)
+    return last_contact
 
 
 def _stays_below(server: Instance, term: int, until: float) -> bool:
+    """Whether a server is known to be in a term below `term` at a time (s). After its end, nothing is known."""
     return until < server.end and server.term.at_time(until) < term
 
 
 def term_of_reply_is_adopted(server: Instance) -> Iterator[Finding]:
-    """A server may put a reply aside, or drop the reply to a request from an earlier term or role.
+    """A server adopts the newer term of a reply (Figure 2, All Servers, rule 2).
 
-    So a reply counts only if its thread has acted on it, or has tested the term or role and nothing has followed.
+    A correct server may drop the reply to a request from an earlier term or role. It may also put a reply aside, for
+    example for its ticker. So a finding needs evidence that the thread with the reply has worked on it:
+    - The thread has changed nextIndex or the role, but not the term. This proves the wrong step.
+    - The thread has tested the term or the role, and the term stays behind for REACTION_TIME. This is a warning.
     """
     for call in server.sent:
         arrival = call.delivered
-        if arrival is None or call.reply_term <= call.term or not _is_current(server, call, arrival):
+        if arrival is None or call.reply_term <= call.term:
             continue
+        if not _is_still_in_role(server, call, arrival):
+            continue  # it may drop the reply
         if not _stays_below(server, call.reply_term, arrival.time + SETTLING_TIME):
             continue
-        change, decision = _reaction_to(server, call), _test_after(server, arrival)
+
+        change = _change_in_reaction(server, call, arrival)
+        decision = _test_in_reaction(server, arrival)
         is_lasting = _stays_below(server, call.reply_term, arrival.time + REACTION_TIME)
-        if change or (decision and is_lasting):
-            yield wrong_step(
-                "ignores a newer term",
-                f"{server} stayed in term {call.term} after a reply of term {call.reply_term} at {time_of(arrival)} "
-                f"({STRICT})",
-                "does it adopt the newer term of every reply?",
-                event=arrival,
-                change=change,
-                decision=decision,
-                places=server.places.after_call(call.kind)[1:] if call.kind in HANDLERS else (),
-                certainty="proved" if change else "warning",
-                has_effect=is_lasting,
-            )
+        certainty: Certainty
+        if change:
+            certainty = "proved"
+        elif decision and is_lasting:
+            certainty = "warning"
+        else:
+            continue  # it may have put the reply aside
+
+        # The helpers that get the reply are worth a look, too.
+        helpers = server.places.after_call(call.kind)[1:] if call.kind in HANDLERS else ()
+        yield wrong_step(
+            "ignores a newer term",
+            f"{server} stayed in term {call.term} after a reply of term {call.reply_term} at {time_of(arrival)} "
+            f"({STRICT})",
+            "does it adopt the newer term of every reply?",
+            event=arrival,
+            change=change,
+            decision=decision,
+            places=helpers,
+            certainty=certainty,
+            has_effect=is_lasting,
+        )
 
 
-def _is_current(server: Instance, call: RaftCall, arrival: j.Delivered) -> bool:
-    """Whether a server is still the leader or the undecided candidate that sent a request."""
+def _is_still_in_role(server: Instance, call: RaftCall, arrival: j.Delivered) -> bool:
+    """Whether a server is still the leader or the undecided candidate that sent a request, when the reply arrives."""
     if server.term.at(arrival) != call.term or arrival.time >= server.end:
         return False
-    if server.roles:
-        return server.role.at(arrival) == (server.roles.candidate if call.asks_for_vote else server.roles.leader)
-    return not call.asks_for_vote
+    if server.roles is None:
+        # A leader usually leads for its whole term, but a candidate may have won or lost by now.
+        return not call.asks_for_vote
+    role_of_sender = server.roles.candidate if call.asks_for_vote else server.roles.leader
+    return server.role.at(arrival) == role_of_sender
 
 
-def _reaction_to(server: Instance, call: RaftCall) -> Change | None:
-    """The change with which the sender of a request has given up its role, or gone back in the log."""
+def _change_in_reaction(server: Instance, call: RaftCall, arrival: j.Delivered) -> Change | None:
+    """Return the change with which the thread that got a reply has at once lowered nextIndex, or stepped down."""
     for transition in server.transitions:
-        if (
-            transition.answered is call
-            and call.delivered
-            and transition.changes[0].time < call.delivered.time + SETTLING_TIME / 2
-        ):
-            for change in transition.of(server.variables["next"]):
-                if type(change.old) is int and type(change.new) is int and change.new < change.old:
-                    return change
-            for edit in server.role.edits:
-                if edit.transition is transition and server.roles and edit.after not in server.roles:
-                    return edit.change
+        is_reaction = transition.answered is call and transition.changes[0].time < arrival.time + PROMPT_TIME
+        if not is_reaction:
+            continue
+        change = _change_that_backs_up(server, transition) or _change_to_follower(server, transition)
+        if change:
+            return change
     return None
 
 
-def _test_after(server: Instance, arrival: j.Delivered) -> Decision | None:
-    """A condition on the server's term or role that the thread with a reply has tested at once, without a result."""
-    if server.role.at_time(arrival.time + SETTLING_TIME) != server.role.at(arrival):
+def _change_that_backs_up(server: Instance, transition: Transition[RaftCall]) -> Change | None:
+    """Return the change with which a transition lowers nextIndex, as a leader does after a conflict."""
+    for change in transition.of(server.variables["next"]):
+        if type(change.old) is int and type(change.new) is int and change.new < change.old:
+            return change
+    return None
+
+
+def _change_to_follower(server: Instance, transition: Transition[RaftCall]) -> Change | None:
+    """Return the change with which a transition gives its server a role that is neither candidate nor leader."""
+    if server.roles is None:
         return None
-    state, fields = server.state, {server.variables["term"], server.variables["role"]}
-    thread, until = state.recording.origins[arrival.number].ident, arrival.time + SETTLING_TIME / 2
-    prompt = (
-        d for d in state.decisions[server.owner] if d.ident == thread and d.event >= arrival.number and d.time < until
-    )
-    tests = [decision for decision in prompt if not fields.isdisjoint(state.code.variables_read(decision.line))]
-    return _guard_of_adoption(server, tests) or next(iter(tests), None)
+    for edit in server.role.edits:
+        if edit.transition is transition and edit.after not in (server.roles.candidate, server.roles.leader):
+            return edit.change
+    return None
 
 
-def _guard_of_adoption(server: Instance, decisions: Sequence[Decision]) -> Decision | None:
-    """The first of some decisions that has kept a thread from a line which assigns the term."""
+def _test_in_reaction(server: Instance, arrival: j.Delivered) -> Decision | None:
+    """Return a condition on the term or the role that the thread with a reply has tested at once, without a result.
+
+    Prefer a condition that has kept the thread from assigning the term.
+    """
+    if server.role.at_time(arrival.time + SETTLING_TIME) != server.role.at(arrival):
+        return None  # the role has changed, so a test may have had a result
+
+    state = server.state
+    thread = state.recording.origins[arrival.number].ident
+    term_and_role = {server.variables["term"], server.variables["role"]}
+    tests = []
+    for decision in state.decisions[server.owner]:
+        if decision.ident != thread:
+            continue
+        is_prompt = decision.event >= arrival.number and decision.time < arrival.time + PROMPT_TIME
+        if is_prompt and not term_and_role.isdisjoint(state.code.variables_read(decision.line)):
+            tests.append(decision)
+    if not tests:
+        return None
+    return _decision_against_adoption(server, tests) or tests[0]
+
+
+def _decision_against_adoption(server: Instance, decisions: Sequence[Decision]) -> Decision | None:
+    """Return the first of some decisions that has kept a thread from a line which assigns the term."""
     code = server.state.code
-    guards: set[tuple[tuple[str, int], bool]] = set()  # conditions, each with the outcome that leads to the line
-    for line in code.writers(server.variables["term"]):
-        guards.update((guard.location, outcome) for guard, outcome in code.guards(line))
-    return next((decision for decision in decisions if (decision.line.location, not decision.outcome) in guards), None)
+    blocking: set[tuple[tuple[str, int], bool]] = set()  # conditions, each with the outcome that avoids such a line
+    for assignment in code.writers(server.variables["term"]):
+        for condition, needed_outcome in code.guards(assignment):
+            blocking.add((condition.location, not needed_outcome))
+
+    for decision in decisions:
+        if (decision.line.location, decision.outcome) in blocking:
+            return decision
+    return None
