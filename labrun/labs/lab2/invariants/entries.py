@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from labrpc.harness.wording import counted
 from labrun.labs.lab2.invariants.instances import Instance, Log
@@ -11,83 +12,144 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch.findings.finding import Finding
 from labwatch.findings.track import Edit
 from labwatch.state.recording import Change
+from labwatch.state.values import Value
+
+
+class LeaderWithLog(NamedTuple):
+    """A leader, and the log that it had at some moment of its term."""
+
+    instance: Instance
+    log: Log
 
 
 def index_keeps_its_entry(server: Instance) -> Iterator[Finding]:
+    """An entry stays at its index until a leader's entry conflicts with it, or a snapshot replaces it.
+
+    These are rules 3 and 4 of AppendEntries (Figure 2), and rules 6 and 7 of InstallSnapshot (Figure 13).
+
+    A correct server may:
+    - keep a request that has overtaken others, and append its entries later (`buffered-requests`);
+    - cut its log and restore the entries at once, even in separate critical sections;
+    - remove entries that its leader does not have;
+    - keep the item at a snapshot's last index as a mere placeholder, with its old term.
+    """
     for edit in server.log.edits:
-        if edit.before is None or edit.after is None:
-            continue
-        if misplaced := _misplaced(server, edit, edit.before, edit.after):
-            yield misplaced
-            return  # the indices of this log are wrong from now on
-        if lost := _lost(server, edit, edit.before, edit.after):
-            yield lost
-        if kept := _kept_conflict(server, edit, edit.before, edit.after):
+        old = edit.before
+        new = edit.after
+        if old is None or new is None:
+            continue  # the indices are unknown, for example after a snapshot
+
+        # A log without entries has nothing to misplace. Its last index rises if a snapshot ends after the old log.
+        if new.last > old.last and len(new.items) > 1:
+            misplaced = _check_appended_entries(server, edit, old, new) or _check_trimming(server, edit, old, new)
+            if misplaced:
+                yield misplaced
+                return  # the indices of this log are wrong from now on
+
+        removed = _check_removed_entries(server, edit, old, new)
+        if removed:
+            yield removed
+        kept = _check_installed_snapshot(server, edit, old, new)
+        if kept:
             yield kept
 
 
-def _misplaced(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
-    """The log has become longer than any request or command explains."""
-    if new.last <= old.last or len(new.items) <= 1:  # a snapshot may end after the log
+def _check_appended_entries(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
+    """Return a finding if the handler of AppendEntries has made the log grow beyond the request's last entry."""
+    request = edit.transition.handling
+    if request is None or request.kind != "append" or request.previous is None:
         return None
-    requests = [call for call in server.requests_in(edit.transition) if call.kind == "append"]
-    change, event = _removal(edit), server.event_before(edit.changes[0])
-    if edit.transition.handling and requests and requests[0].previous is not None and new.last > requests[0].last:
-        if _may_have_kept_a_request(server, edit.change, new):
-            return None
-        return wrong_step(
-            "entries at wrong indices",
-            f"at {change.time:.3f} s {server} got entries up to index {requests[0].last}, and its log grew from "
-            f"index {old.last} to {new.last}",
-            "does AppendEntries skip the entries that the log already has?",
-            event=event,
-            change=edit.change,
-        )
-    may_get_entries = requests or any(call.is_unreadable for call in server.requests_in(edit.transition))
-    has_same_end = old.items and new.items[-1] == old.items[-1]
-    if new.first > old.first and has_same_end and not may_get_entries and not any(map(_adds, edit.changes)):
-        return wrong_step(
-            "snapshot moves entries",
-            f"at {change.time:.3f} s {server} removed {counted(len(old.items) - len(new.items), 'item')} from its log "
-            f"for a snapshot that replaces {new.first - old.first}, so entry {old.last} moved to index {new.last}",
-            event=event,
-            change=change,
-            context=edit.changes,
-        )
-    return None
+    if new.last <= request.last or _may_have_buffered_a_request(server, edit.change, new):
+        return None
+    return wrong_step(
+        "entries at wrong indices",
+        f"at {_change_that_removes(edit).time:.3f} s {server} got entries up to index {request.last}, and its log "
+        f"grew from index {old.last} to {new.last}",
+        "does AppendEntries skip the entries that the log already has?",
+        event=server.event_before(edit.changes[0]),
+        change=edit.change,
+    )
 
 
-def _may_have_kept_a_request(server: Instance, change: Change, new: Log) -> bool:
-    """Whether a request has overtaken the others, and ends where the log ends now. A follower may keep it for later."""
+def _may_have_buffered_a_request(server: Instance, change: Change, new: Log) -> bool:
+    """Whether the server has refused a request of its current term whose entries end where the log ends now.
+
+    Such a request may have overtaken the others, and a follower may keep it until the gap is filled.
+    """
     for call in server.received:
         has_arrived = call.began is not None and call.began.number <= change.origin.event
-        is_refused = call.term == server.term.after(change) and not call.reply.success
-        if has_arrived and is_refused and call.entries and call.last == new.last:
+        is_refused_in_this_term = call.term == server.term.after(change) and not call.reply.success
+        if has_arrived and is_refused_in_this_term and call.entries and call.last == new.last:
             return True
     return False
 
 
-def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
-    """The log has lost an entry that its leader has, so nothing conflicts with this entry."""
-    if new.has_same_entry(old.last, old) or (server.final_value(server.log, edit.change) or new).has_same_entry(
-        old.last, old
-    ):
-        return None  # by Log Matching, the earlier entries are the same, too
-    index = next(i for i in range(min(old.first, new.last + 1), old.last + 1) if not new.has_same_entry(i, old))
-    change = _removal(edit)
-    for term in server.possible_terms(edit.changes[0]):
-        leader, of_leader = leader_with_log(server, term, edit.changes[0])
-        if leader is None or of_leader is None or old.term(index) is None or of_leader.term(index) != old.term(index):
+def _check_trimming(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
+    """Return a finding if a log's last index has risen only because a snapshot has removed too few items."""
+    is_trimmed = new.first > old.first
+    has_same_last_entry = bool(old.items) and new.items[-1] == old.items[-1]
+    if not is_trimmed or not has_same_last_entry:
+        return None
+
+    # If the transition may have added entries, the last one may only look like the old last one.
+    for request in server.requests_in(edit.transition):
+        if request.kind == "append" or request.is_unreadable:
             return None
-    whose = f"which its leader, {leader}, has"
-    if leader is server:
-        whose = "as leader" if term in server.led else "although no other server has led since"
-    question = "does it remove entries only after a conflict, even if a request comes late?"
+    if any(_only_adds_items(change) for change in edit.changes):
+        return None
+
+    change = _change_that_removes(edit)
+    removed_items = len(old.items) - len(new.items)
+    replaced_entries = new.first - old.first
+    return wrong_step(
+        "snapshot moves entries",
+        f"at {change.time:.3f} s {server} removed {counted(removed_items, 'item')} from its log "
+        f"for a snapshot that replaces {replaced_entries}, so entry {old.last} moved to index {new.last}",
+        event=server.event_before(edit.changes[0]),
+        change=change,
+        context=edit.changes,
+    )
+
+
+def _check_removed_entries(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
+    """Return a finding if a log has lost an entry that its leader has, so that nothing conflicts with this entry."""
+    if new.has_same_entry(old.last, old):
+        return None  # by Log Matching, the earlier entries are the same, too
+    if _final_log(server, edit, new).has_same_entry(old.last, old):
+        return None  # the thread has restored the entries at once
+
+    index = _first_lost_index(old, new)
+    entry_term = old.term(index)
+    if entry_term is None:
+        return None  # the index lies before the old log's first item, or the item has no term
+
+    # The transition may also adopt a term. The removal is wrong only if the leaders of both terms have the entry.
+    terms = server.possible_terms(edit.changes[0])
+    leaders = []
+    for term in terms:
+        leader = find_leader(server, term, edit.changes[0])
+        if leader is None or leader.log.term(index) != entry_term:
+            return None
+        leaders.append(leader.instance)
+
+    newest_term = terms[-1]
+    newest_leader = leaders[-1]
+    if newest_leader is not server:
+        circumstance = f"which its leader, {newest_leader}, has"
+    elif newest_term in server.led:
+        circumstance = "as leader"
+    else:
+        circumstance = "although no other server has led since"
+
     if new.first != old.first:
         question = "does it keep all entries after the snapshot?"
+    else:
+        question = "does it remove entries only after a conflict, even if a request comes late?"
+
+    change = _change_that_removes(edit)
     return wrong_step(
         "removes an entry",
-        f"at {change.time:.3f} s {server} removed entry {index} of term {old.term(index)!r}, {whose}",
+        f"at {change.time:.3f} s {server} removed entry {index} of term {entry_term!r}, {circumstance}",
         question,
         event=server.event_before(change),
         change=change,
@@ -95,20 +157,50 @@ def _lost(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Findi
     )
 
 
-def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
-    """Figure 13, rules 6 and 7: the entries after a snapshot stay only if the log has the snapshot's last entry."""
-    for call in server.requests_in(edit.transition) if new.first > old.first else ():
-        index, term = call.args.lastincludedindex, call.args.lastincludedterm
-        if not (index and term and old.first < index <= old.last and index <= new.first <= index + 1):
+def _first_lost_index(old: Log, new: Log) -> int:
+    """Return the lowest index at which the new log lacks the old log's entry. It must lack the old last entry."""
+    index = min(old.first, new.last + 1)
+    while new.has_same_entry(index, old):
+        index += 1
+    return index
+
+
+def _final_log(server: Instance, edit: Edit[Log | None], new: Log) -> Log:
+    """Return the log after an edit and the changes that its thread adds at once; `new` if that log is unknown."""
+    return server.final_value(server.log, edit.change) or new
+
+
+def _check_installed_snapshot(server: Instance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
+    """Return a finding if a server has kept its log, although a leader's snapshot conflicts with the log.
+
+    The entries after a snapshot stay only if the log has the snapshot's last entry (Figure 13, rules 6 and 7).
+    """
+    if new.first <= old.first:
+        return None  # the transition has not trimmed the log
+    for request in server.requests_in(edit.transition):
+        index = request.args.lastincludedindex
+        snapshot_term = request.args.lastincludedterm
+        if not index or not snapshot_term:
+            continue  # the request has no snapshot
+        ends_in_old_log = old.first < index <= old.last
+        is_installed = new.first in (index, index + 1)  # with or without a placeholder
+        if not ends_in_old_log or not is_installed:
             continue
-        if index == old.last and not _uses_kept_term(server, call, old.term(index)):
-            continue  # the item may only stand for the snapshot
-        conflicts = old.term(index) != term and (index, term) in {(e.index, e.term) for e in server.history.accepted}
-        if conflicts and (server.final_value(server.log, edit.change) or new).term(old.last) == old.term(old.last):
+
+        own_term = old.term(index)
+        if own_term == snapshot_term:
+            continue
+        if not _has_start_returned(server, index, snapshot_term):
+            continue  # only the request claims that such an entry exists
+        if index == old.last and not _uses_replaced_term(server, request, own_term):
+            continue  # the only item that is left may be a mere placeholder
+
+        keeps_last_entry = _final_log(server, edit, new).term(old.last) == old.term(old.last)
+        if keeps_last_entry:
             return wrong_step(
                 "keeps a conflict",
                 f"at {edit.change.time:.3f} s {server} installed a snapshot that ends with entry {index} of term "
-                f"{term}, and kept its log from its own entry {index} of term {old.term(index)!r} on (Figure 13)",
+                f"{snapshot_term}, and kept its log from its own entry {index} of term {own_term!r} on (Figure 13)",
                 "does it discard its whole log if the terms differ?",
                 event=server.event_before(edit.changes[0]),
                 change=edit.changes[0],
@@ -116,43 +208,81 @@ def _kept_conflict(server: Instance, edit: Edit[Log | None], old: Log, new: Log)
     return None
 
 
-def _uses_kept_term(server: Instance, snapshot: RaftCall, kept_term: object) -> bool:
-    """Whether a server asks for votes with the replaced entry's term, or refuses the entries after the snapshot."""
+def _has_start_returned(server: Instance, index: int, term: int) -> bool:
+    """Whether Start of any server has accepted a command with this index and term."""
+    return any(start.index == index and start.term == term for start in server.history.accepted)
+
+
+def _uses_replaced_term(server: Instance, snapshot: RaftCall, replaced_term: Value) -> bool:
+    """Whether a server's later messages show that it still has its own old term at a snapshot's last index."""
     index = snapshot.args.lastincludedindex
-    votes = (call.args for call in server.sent if call.kind == "vote" and call.term > snapshot.term)
-    if any((args.lastlogindex, args.lastlogterm) == (index, kept_term) for args in votes):
-        return True
-    wanted = snapshot.term, index, snapshot.args.lastincludedterm
-    later = (call for call, began, _ in server.handled if snapshot.ended and began.number > snapshot.ended.number)
-    answers = [
-        call.reply.success for call in later if (call.reply.term, call.previous, call.args.prevlogterm) == wanted
-    ]
-    return answers[-2:] == [False, False]
+
+    # As a candidate, it describes its log with the replaced entry.
+    for call in server.sent:
+        is_later_election = call.kind == "vote" and call.term > snapshot.term
+        if is_later_election and call.args.lastlogindex == index and call.args.lastlogterm == replaced_term:
+            return True
+
+    # As a follower, it keeps refusing the requests that follow the snapshot's last entry.
+    if snapshot.ended is None:
+        return False
+    successes = []
+    for call, began, _ in server.handled:
+        is_later_in_same_term = began.number > snapshot.ended.number and call.reply.term == snapshot.term
+        follows_snapshot = call.previous == index and call.args.prevlogterm == snapshot.args.lastincludedterm
+        if is_later_in_same_term and follows_snapshot:
+            successes.append(call.reply.success)
+    return successes[-2:] == [False, False]
 
 
-def leader_with_log(server: Instance, own: int, change: Change) -> tuple[Instance | None, Log | None]:
-    """The only leader of the server's term or of the newest one before, and its last log in that term so far."""
-    terms = [
-        (term, other)
-        for other in server.all_instances
-        for term, sent in other.led.items()
-        if term <= own and sent.number <= change.origin.event
-    ]
-    newest = max((term for term, _ in terms), default=0)
-    leaders = [other for term, other in terms if term == newest]
-    if len(leaders) != 1:
-        return None, None
-    leader = leaders[0]
-    ends = (edit.transition.changes[0] for edit in leader.term.edits if edit.after > newest)
-    return leader, leader.log.before(min(change, next(ends, change), key=server.state.position.__getitem__))
+def find_leader(server: Instance, term: int, change: Change) -> LeaderWithLog | None:
+    """Return the newest leader of a term up to `term` that has sent a request before a change, with its log.
+
+    The log is the leader's log just before the change, or its last log in that term if it has moved on since. Return
+    None if there is no such leader, if that term has two leaders, or if the log is unknown.
+    """
+    leaders_by_term: dict[int, list[Instance]] = {}
+    for instance in server.all_instances:
+        for led_term, first_request in instance.led.items():
+            if led_term <= term and first_request.number <= change.origin.event:
+                leaders_by_term.setdefault(led_term, []).append(instance)
+    if not leaders_by_term:
+        return None
+    newest_term = max(leaders_by_term)
+    if len(leaders_by_term[newest_term]) != 1:
+        return None
+    leader = leaders_by_term[newest_term][0]
+
+    # In a later term, another leader may have overwritten this leader's log.
+    position = server.state.position
+    moment = change
+    departure = _first_change_beyond_term(leader, newest_term)
+    if departure and position[departure] < position[change]:
+        moment = departure
+    log = leader.log.before(moment)
+    return LeaderWithLog(leader, log) if log else None
 
 
-def _removal(edit: Edit[Log | None]) -> Change:
-    """A transition's change that cuts the end of the list, or else takes items out of it, or else its first one."""
+def _first_change_beyond_term(server: Instance, term: int) -> Change | None:
+    """Return the first change of the transition that takes a server into a term above `term`."""
+    for edit in server.term.edits:
+        if edit.after > term:
+            return edit.transition.changes[0]
+    return None
+
+
+def _change_that_removes(edit: Edit[Log | None]) -> Change:
+    """Return an edit's first change that cuts the end of the list, or else that takes items out, or else its first."""
     removals = [change for change in edit.changes if change.start is not None and change.old]
-    at_end = [change for change in removals if change.start == change.length - len(change.new)]
-    return (at_end or removals or edit.changes)[0]
+    for change in removals:
+        reaches_end_of_list = change.start == change.length - len(change.new)
+        if reaches_end_of_list:
+            return change
+    if removals:
+        return removals[0]
+    return edit.changes[0]
 
 
-def _adds(change: Change) -> bool:
+def _only_adds_items(change: Change) -> bool:
+    """Whether a change puts items into a list, and takes none out."""
     return change.start is not None and not change.old

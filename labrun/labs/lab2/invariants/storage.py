@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance, Log
-from labrun.labs.lab2.invariants.match_index import acknowledged_by
+from labrun.labs.lab2.invariants.match_index import highest_acknowledged
 from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labwatch import journal as j
 from labwatch.findings.finding import Certainty, Finding
@@ -19,104 +20,244 @@ from labwatch.state.recording import Change
 T = TypeVar("T")
 
 
+class UseOfVote(NamedTuple):
+    """An event at which a server relies on its vote in a term."""
+
+    event: j.Event
+    term: int
+    action: str  # for the finding, as in "server 1 granted its vote"
+    certainty: Certainty  # of the finding, if the vote is not saved
+
+
+class UseOfEntry(NamedTuple):
+    """An event at which the cluster relies on a server's copy of an entry."""
+
+    event: j.Event
+    entry_index: int
+    action: str  # for the finding, as in "server 1 acknowledged"
+
+
+# --- votedFor ---
+
+
 def vote_is_saved(server: Instance) -> Iterator[Finding]:
-    """A candidate may ask for votes while it saves its own one, but it must have saved that before it leads."""
-    if all(_follows_a_save(each, c) for each in server.all_instances for c in each.vote.changes):
-        return  # a single line tells nothing, because a voter has usually just saved the new term
-    if not _saves_contain_votes(server):
+    """A server saves votedFor and its term before it grants a vote, or leads by its own vote (Figure 2, State).
+
+    A correct server may:
+    - save a new vote first, and assign the field then;
+    - save only its term, and never vote in a term that it has restored;
+    - grant an unsaved vote to a server that already leads the term (`leader-as-unsaved-vote`);
+    - ask for votes while it is still saving its own vote.
+    """
+    if _saves_votes_ahead(server) or not _saves_contain_votes(server):
         return
-    uses: list[tuple[j.Event, int, str, Certainty]] = []
+    for use in _uses_of_vote(server):
+        vote = server.vote.at(use.event)
+        has_vote_of_term = server.term.at(use.event) == use.term and type(vote) is int and vote >= 0
+        if not has_vote_of_term:
+            continue  # the fields do not show the vote that this event relies on
+
+        action = f"{use.action} in term {use.term}"
+        if _value_at_last_save(server, server.vote, use.event) != vote:
+            vote_change = server.vote.last_change(use.event)
+            yield _describe_unsaved("vote not saved", server, action, use.event, vote_change, use.certainty)
+            continue
+        # The last Save has the same candidate, but it may be the vote of an earlier term.
+        term_change = _unsaved_change_to_term(server, use.term, use.event)
+        if term_change:
+            yield _describe_unsaved("term not saved", server, action, use.event, term_change, use.certainty)
+
+
+def _uses_of_vote(server: Instance) -> Iterator[UseOfVote]:
+    """Yield the events at which a server's vote should be saved."""
     for call, _, ended in server.grants:
-        if not server.history.may_have_won(call.sent.server, call.term, ended):
-            uses.append((ended, call.term, "granted its vote", "proved"))
-    uses += [(sent, term, "acted as leader", "proved") for term, sent in server.led.items()]
-    for term, sent in server.candidacies.items():
-        saves_soon = any(sent.time <= saved.time <= sent.time + SETTLING_TIME for saved in server.saves)
-        if term not in server.led and not saves_soon and sent.time + SETTLING_TIME < server.end:
-            uses.append((sent, term, "asked for votes", "warning"))
-    for event, term, act, certainty in uses:
-        vote = server.vote.at(event)
-        if server.term.at(event) != term or type(vote) is not int or vote < 0:
-            continue
-        if _saved(server, server.vote, event) != vote:
-            kind, change = "vote not saved", server.vote.last_change(event)
-        elif change := _unsaved_term(server, term, event):
-            kind = "term not saved"
-        else:
-            continue
-        yield _unsaved(kind, server, f"{act} in term {term}", event, change, certainty)
+        if not server.history.may_have_won(call.sent.server, call.term, ended):  # or else the vote decides nothing
+            yield UseOfVote(ended, call.term, "granted its vote", "proved")
+
+    for term, first_request in server.led.items():
+        yield UseOfVote(first_request, term, "acted as leader", "proved")
+
+    # The own vote of a candidate that does not win has decided nothing, so a missing Save is only a warning.
+    for term, first_request in server.candidacies.items():
+        deadline = first_request.time + SETTLING_TIME
+        saves_soon = any(first_request.time <= save.time <= deadline for save in server.saves)
+        if term not in server.led and not saves_soon and deadline < server.end:
+            yield UseOfVote(first_request, term, "asked for votes", "warning")
+
+
+def _saves_votes_ahead(server: Instance) -> bool:
+    """Whether every change of votedFor in the trial comes right after a Save, which may then contain the new vote.
+
+    Unlike in `_line_saves_ahead`, a single line tells nothing, because a voter has usually just saved the new term.
+    """
+    for instance in server.all_instances:
+        for change in instance.vote.changes:
+            if not _follows_a_save(instance, change):
+                return False
+    return True
+
+
+def _saves_contain_votes(server: Instance) -> bool:
+    """Whether the solution seems to save votedFor: no two Saves with the same bytes were made with different votes."""
+    votes_by_digest: dict[int, set[str]] = defaultdict(set)
+    for instance in server.all_instances:
+        for save in instance.saves:
+            votes_by_digest[save.digest].add(repr(instance.vote.at(save)))
+    return all(len(votes) == 1 for votes in votes_by_digest.values())
+
+
+# --- the log ---
 
 
 def entries_are_saved(server: Instance) -> Iterator[Finding]:
-    """A follower saves entries before it acknowledges them, and a leader before it counts its own copy.
+    """A follower saves entries before it acknowledges them, and a leader before it counts its own copy (Figure 2).
 
-    If a reply has fields of unknown meaning, only a commit shows that the leader took it for an acknowledgement.
+    A correct server may:
+    - save new entries first, and assign the field then;
+    - as a follower, reply before it has saved, and say in a further field of the reply how much is saved;
+    - as a leader, save an entry only when it commits that entry, or commit an entry that a majority has without it.
     """
-    uses: list[tuple[j.Event, int, str]] = []
-    if not server.history.has_unexplained_successes:
-        accepted = (e for e in server.handled if e.is_accepted and server.term.at(e.ended) == e.call.term)
-        uses += [(ended, call.acknowledged, "acknowledged") for call, _, ended in accepted if call.entries]
+    uses: list[UseOfEntry] = []
+    if server.history.has_unexplained_successes:
+        # The replies have fields of unknown meaning. Only a commit shows that a leader took one for an acknowledgement.
+        uses += _unsafe_commits_of_leaders(server)
     else:
-        uses += [(event, index, "was counted for the commit of") for event, index in _unsafe_commits(server)]
-    for edit in () if server.may_know_more else server.commit.edits:
-        event, term = _event_after(edit.change), server.possible_terms(edit.change)[-1]
-        counts_itself = edit.after and _copies(server, term, edit.after, event) <= server.history.n // 2
-        if edit.after and term in server.led and counts_itself and not _saves_after(server, event, SETTLING_TIME):
-            uses.append((event, edit.after, "committed"))
-    for event, index, act in uses:
-        log, saved = server.log.at(event), _saved(server, server.log, event)
-        if not log or not saved or log.term(index) is None or saved.has_same_entry(index, log):
+        uses += _acknowledgements(server)
+    if not server.may_know_more:
+        uses += _commits_with_own_copy(server)
+
+    for event, index, action in uses:
+        log = server.log.at(event)
+        saved_log = _value_at_last_save(server, server.log, event)
+        if log is None or saved_log is None or log.term(index) is None:
+            continue  # the log is not confirmed, or no longer has the entry
+        if saved_log.has_same_entry(index, log):
             continue
-        change = _adding(server, index, log, event)
-        if change and not _is_saved_ahead(server, change, lambda each: each.log):
-            yield _unsaved("entry not saved", server, f"{act} entry {index}", event, change)
+        change = _change_that_added_entry(server, index, log, event)
+        if change and not _line_saves_ahead(server, change, lambda instance: instance.log):
+            yield _describe_unsaved("entry not saved", server, f"{action} entry {index}", event, change)
 
 
-def _unsafe_commits(server: Instance) -> Iterator[tuple[j.Event, int]]:
-    """The commits of entries that this follower has accepted, and that too few followers have saved."""
-    for leader in (other for other in server.all_instances if other.me != server.me):
+def _acknowledgements(follower: Instance) -> Iterator[UseOfEntry]:
+    """Yield the last acknowledged entry of each request with entries that a follower has accepted."""
+    for exchange in follower.handled:
+        call = exchange.call
+        is_in_term_of_request = follower.term.at(exchange.ended) == call.term
+        if call.entries and exchange.is_accepted and is_in_term_of_request:
+            yield UseOfEntry(exchange.ended, call.acknowledged, "acknowledged")
+
+
+def _unsafe_commits_of_leaders(follower: Instance) -> Iterator[UseOfEntry]:
+    """Yield the other servers' commits of entries that a follower has accepted, and that no majority has saved."""
+    for leader in follower.all_instances:
+        if leader.me == follower.me:
+            continue
         for edit in leader.commit.edits:
-            event, index, log = _event_after(edit.change), edit.after, leader.log.after(edit.change)
-            accepted = acknowledged_by(leader, server.me, leader.term.after(edit.change), event)
-            if index and log and event.time < server.end and max(accepted, default=0) >= index:
-                savers = {each.me for each in server.all_instances if _may_have_saved(each, index, log, event)}
-                if len({leader.me, *savers}) <= server.history.n // 2:
-                    yield event, index
+            index = edit.after
+            log = leader.log.after(edit.change)
+            event = _event_after(edit.change)
+            if not index or log is None or event.time >= follower.end:
+                continue
+            term = leader.term.after(edit.change)
+            has_accepted = highest_acknowledged(leader, follower.me, term, event) >= index
+            if has_accepted and not _majority_may_have_saved(leader, index, log, event):
+                yield UseOfEntry(event, index, "was counted for the commit of")
 
 
-def _may_have_saved(server: Instance, index: int, log: Log, event: j.Event) -> bool:
-    saved = _saved(server, server.log, event)
-    return saved is None or saved.has_same_entry(index, log)
+def _majority_may_have_saved(leader: Instance, index: int, log: Log, event: j.Event) -> bool:
+    """Whether a majority may have saved the entry at an index of a leader's log, before an event."""
+    savers = {leader.me}  # `_commits_with_own_copy` judges the leader's copy
+    for instance in leader.all_instances:
+        saved_log = _value_at_last_save(instance, instance.log, event)
+        if saved_log is None or saved_log.has_same_entry(index, log):  # an unknown log may have the entry
+            savers.add(instance.me)
+    return len(savers) > leader.history.n // 2
+
+
+def _commits_with_own_copy(leader: Instance) -> Iterator[UseOfEntry]:
+    """Yield the commits for which a leader needs its own copy of the entry, and after which it does not save soon."""
+    for edit in leader.commit.edits:
+        index = edit.after
+        term = leader.possible_terms(edit.change)[-1]
+        if not index or term not in leader.led:
+            continue
+        event = _event_after(edit.change)
+        followers = [peer for peer in leader.peers if highest_acknowledged(leader, peer, term, event) >= index]
+        if len(followers) > leader.history.n // 2:
+            continue  # the followers alone are a majority
+        if not _saves_within(leader, event, SETTLING_TIME):
+            yield UseOfEntry(event, index, "committed")
+
+
+def _change_that_added_entry(server: Instance, index: int, log: Log, event: j.Event) -> Change | None:
+    """Return the last change before an event that gave a server the entry which `log` has at an index."""
+    for edit in reversed(server.log.edits):
+        # Within a transition, the indices may be in disorder. So first find a transition that began without the entry.
+        if edit.before and edit.before.has_same_entry(index, log):
+            continue
+        changes: Sequence[Change] = edit.changes
+        for change in reversed(changes):
+            if change.origin.event >= event.number:
+                continue
+            old_log = server.log.before(change)
+            if old_log is None or not old_log.has_same_entry(index, log):
+                return change
+    return None
+
+
+# --- currentTerm ---
 
 
 def term_is_saved(server: Instance) -> Iterator[Finding]:
-    """A handler saves the term that it adopts before it replies. Only a vote or entries make this unsafe."""
+    """A server saves currentTerm "before responding to RPCs" (Figure 2, State).
+
+    Only a reply that grants a vote or acknowledges entries makes an unsaved term unsafe. After another reply, the
+    finding is a warning, and only for the handler that has adopted the term itself.
+
+    A correct server may save a new term first, and assign the field then.
+    """
     for exchange in server.handled:
-        call, _, ended = exchange
-        change = _unsaved_term(server, call.term, ended)
-        relies = exchange.is_accepted and (call.asks_for_vote or bool(call.entries))
-        if change and (relies or server.state.transition_of[change].handling is call):
-            act = f"answered {call.sent.method_name} in term {call.term}"
-            yield _unsaved("term not saved", server, act, ended, change, "proved" if relies else "warning")
+        call = exchange.call
+        change = _unsaved_change_to_term(server, call.term, exchange.ended)
+        if change is None:
+            continue
+        certainty: Certainty
+        if exchange.is_promise:
+            certainty = "proved"
+        elif server.state.transition_of[change].handling is call:
+            certainty = "warning"
+        else:
+            continue  # another thread has adopted the term, and may be about to save it
+        action = f"answered {call.sent.method_name} in term {call.term}"
+        yield _describe_unsaved("term not saved", server, action, exchange.ended, change, certainty)
 
 
-def _unsaved_term(server: Instance, term: int, event: j.Event) -> Change | None:
-    """The change that has brought a server into a term, if it is in this term at an event and has not saved it."""
-    if server.term.at(event) != term or _saved(server, server.term, event) >= term:
+def _unsaved_change_to_term(server: Instance, term: int, event: j.Event) -> Change | None:
+    """Return the change that has brought a server into a term, if at an event it is in this term without a Save."""
+    if server.term.at(event) != term:
+        return None
+    if _value_at_last_save(server, server.term, event) >= term:
         return None
     change = server.term.last_change(event)
-    return change if change and not _is_saved_ahead(server, change, lambda each: each.term) else None
+    if change is None or _line_saves_ahead(server, change, lambda instance: instance.term):
+        return None
+    return change
 
 
-def _unsaved(
-    kind: str, server: Instance, act: str, event: j.Event, change: Change | None, certainty: Certainty = "proved"
+# --- the Saves of a server ---
+
+
+def _describe_unsaved(
+    kind: str, server: Instance, action: str, event: j.Event, change: Change | None, certainty: Certainty = "proved"
 ) -> Finding:
-    is_lost = server.crash <= server.end and not _saves_after(server, event, server.end)
-    crash = f", and its crash at {server.crash:.3f} s lost the change" if is_lost else ""
+    """Return the finding that an action relies on an unsaved change. It has an effect if a crash loses the change."""
+    ends_with_crash = server.crash <= server.end
+    is_lost = ends_with_crash and not _saves_within(server, event, math.inf)
+    loss = f", and its crash at {server.crash:.3f} s lost the change" if is_lost else ""
     field = ".".join(change.variable) if change else "its state"
     return wrong_step(
         kind,
-        f"{server} {act} at {time_of(event)} with no Save since it changed {field}{crash} (Figure 2, State)",
+        f"{server} {action} at {time_of(event)} with no Save since it changed {field}{loss} (Figure 2, State)",
         event=event,
         change=change,
         context=[server.last_save(event)],
@@ -125,64 +266,40 @@ def _unsaved(
     )
 
 
-def _saved(server: Instance, track: Track[T], event: j.Event) -> T:
-    """The value of a variable at the last Save before an event."""
-    saved = server.last_save(event)
-    return track.at(saved) if saved else track.first
+def _value_at_last_save(server: Instance, track: Track[T], event: j.Event) -> T:
+    """Return a variable's value at the last Save before an event. Without a Save, return its value after Make."""
+    save = server.last_save(event)
+    return track.at(save) if save else track.first
 
 
-def _saves_after(server: Instance, event: j.Event, seconds: float) -> bool:
-    return any(event.number <= saved.number and saved.time <= event.time + seconds for saved in server.saves)
+def _saves_within(server: Instance, event: j.Event, seconds: float) -> bool:
+    """Whether a server saves at an event, or at most some seconds later."""
+    return any(event.number <= save.number and save.time <= event.time + seconds for save in server.saves)
 
 
-def _adding(server: Instance, index: int, log: Log, event: j.Event) -> Change | None:
-    """The last change before an event that gave the log an entry. Indices may be in disorder within a transition."""
-    for edit in reversed(server.log.edits):
-        if edit.before and edit.before.has_same_entry(index, log):
-            continue
-        changes: Sequence[Change] = edit.changes
-        for change in reversed(changes):
-            if change.origin.event >= event.number:
-                continue
-            old_log = server.log.before(change)
-            had_entry = old_log and old_log.has_same_entry(index, log)
-            if not had_entry:
-                return change
-    return None
+def _line_saves_ahead(server: Instance, change: Change, track_of: Callable[[Instance], Track[Any]]) -> bool:
+    """Whether a change's line always runs right after a Save, which may then contain the value that the line assigns.
 
-
-def _copies(server: Instance, term: int, index: int, event: j.Event) -> int:
-    """The number of followers that have acknowledged an index to a leader."""
-    peers = (peer for peer in server.history.numbers if peer != server.me)
-    return sum(max(acknowledged_by(server, peer, term, event), default=0) >= index for peer in peers)
-
-
-def _is_saved_ahead(server: Instance, change: Change, track_of: Callable[[Instance], Track[Any]]) -> bool:
-    """Whether a change's line always runs right after a Save, which may then contain the value that it assigns."""
-    place = change.origin.stack[:2]
-    changes = (
-        (each, c) for each in server.all_instances for c in track_of(each).changes if c.origin.stack[:2] == place
-    )
-    return all(_follows_a_save(each, c) for each, c in changes)
+    `track_of` returns an instance's track of the changed variable. The same line with another caller counts as another
+    line, because a Raft may save ahead in some places only.
+    """
+    line_and_caller = change.origin.stack[:2]
+    for instance in server.all_instances:
+        for other_change in track_of(instance).changes:
+            if other_change.origin.stack[:2] == line_and_caller and not _follows_a_save(instance, other_change):
+                return False
+    return True
 
 
 def _follows_a_save(server: Instance, change: Change) -> bool:
-    saved = server.last_save(_event_after(change))
-    if saved is None:
+    """Whether the last Save before a change comes from the same thread, at most MAX_TRANSITION_TIME earlier."""
+    save = server.last_save(_event_after(change))
+    if save is None:
         return False
-    is_own = server.state.recording.origins[saved.number].ident == change.origin.ident
-    return is_own and change.time <= saved.time + MAX_TRANSITION_TIME
+    is_same_thread = server.state.recording.origins[save.number].ident == change.origin.ident
+    return is_same_thread and change.time <= save.time + MAX_TRANSITION_TIME
 
 
 def _event_after(change: Change) -> j.Event:
-    """A stand-in for the next event, at the time of the change."""
+    """Return a stand-in for the first event after a change, with the time of the change."""
     return j.Event(change.origin.event + 1, change.time)
-
-
-def _saves_contain_votes(server: Instance) -> bool:
-    """Whether different votes give different Saves. A Raft may save only the term, and not vote in it again."""
-    votes: dict[int, set[str]] = defaultdict(set)  # by digest
-    for other in server.all_instances:
-        for saved in other.saves:
-            votes[saved.digest].add(repr(other.vote.at(saved)))
-    return all(len(each) == 1 for each in votes.values())
