@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from labrpc.harness.wording import time_of
 from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance, Log
 from labrun.labs.lab2.invariants.wrong_step import wrong_step
+from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
@@ -17,179 +18,320 @@ from labwatch.findings.track import Track
 from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change
-from labwatch.state.values import ABSENT, Key, parts_of, value_text
+from labwatch.state.values import ABSENT, Key, value_text
 
 T = TypeVar("T")
 
 KINDS = {"term": "term not restored", "vote": "vote not restored", "log": "log not restored"}
 
 
-def state_is_restored(server: Instance) -> Iterator[Finding]:
-    """A server may restart in a later term, or with a vote for itself, which keeps it from voting again."""
+class Restart(NamedTuple):
+    """Two consecutive incarnations of a server, and the Save that connects them."""
+
+    old: Instance
+    new: Instance
+    save: j.Saved  # the last one of `old`
+    start: j.Start  # of `new`
+
+
+def _find_restart(server: Instance) -> Restart | None:
+    """Return the restart that has made an instance; None if there was none, or if its Save is uncertain."""
     old = server.predecessor
-    saved = _last_save(old) if old else None
-    if old is None or saved is None or _start(server).time + SETTLING_TIME > server.end:
+    if old is None or not old.saves:
+        return None
+    history = server.history.servers[server.me]
+    all_saves = (*history.saves, *history.late_saves)
+    saves_of_old = [save for save in all_saves if save.incarnation == old.owner.incarnation]
+    if saves_of_old[-1] is not old.saves[-1]:
+        return None  # another Save followed the last recorded one, for example during the crash
+    start = history.starts[server.owner.incarnation - 1]  # incarnations count from 1
+    return Restart(old, server, old.saves[-1], start)
+
+
+def state_is_restored(server: Instance) -> Iterator[Finding]:
+    """After a restart, a server has the currentTerm, votedFor and log of its last Save (Figure 2, State).
+
+    A correct server may:
+    - restore its state in a thread, soon after Make has returned (`_restored_values`);
+    - encode its state, release the lock, and save then, so that the Save lacks the latest changes (`_saved_value`);
+    - restart in a later term, or with a vote for itself, which keeps it from voting again in the saved term.
+    """
+    restart = _find_restart(server)
+    if restart is None:
         return
-    term, restored = _saved(old, old.term, saved), max(_restored(server, server.term))
-    if restored < term:
-        yield _forgotten("term", server, old, saved, f"in term {restored}", f"was in term {term}")
+    if restart.start.time + SETTLING_TIME > server.end:
+        return  # the instance has ended before its threads had the time to restore anything
+
+    saved_term = _saved_value(restart, restart.old.term)
+    restored_term = max(_restored_values(restart, server.term))
+    if restored_term < saved_term:
+        yield _describe_loss("term", restart, f"in term {restored_term}", f"was in term {saved_term}")
         return  # a wrong order of the saved values is one mistake
-    if restored == term:
-        yield from _check_vote(server, old, saved, term)
-    yield from _check_log(server, old, saved)
+    if restored_term == saved_term:  # in a later term, the old vote does not matter
+        yield from _check_vote(restart, saved_term)
+    yield from _check_log(restart)
 
 
-def _check_log(server: Instance, old: Instance, saved: j.Saved) -> Iterator[Finding]:
-    log, at_save, at_crash = _saved(old, old.log, saved), old.log.at(saved), old.log.at_time(old.crash)
-    logs = [each for each in _restored(server, server.log) if each]
-    if not (log and at_save and at_crash and server.log.first):
+def _check_vote(restart: Restart, term: int) -> Iterator[Finding]:
+    """Yield a finding if a server has voted in a term, and restarts in this term without any vote."""
+    old = restart.old
+    has_granted_vote = any(grant.call.term == term for grant in old.grants)
+    if not has_granted_vote and term not in old.led:
+        return  # no election has depended on its vote
+
+    saved_vote = _saved_value(restart, old.vote)
+    if saved_vote != old.vote.at(restart.save):
+        return  # the vote has changed just before the Save, which may have either value
+
+    # A server that has never run shows the solution's value for "nobody".
+    nobody = [instance.vote.first for instance in old.all_instances if instance.owner.incarnation == 1]
+    if saved_vote in nobody:
         return
-    is_short = at_crash.has_same_entry(log.last, log) and not any(each.has_same_entry(log.last, log) for each in logs)
-    longest = max(log.last, at_save.last, at_crash.last)
-    is_long = saved.time + MAX_TRANSITION_TIME < old.crash and all(each.last > longest for each in logs)
-    if is_short or is_long:
-        after, before = f"with a log up to index {logs[0].last}", f"had one up to index {log.last}"
-        if logs[0].last == log.last:
-            after, before = f"with entry {log.last} of term {logs[0].term(log.last)!r}", "had another one"
-        yield _forgotten("log", server, old, saved, after, before)
-    elif log == at_crash and (index := _other_command(server, log, logs[-1])):
-        yield _forgotten("log", server, old, saved, f"with a command at index {index}", "had another one")
+    if any(vote not in nobody for vote in _restored_values(restart, restart.new.vote)):
+        return  # it restarts with some vote, perhaps for itself
+
+    votes_again = any(grant.call.term == term and grant.call.sent.server != saved_vote for grant in restart.new.grants)
+    before = f"had voted for server {value_text(saved_vote)} in term {term}"
+    yield _describe_loss("vote", restart, "without a vote", before, has_effect=votes_again)
 
 
-def _other_command(server: Instance, one: Log, other: Log) -> int | None:
-    """The first index at which two logs have the same term, but different numbers or strings as commands."""
-    names = next((fields.entry for fields in server.history.classes.values() if fields.entry), None)
-    key = names.keys.get("command") if names else None
-    part = key if isinstance(key, str) else Key(key)
-    for index in range(max(one.first, other.first) + 1, min(one.last, other.last) + 1):
-        a, b = (parts_of(log.items[index - log.first]).get(part) for log in (one, other))
-        if type(a) is type(b) and type(a) in (int, str) and a != b and one.term(index) == other.term(index):
+def _check_log(restart: Restart) -> Iterator[Finding]:
+    """Yield a finding if a server restarts without its last saved entry, with extra entries, or with other commands."""
+    old = restart.old
+    saved_log = _saved_value(restart, old.log)
+    log_at_save = old.log.at(restart.save)
+    log_at_crash = old.log.at_time(old.crash)
+    if saved_log is None or log_at_save is None or log_at_crash is None or restart.new.log.first is None:
+        return  # the log is not confirmed, or not at these times
+    restored_logs = [log for log in _restored_values(restart, restart.new.log) if log]
+
+    # The server needs its last saved entry only if it has not removed that entry itself before the crash.
+    needs_last_entry = log_at_crash.has_same_entry(saved_log.last, saved_log)
+    has_last_entry = any(log.has_same_entry(saved_log.last, saved_log) for log in restored_logs)
+    is_too_short = needs_last_entry and not has_last_entry
+
+    # A Raft may save entries first and assign them then. If it crashes in between, its field has never had them.
+    has_had_time_to_assign = restart.save.time + MAX_TRANSITION_TIME < old.crash
+    highest_old_index = max(saved_log.last, log_at_save.last, log_at_crash.last)
+    is_too_long = has_had_time_to_assign and all(log.last > highest_old_index for log in restored_logs)
+
+    if is_too_short or is_too_long:
+        log_after_make = restored_logs[0]
+        if log_after_make.last == saved_log.last:
+            after = f"with entry {saved_log.last} of term {log_after_make.term(saved_log.last)!r}"
+            before = "had another one"
+        else:
+            after = f"with a log up to index {log_after_make.last}"
+            before = f"had one up to index {saved_log.last}"
+        yield _describe_loss("log", restart, after, before)
+    elif saved_log == log_at_crash:  # the log has not changed since, so the commands in the Save are certain
+        index = _first_changed_command(old.history, saved_log, restored_logs[-1])
+        if index:
+            yield _describe_loss("log", restart, f"with a command at index {index}", "had another one")
+
+
+def _first_changed_command(history: History, saved_log: Log, restored_log: Log) -> int | None:
+    """Return the first index at which two logs have the same term, but different numbers or strings as commands."""
+    command_part = _part_for_command(history)
+    first_index = max(saved_log.first, restored_log.first) + 1  # a log's first item may be a placeholder
+    last_index = min(saved_log.last, restored_log.last)
+    for index in range(first_index, last_index + 1):
+        saved_command = saved_log.part(index, command_part)
+        restored_command = restored_log.part(index, command_part)
+        is_comparable = type(saved_command) is type(restored_command) and type(saved_command) in (int, str)
+        if is_comparable and saved_command != restored_command and saved_log.term(index) == restored_log.term(index):
             return index
     return None
 
 
-def _check_vote(server: Instance, old: Instance, saved: j.Saved, term: int) -> Iterator[Finding]:
-    vote, votes = _saved(old, old.vote, saved), _restored(server, server.vote)
-    has_voted = any(call.term == term for call, _, _ in old.grants) or term in old.led
-    no_vote = [other.vote.first for other in server.all_instances if other.owner.incarnation == 1]
-    if has_voted and vote == old.vote.at(saved) and vote not in no_vote and all(each in no_vote for each in votes):
-        before = f"had voted for server {value_text(vote)} in term {term}"
-        has_effect = any(call.term == term and call.sent.server != vote for call, _, _ in server.grants)
-        yield _forgotten("vote", server, old, saved, "without a vote", before, has_effect=has_effect)
+def _part_for_command(history: History) -> str | Key:
+    """Return the attribute or key under which the entries in the messages have their command; Key(None) if unknown."""
+    for message_fields in history.classes.values():
+        if message_fields.entry:
+            key = message_fields.entry.keys.get("command")
+            return key if isinstance(key, str) else Key(key)
+    return Key(None)
 
 
-def snapshot_is_restored(server: Instance) -> Iterator[Finding]:
-    """A field with a copy of the snapshot may stay empty, until the server sends or saves that copy."""
-    old = server.predecessor
-    saved = _last_save(old) if old else None
-    if old is None or saved is None or not saved.snapshot or server.snapshot.made is None:
-        return
-    uses: list[tuple[j.Event, str]] = [(each, "saved") for each in server.saves if not each.snapshot]
-    for call in server.sent:
-        values = (call.args.sent or {}).values()
-        if call.kind == "install" and not any(value for value in values if type(value) is not int):
-            uses.append((call.sent, "sent"))
-    for event, act in uses:
-        if not any(server.snapshot.until(event)):
-            yield wrong_step(
-                "snapshot not restored",
-                f"{server} had saved a snapshot of {saved.snapshot} bytes, restarted at {time_of(_start(server))}, "
-                f"and {act} an empty one at {time_of(event)}",
-                f"does Make set {'.'.join(server.snapshot.made.variable)} from ReadSnapshot?",
-                event=event,
-                change=server.snapshot.made,
-                context=[saved],
-                places=_readers(server),
-            )
+def _saved_value(restart: Restart, track: Track[T]) -> T:
+    """Return the newest value of a variable that the last Save before a restart certainly contains.
 
-
-def _forgotten(
-    name: Name, server: Instance, old: Instance, saved: j.Saved, after: str, before: str, *, has_effect: bool = True
-) -> Finding:
-    state, start, readers = server.state, _start(server), _readers(server)
-    made, last = getattr(server, name).made, getattr(old, name).last_change(saved)
-    said = f"{server} restarted at {time_of(start)} {after}, but {before} at its last Save"
-    context: list[Change | j.Saved | Fact | None] = [
-        made,
-        last,
-        saved,
-        _copy_behind(old, server.variables[name], saved),
-    ]
-    kind, question = (
-        KINDS[name],
-        f"does the Save contain the {name}, and does Make decode the values in the order of Encode?",
-    )
-    change, line = made, state.source.head("Make")
-    lines = []
-    if not any(map(state.source.has_run, readers)):
-        kind, question, change = "nothing restored", "does Make call ReadRaftState of its persister?", None
-        if readers and (reason := server.places.why_uncalled(readers)):
-            lines = [readers[0], *reason.lines]
-            question = f"Make does not reach {readers[0]}, which reads the saved state, because {reason}"
-    elif made and made.old is ABSENT:  # no line has replaced the constructor's value
-        idle = next(state.unchanged(server.owner, made.variable, start.time, start.time + MAX_TRANSITION_TIME), None)
-        writers = {writer.location for writer in state.code.writers(made.variable)}
-        if idle and idle.stack and idle.stack[0].location in writers:
-            change, line = None, idle.stack[0]
-        context.append(idle)
-    return wrong_step(
-        kind,
-        said,
-        question,
-        event=start,
-        change=change,
-        line=line,
-        context=context,
-        places=readers,
-        lines=lines,
-        has_effect=has_effect,
-    )
-
-
-def _copy_behind(old: Instance, field: Variable, saved: j.Saved) -> Change | None:
-    """The last change of a field's copy that the saving function reads, such as an encoded log."""
-    line = old.line_of(saved)
-    variables = old.state.code.variables_in_function(line) if line else []
-    copies = []
-    for variable in variables:
-        if variable in old.variables.values():
-            continue
-        # A variable counts as a copy if it changes only in transitions that also change the field.
-        changing_transitions = (transition for transition in old.transitions if transition.of(variable))
-        if all(transition.of(field) for transition in changing_transitions):
-            copies.append(variable)
-    changes = old.state.last_changes(old.owner, copies, saved.time)
-    return next((change for change in changes if not change.is_initial), None)
-
-
-def _start(server: Instance) -> j.Start:
-    return server.history.servers[server.me].starts[server.owner.incarnation - 1]
-
-
-def _readers(server: Instance) -> list[Line]:
-    return server.state.source.reads("ReadRaftState") or server.state.source.reads("ReadState")
-
-
-def _last_save(old: Instance) -> j.Saved | None:
-    """The Save from which the next instance starts; None if that is uncertain, as after a Save during the crash."""
-    server = old.history.servers[old.me]
-    saves = [saved for saved in (*server.saves, *server.late_saves) if saved.incarnation == old.owner.incarnation]
-    return saves[-1] if old.saves and old.saves[-1] is saves[-1] else None
-
-
-def _saved(old: Instance, track: Track[T], saved: j.Saved) -> T:
-    """The value that a Save certainly contains. A thread may encode the state, release the lock, and then save."""
-    origins, value = old.state.recording.origins, track.at(saved)
-    for change in reversed([change for change in track.changes if change.origin.event < saved.number]):
-        savers = {origins[each.number].ident for each in old.saves if each.number > change.origin.event}
-        if change.origin.ident in savers or change.time < saved.time - SETTLING_TIME:
+    A thread may encode the state, release the lock, and then save. So the Save may lack a recent change, unless the
+    thread that made the change has saved since.
+    """
+    save = restart.save
+    earlier_changes = [change for change in track.changes if change.origin.event < save.number]
+    value = track.at(save)
+    for change in reversed(earlier_changes):
+        is_recent = change.time >= save.time - SETTLING_TIME
+        if not is_recent or _is_saved_by_its_thread(restart.old, change):
             break
         value = track.before(change)
     return value
 
 
-def _restored(server: Instance, track: Track[T]) -> list[T]:
-    """The value when Make returns, and those that the server's own threads assign soon afterwards."""
-    until, transition_of = _start(server).time + SETTLING_TIME, server.state.transition_of
-    soon = (change for change in track.changes if change.time < until and not transition_of[change].handling)
-    return [track.first, *map(track.after, soon)]
+def _is_saved_by_its_thread(server: Instance, change: Change) -> bool:
+    """Whether the thread that has made a change calls Save at any later time."""
+    origins = server.state.recording.origins
+    for save in server.saves:
+        if save.number > change.origin.event and origins[save.number].ident == change.origin.ident:
+            return True
+    return False
+
+
+def _restored_values(restart: Restart, track: Track[T]) -> list[T]:
+    """Return a variable's value when Make returns, and the values that the server's own threads assign soon afterwards.
+
+    A handler's change comes from a request, so it restores nothing.
+    """
+    deadline = restart.start.time + SETTLING_TIME
+    transition_of = restart.new.state.transition_of
+    values = [track.first]
+    for change in track.changes:
+        if change.time < deadline and not transition_of[change].handling:
+            values.append(track.after(change))
+    return values
+
+
+def snapshot_is_restored(server: Instance) -> Iterator[Finding]:
+    """After a restart, a server still has its saved snapshot, to save it again and to send it (section 7).
+
+    The invariant is for a solution that keeps a copy of the snapshot in a field. A correct server may leave that field
+    empty after a restart, as long as it neither sends nor saves an empty snapshot.
+    """
+    restart = _find_restart(server)
+    if restart is None or not restart.save.snapshot:
+        return
+    initial_change = server.snapshot.made
+    if initial_change is None:
+        return  # no field is confirmed as a copy of the snapshot
+
+    for event, verb in _uses_of_empty_snapshot(server):
+        has_filled_field = any(server.snapshot.until(event))
+        if has_filled_field:
+            continue  # the restart is not the reason for this empty snapshot
+        yield wrong_step(
+            "snapshot not restored",
+            f"{server} had saved a snapshot of {restart.save.snapshot} bytes, restarted at {time_of(restart.start)}, "
+            f"and {verb} an empty one at {time_of(event)}",
+            f"does Make set {'.'.join(initial_change.variable)} from ReadSnapshot?",
+            event=event,
+            change=initial_change,
+            context=[restart.save],
+            places=_lines_that_read_state(server),
+        )
+
+
+def _uses_of_empty_snapshot(server: Instance) -> Iterator[tuple[j.Event, str]]:
+    """Yield each Save and then each InstallSnapshot that has an empty snapshot, with the verb for the finding."""
+    for save in server.saves:
+        if not save.snapshot:
+            yield save, "saved"
+    for call in server.sent:
+        if call.kind != "install":
+            continue
+        # The snapshot's data may be in any field that is not a number.
+        fields = call.args.sent or {}
+        has_data = any(value for value in fields.values() if type(value) is not int)
+        if not has_data:
+            yield call.sent, "sent"
+
+
+# --- the finding about a lost term, vote or log ---
+
+
+def _describe_loss(name: Name, restart: Restart, after: str, before: str, *, has_effect: bool = True) -> Finding:
+    """Return the finding that a restart has lost a variable.
+
+    `after` and `before` describe its two values, in the sentence "server 1 restarted at 1.000 s {after}, but {before}".
+    """
+    server = restart.new
+    state = server.state
+    old_track: Track[Any] = getattr(restart.old, name)
+    new_track: Track[Any] = getattr(server, name)
+    initial_change = new_track.made
+    readers = _lines_that_read_state(server)
+
+    # Usually the line that gave the field its value in Make is to blame, or else Make itself.
+    kind = KINDS[name]
+    question = f"does the Save contain the {name}, and does Make decode the values in the order of Encode?"
+    blamed_change = initial_change
+    blamed_line = state.source.head("Make")
+    further_lines: list[Line] = []
+    context: list[Change | j.Saved | Fact | None] = [
+        initial_change,
+        old_track.last_change(restart.save),
+        restart.save,
+        _last_change_of_copy(restart, server.variables[name]),
+    ]
+
+    if not any(state.source.has_run(reader) for reader in readers):
+        # The solution has not read its saved state at all.
+        kind = "nothing restored"
+        question = "does Make call ReadRaftState of its persister?"
+        blamed_change = None
+        reason = server.places.why_uncalled(readers) if readers else None
+        if reason:
+            question = f"Make does not reach {readers[0]}, which reads the saved state, because {reason}"
+            further_lines = [readers[0], *reason.lines]
+    elif initial_change and initial_change.old is ABSENT:
+        # The solution has read its state, but no line has replaced the constructor's value.
+        explanation = _why_unchanged(restart, initial_change.variable)
+        context.append(explanation)
+        writers = {writer.location for writer in state.code.writers(initial_change.variable)}
+        if explanation and explanation.stack and explanation.stack[0].location in writers:
+            # A line did restore the field, but with the constructor's value.
+            blamed_change = None
+            blamed_line = explanation.stack[0]
+
+    return wrong_step(
+        kind,
+        f"{server} restarted at {time_of(restart.start)} {after}, but {before} at its last Save",
+        question,
+        event=restart.start,
+        change=blamed_change,
+        line=blamed_line,
+        context=context,
+        places=readers,
+        lines=further_lines,
+        has_effect=has_effect,
+    )
+
+
+def _why_unchanged(restart: Restart, field: Variable) -> Fact | None:
+    """Return the main fact about a field that Make has not changed: an assignment of the old value, or a condition."""
+    server = restart.new
+    since = restart.start.time
+    facts = server.state.unchanged(server.owner, field, since, since + MAX_TRANSITION_TIME)
+    return next(facts, None)
+
+
+def _last_change_of_copy(restart: Restart, field: Variable) -> Change | None:
+    """Return the last change before the Save of a field's copy that the saving function reads, such as an encoded log.
+
+    The Save has the contents of that copy, which may be out of date.
+    """
+    old = restart.old
+    saving_line = old.line_of(restart.save)
+    if saving_line is None:
+        return None
+
+    copies = []
+    for variable in old.state.code.variables_in_function(saving_line):
+        if variable in old.variables.values():
+            continue  # one of the paper's variables
+        # A variable counts as a copy if it changes only in transitions that also change the field.
+        changing_transitions = [transition for transition in old.transitions if transition.of(variable)]
+        if all(transition.of(field) for transition in changing_transitions):
+            copies.append(variable)
+
+    for change in old.state.last_changes(old.owner, copies, restart.save.time):
+        if not change.is_initial:  # a variable that never changes is no copy
+            return change
+    return None
+
+
+def _lines_that_read_state(server: Instance) -> list[Line]:
+    """Return the solution's lines that read the saved state from the persister."""
+    source = server.state.source
+    return source.reads("ReadRaftState") or source.reads("ReadState")
