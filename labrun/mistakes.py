@@ -1,9 +1,9 @@
 """Group findings by their likely mistake, so that the terminal, --check and the grader report each mistake once.
 
-Facts decide first: a racing field, the line of an exception, a deadlock, a proved wrong step, or a broken rule.
-Findings with the same fact are one mistake, and findings with different facts stay apart. A failure without such a
-fact, such as a missed agreement, joins the failures that have its diagnosis. A broken rule may also join the wrong step
-or the rule that has its diagnosis. Only a warning can join a group as an effect.
+A *proof* decides first: a racing field, the line of an exception, a deadlock, a proved wrong step, or a broken rule.
+Findings with the same proof are one mistake, and findings with different proofs stay apart. A failure without a proof,
+such as a missed agreement, joins the failures that have its diagnosis. A broken rule may also join the wrong step or
+the rule that has its diagnosis. Only a warning can join a group as an effect.
 
 The groups only choose what to show: verdicts and points count all trials.
 """
@@ -25,7 +25,7 @@ Level = Literal["failure", "wrong step", "warning"]
 
 
 class Proof(NamedTuple):
-    """The fact that identifies a mistake."""
+    """Evidence that identifies a mistake. Equal proofs are one mistake."""
 
     source: Literal["race", "exception", "deadlock", "step", "rule"]
     name: str  # such as the racing field, or the kind of a step
@@ -50,12 +50,15 @@ class Occurrence:
 
     @property
     def excerpt(self) -> Excerpt | None:
-        """The first excerpt in its report."""
-        code = (self.record.similar or self.record).shown_code
-        return code.excerpts[0] if code and code.excerpts else None
+        """The first excerpt in its report. After a failure on real threads, that may be about a similar trial."""
+        reported = self.record.similar or self.record
+        if reported.shown_code is None or not reported.shown_code.excerpts:
+            return None
+        return reported.shown_code.excerpts[0]
 
     @property
     def has_diagnosis(self) -> bool:
+        """Whether more is known of a failure than its symptom, which `failure_in` uses in place of a missing kind."""
         return bool(self.finding.code) or self.finding.kind != self.symptom
 
     @functools.cached_property
@@ -66,70 +69,113 @@ class Occurrence:
             return Proof("step", self.finding.kind, frozenset([self.finding.place]))
         return None
 
-    def explains(self, other: Occurrence) -> bool:
-        """Whether another occurrence repeats this one, or is a warning that looks like one of its effects."""
-        if other.proof:
-            return other.proof == self.proof or (other.proof.source == "rule" and self._has_led_to(other))
-        if other.level == "failure":
-            return self._has_diagnosis_of(other)
-        mine, theirs = self.finding, other.finding
-        is_at_same_line = bool(theirs.place) and theirs.place == mine.place
-        if theirs.code:  # a warning
-            functions = [each.excerpt.function for each in (self, other) if each.excerpt]
-            is_in_same_function = len(functions) == 2 and functions[0] == functions[1]
-            return is_at_same_line or (theirs.kind == mine.kind and is_in_same_function)
-        if is_at_same_line or theirs.kind in (mine.kind, self.symptom):
-            return True
-        effects = (*self.record.broken_rules, *self.record.warning_kinds) if mine.has_effect else ()
-        return other.level == "warning" and theirs.kind in effects and not other.stands_alone
-
-    def _has_led_to(self, other: Occurrence) -> bool:
-        """Whether this explains the broken rule of a trial that has proved no wrong step itself."""
-        has_same_diagnosis = bool(other.finding.place) and other.finding.key == self.finding.key
-        if self.proof and self.proof.source == "step":  # after a stall, the same step is only suspected
-            rules = self.record.broken_rules[:1] if self.level == "failure" else ()
-            return has_same_diagnosis or (other.proof is not None and other.proof.name in rules)
-        # A rule about one server's own decision is a mistake of its own, unlike two leaders in one term.
-        return has_same_diagnosis and not other.stands_alone
-
-    def _has_diagnosis_of(self, other: Occurrence) -> bool:
-        """Whether a failure without a proof looks like this occurrence."""
-        mine, theirs = self.finding, other.finding
-        has_same_symptom = other.symptom == self.symptom
-        if theirs.code and not theirs.place:  # the grader keeps no diagnosis, only the quoted line
-            return has_same_symptom and theirs.code == mine.code
-        if not other.has_diagnosis:
-            # Most mistakes can make one of Go's checks fail, so its message says little about another test.
-            is_telling = other.record.cause != "lab" or other.record.test == self.record.test
-            return has_same_symptom and (is_telling or theirs.key == mine.key)
-        if theirs.kind != mine.kind:
-            return False
-        if theirs.place == mine.place or not theirs.place:
-            return has_same_symptom or bool(theirs.place)
-        if self.excerpt and other.excerpt and self.excerpt.place == other.excerpt.place:
-            return True  # as when two handlers share a helper
-        # Without a recording, a diagnosis names only a function, and quotes no line.
-        return has_same_symptom and bool(mine.code) and not theirs.code
-
 
 def _proof_of_failure(main: WordedFinding, record: Record) -> Proof | None:
+    """Return the proof in a failed trial, whose main finding is `main`; None if its diagnosis is only a guess."""
     from labwatch.findings.finding import LOCK_CYCLE, LOCK_TAKEN_TWICE  # not above: every project loads this module
 
-    if record.cause == "race":  # trials meet the race on a field at different pairs of lines
+    if record.cause == "race":  # trials meet the race on a field at different pairs of lines, so only the field counts
         return Proof("race", main.kind)
-    if record.cause == "died" and (line := main.place or main.code):
-        return Proof("exception", "", frozenset([line]))
+    raising_line = main.place or main.code
+    if record.cause == "died" and raising_line:
+        return Proof("exception", "", frozenset([raising_line]))
+
     for finding in record.found_by("diagnosis"):
         if finding.kind in (LOCK_CYCLE, LOCK_TAKEN_TWICE):  # either thread of a cycle may come first
             return Proof("deadlock", finding.kind, frozenset(finding.lines))
-        if finding.certainty == "proved" and finding.place:
+        if finding.certainty != "proved":
+            continue
+        if finding.place:
             return Proof("step", finding.kind, frozenset([finding.place]))
-        if finding.certainty == "proved" and finding.kind in record.broken_rules:
+        if finding.kind in record.broken_rules:  # a rule reads only messages, so it blames no line
             return Proof("rule", finding.kind)
-    if record.cause == "paper" and record.broken_rules:
+
+    if record.cause == "paper" and record.broken_rules:  # the rule has failed the trial, and no diagnosis says more
         return Proof("rule", record.broken_rules[0])
     return None
 
+
+# --- whether an occurrence joins the group of a `known` one ---
+
+
+def _joins(new: Occurrence, known: Occurrence) -> bool:
+    """Whether an occurrence shows the same mistake as a known one. The strongest evidence of `new` decides."""
+    if new.proof is not None:
+        if new.proof == known.proof:
+            return True
+        return new.proof.source == "rule" and _is_broken_by(new, known)
+    if new.level == "failure":
+        return _has_same_diagnosis(new, known)
+    if new.finding.code:
+        return _blames_same_code(new, known)
+    return _repeats_or_follows(new, known)
+
+
+def _is_broken_by(broken_rule: Occurrence, known: Occurrence) -> bool:
+    """Whether a known mistake has broken the rule in a trial that has proved no wrong step itself."""
+    assert broken_rule.proof is not None
+    has_same_kind_and_line = bool(broken_rule.finding.place) and broken_rule.finding.key == known.finding.key
+
+    if known.proof is None or known.proof.source != "step":
+        # A rule about one server's own decision is a mistake of its own, unlike two leaders in one term.
+        return has_same_kind_and_line and not broken_rule.stands_alone
+
+    if has_same_kind_and_line:
+        return True  # the trial has the same step, but only suspects it, as after a stall
+    # In a failed trial, the step has come before the first broken rule, and is that rule's cause.
+    return known.level == "failure" and broken_rule.proof.name in known.record.broken_rules[:1]
+
+
+def _has_same_diagnosis(failure: Occurrence, known: Occurrence) -> bool:
+    """Whether a failure without a proof looks like a known occurrence."""
+    found = failure.finding
+    has_same_symptom = failure.symptom == known.symptom
+
+    if found.code and not found.place:  # the grader keeps no diagnosis, only the quoted line
+        return has_same_symptom and found.code == known.finding.code
+
+    if not failure.has_diagnosis:
+        # Most mistakes can fail one of Go's checks. So its message links two tests only if neither has a diagnosis.
+        is_check_of_other_test = failure.record.cause == "lab" and failure.record.test != known.record.test
+        return has_same_symptom and (not is_check_of_other_test or found.key == known.finding.key)
+
+    if found.kind != known.finding.kind:
+        return False
+    if not found.place:  # a kind alone, such as a stalled stage, fits many mistakes
+        return has_same_symptom
+    if found.place == known.finding.place:
+        return True
+    if failure.excerpt and known.excerpt and failure.excerpt.place == known.excerpt.place:
+        return True  # the diagnoses name different lines, but show the same one, as when two handlers share a helper
+    # Without a recording, a diagnosis names only a function, and quotes no line. So the places of one mistake differ.
+    only_known_has_line = bool(known.finding.code) and not found.code
+    return has_same_symptom and only_known_has_line
+
+
+def _blames_same_code(warning: Occurrence, known: Occurrence) -> bool:
+    """Whether a warning that blames a line has the line of a known occurrence, or its kind and function."""
+    if _is_at_same_line(warning, known):
+        return True
+    if warning.excerpt is None or known.excerpt is None:
+        return False
+    return warning.finding.kind == known.finding.kind and warning.excerpt.function == known.excerpt.function
+
+
+def _repeats_or_follows(new: Occurrence, known: Occurrence) -> bool:
+    """Whether a finding that quotes no line repeats a known occurrence, or is a warning that looks like its effect."""
+    kind = new.finding.kind
+    if _is_at_same_line(new, known) or kind in (known.finding.kind, known.symptom):
+        return True
+    may_be_effect = new.level == "warning" and not new.stands_alone and known.finding.has_effect
+    is_in_known_trial = kind in known.record.broken_rules or kind in known.record.warning_kinds
+    return may_be_effect and is_in_known_trial
+
+
+def _is_at_same_line(new: Occurrence, known: Occurrence) -> bool:
+    return bool(new.finding.place) and new.finding.place == known.finding.place
+
+
+# --- grouping ---
 
 AnyOccurrence = TypeVar("AnyOccurrence", bound=Occurrence)
 
@@ -137,56 +183,80 @@ AnyOccurrence = TypeVar("AnyOccurrence", bound=Occurrence)
 def by_mistake(occurrences: Iterable[AnyOccurrence]) -> list[list[AnyOccurrence]]:
     """Group occurrences. Each group begins with its best explanation, and the groups keep the order of these.
 
-    A finding that blames a line stands for those that do not, but a warning never stands for anything worse.
+    The occurrences are taken from the best to the worst, and each joins the first earlier one that fits. So a finding
+    that blames a line stands for those that do not, but a warning never stands for anything worse.
     """
-    in_order = list(occurrences)
-    groups: dict[int, list[AnyOccurrence]] = {}  # by the place of the first member
-    known: list[tuple[AnyOccurrence, int]] = []
-    for place, occurrence in sorted(enumerate(in_order), key=lambda pair: _rank(pair[1])):
-        group = next((group for earlier, group in known if earlier.explains(occurrence)), place)
-        groups.setdefault(group, []).append(occurrence)
-        known.append((occurrence, group))
-    return [groups[place] for place in sorted(groups)]
+    best_first = sorted(enumerate(occurrences), key=lambda numbered: _rank(numbered[1]))
+    groups: dict[int, list[AnyOccurrence]] = {}  # by the position of their best member in `occurrences`
+    grouped: list[tuple[AnyOccurrence, int]] = []  # each with the key of its group
+    for position, occurrence in best_first:
+        key = position  # of a new group
+        for known, key_of_known in grouped:
+            if _joins(occurrence, known):
+                key = key_of_known
+                break
+        groups.setdefault(key, []).append(occurrence)
+        grouped.append((occurrence, key))
+    return [groups[key] for key in sorted(groups)]
 
 
 def _rank(occurrence: Occurrence) -> tuple[bool, ...]:
-    """Sort the best explanations first. A failure that only refers to another test has no ranked facts."""
+    """Return a sort key that puts the best explanations first. Each item is a weakness, and the first weighs most."""
     record = occurrence.record
-    only_refers = occurrence.level == "failure" and bool(record.facts) and not record.fact_ranks
+    proof = occurrence.proof
+    # The only "fact" of such a failure is a note, such as the name of another test that has failed alike.
+    has_only_a_note = occurrence.level == "failure" and bool(record.facts) and not record.fact_ranks
     return (
         occurrence.level == "warning",
-        occurrence.proof is None,
-        occurrence.proof is not None and occurrence.proof.source == "rule",
+        proof is None,
+        proof is not None and proof.source == "rule",  # the other proofs have lines
         not occurrence.finding.code,
         not occurrence.finding.place,
-        bool(occurrence.reported_rules),
+        bool(occurrence.reported_rules),  # its trial went on past a broken rule, so it may be an effect
         not occurrence.stands_alone,
-        only_refers,
+        has_only_a_note,
     )
 
 
 def failure_in(record: Record) -> Occurrence:
     """Return the failure of a trial, with the kind and the line of its main finding."""
-    if record.cause == "paper" and record.broken_rules:
-        symptom = record.broken_rules[0]
-    else:  # Go's messages contain commands, as in "one(apple) failed" and "commit index=2 server=1 apple"
-        symptom = without_numbers(re.sub(r"\(.*?\)|index=.*", "", record.message))[:MAX_SYMPTOM] or "failure"
-    kind = record.mistake_kind or record.mistake or symptom
+    symptom = _symptom_in(record)
+    kind = record.mistake_kind or record.mistake or symptom  # a record of an older release has only `mistake`
     finding = WordedFinding(
         kind, "proved", record.mistake_place, record.message, code=record.code, has_effect=True, found_by="test"
     )
     return Occurrence(finding, record, symptom)
 
 
+def _symptom_in(record: Record) -> str:
+    """Return the rule that has failed a trial, or else the beginning of its message without the values."""
+    if record.cause == "paper" and record.broken_rules:
+        return record.broken_rules[0]
+    # Go's messages contain commands, as in "one(apple) failed" and "commit index=2 server=1 apple".
+    without_commands = re.sub(r"\(.*?\)|index=.*", "", record.message)
+    return without_numbers(without_commands)[:MAX_SYMPTOM] or "failure"
+
+
 def failures_by_mistake(failures: Iterable[Record]) -> list[list[Record]]:
-    """Group failed trials, and keep their order. Of many trials of one kind, only the first ones have a diagnosis."""
+    """Group failed trials, and keep their order.
+
+    Of the trials with one `Record.kind`, only the first ones are diagnosed. So one diagnosed trial stands for them all.
+    """
     records = list(failures)
-    diagnosed: dict[Kind, Record] = {}
-    for record in sorted(records, key=lambda record: not (record.causes or record.mistake or record.mistake_kind)):
-        diagnosed.setdefault(record.kind, record)
-    mistakes = by_mistake(map(failure_in, diagnosed.values()))
-    mistake_of = {each.record.kind: number for number, group in enumerate(mistakes) for each in group}
+    examples: dict[Kind, Record] = {}
+    for record in sorted(records, key=_lacks_diagnosis):
+        examples.setdefault(record.kind, record)
+
+    mistake_of: dict[Kind, int] = {}
+    for number, group in enumerate(by_mistake(failure_in(example) for example in examples.values())):
+        for occurrence in group:
+            mistake_of[occurrence.record.kind] = number
+
     groups: dict[int, list[Record]] = {}
     for record in records:
         groups.setdefault(mistake_of[record.kind], []).append(record)
     return list(groups.values())
+
+
+def _lacks_diagnosis(record: Record) -> bool:
+    return not (record.causes or record.mistake or record.mistake_kind)
