@@ -48,6 +48,10 @@ PLACES = [
     *((hunt, way) for hunt in HUNTS for way in WAYS_OF_HUNTS),
 ]
 MINE, OTHER = "my.py", "other.py"
+CHECKS_OF_TESTS = ("tests", "race", "isolated")
+SLOW_TRIAL = 8.0  # s
+RARE_SEED = 1003
+NEWEST_USUAL_SEED = 1009
 
 
 @dataclass
@@ -254,8 +258,8 @@ def after_a_fix(folder, seconds):
     store = KnownFailures(folder)
     for test in PARTS[0].tests:
         for way in (), ("--sim",):
-            for seed in range(1000, 1010):
-                store.add(KnownFailure("mine", test, way), seed, "rare" if seed == 1003 else "usual", "before")
+            for seed in range(1000, NEWEST_USUAL_SEED + 1):
+                store.add(KnownFailure("mine", test, way), seed, "rare" if seed == RARE_SEED else "usual", "before")
     elapsed = {"real": {"elapsed": 43.0}, "tests": {"elapsed": seconds, "seconds": 43.0}}
     return Machine(lambda check, test, seed: elapsed.get(check, {}), parts=PARTS[:1], store=store)
 
@@ -287,19 +291,41 @@ def test_scenario_whose_stall_matches_no_line_is_named_and_not_called_gone(tmp_p
     assert text.endswith("--hunt")
 
 
-def test_fixed_failures_wait_for_the_first_round_and_get_a_share_of_the_time(tmp_path):
-    machine = after_a_fix(tmp_path, seconds=8.0)
-    screen = machine.check()
+@pytest.fixture
+def checked_after_a_fix(tmp_path):
+    machine = after_a_fix(tmp_path, seconds=SLOW_TRIAL)
+    machine.check()
+    return machine
+
+
+def virtual_repetitions(machine):
+    return [job for job in machine.jobs if job.repeats and not job.is_real]
+
+
+def test_fixed_failures_that_are_left_for_later_do_not_prevent_done(checked_after_a_fix):
+    screen = checked_after_a_fix.screen
     assert (screen.is_done, screen.status) == (True, 0)
     assert "failed before your last edit, and left for a later check: Test" in text_of(screen)
-    virtual = [job for job in machine.jobs if not job.is_real]
-    assert virtual[0].repeats.test == "TestZ2A"
-    before = itertools.takewhile(lambda job: not job.repeats, virtual[1:])
-    assert len({(job.check, test) for job in [virtual[0], *before] for test, _ in job.trials}) == 3 * 3 + 1
-    assert [seed for job in virtual if job.repeats for _, seed in job.trials].count(1009) in (2, 3)
-    assert {seed for job in virtual if job.repeats for _, seed in job.trials} == {1009, 1003}
-    assert sum(job.seconds for job in virtual if job.repeats) <= 30 + 8
-    assert sum(job.is_real for job in machine.jobs if job.repeats) == 1
+
+
+def test_only_the_newest_fixed_failure_comes_before_the_end_of_the_first_round(checked_after_a_fix):
+    first_job, *later_jobs = (job for job in checked_after_a_fix.jobs if not job.is_real)
+    assert first_job.repeats.test == "TestZ2A"
+    before_next_repetition = [first_job, *itertools.takewhile(lambda job: not job.repeats, later_jobs)]
+    tried = {(job.check.name, test) for job in before_next_repetition for test, _ in job.trials}
+    assert tried == {(HUNT.name, "TestHunt2A"), *itertools.product(CHECKS_OF_TESTS, PARTS[0].tests)}
+
+
+def test_fixed_failures_are_repeated_with_the_newest_seed_of_each_kind(checked_after_a_fix):
+    seeds = [seed for job in virtual_repetitions(checked_after_a_fix) for _, seed in job.trials]
+    assert set(seeds) == {NEWEST_USUAL_SEED, RARE_SEED}
+    assert seeds.count(NEWEST_USUAL_SEED) in (2, 3)  # the time may not suffice for all three tests
+
+
+def test_fixed_failures_get_a_share_of_the_time(checked_after_a_fix):
+    share = 30  # s
+    assert sum(job.seconds for job in virtual_repetitions(checked_after_a_fix)) <= share + SLOW_TRIAL
+    assert sum(job.is_real for job in checked_after_a_fix.jobs if job.repeats) == 1
 
 
 def test_quick_test_gets_further_seeds_because_an_edit_changes_the_schedule(tmp_path):
