@@ -24,9 +24,9 @@ from labrun.scoring import ExtendedRules
 from labrun.solution.locate import SolutionError
 from labrun.solution.solutions import Solutions
 from labrun.trial_id import hunt_of
-from labrun.trials.evidence import explain
+from labrun.trials.examination import Examination
 from labrun.trials.similar_failure import symptom_of
-from labrun.trials.trial_run import MAX_FILES, LabTest
+from labrun.trials.trial_run import MAX_FILES
 from labrun.trials.virtual_time import Window
 from labrun.watchers.rule_check import PaperBroken
 from labsim import Unsupported
@@ -157,9 +157,10 @@ def _symptoms(trial: ScenarioRun, outcome: Outcome, error: Exception | None) -> 
     """
     from labrun.trials.inspection import inspect_trial  # not above: other hunts do without the detectors
 
-    findings, unchecked = inspect_trial(trial, LabTest(), error) if trial.recording else ((), ())
+    examination = Examination(trial, error)
+    findings, unchecked = inspect_trial(examination) if trial.recording else ((), ())
     found = [*(f"{wrong.certainty}: {wrong.kind} at {wrong.place}" for wrong in findings), *unchecked]
     if error is not None:
-        return [*found, f"{trial.test}, {symptom_of(error)}: {explain(trial, (), error).mistake}"]
+        return [*found, f"{trial.test}, {symptom_of(error)}: {examination.explain().mistake}"]
     cause = next((wrong.kind for wrong in findings if wrong.has_effect), "")
     return [*found, *(f"{kind}: {cause}" for kind in outcome.warnings)]

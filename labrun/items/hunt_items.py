@@ -30,6 +30,7 @@ from labrun.known_failures.old_releases import OldFailures
 from labrun.known_failures.store import KnownFailure, SavedScenario, StoredSolution, digest, has_tried_enough
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of
+from labrun.trials.examination import Examination
 from labrun.worded_finding import warning_of
 from labsim import Unsupported
 
@@ -162,7 +163,7 @@ class UserHunt(HuntRunner):
             self._remember(self.save(outcome, number))
         super().keep_failure(outcome, number)
 
-    def report_symptoms(self, outcome: Outcome, number: int) -> None:
+    def report_symptoms(self, outcome: Outcome, number: int, examination: Examination) -> None:
         if number and self.explained.findings and not outcome.kind:
             self._remember(to_saved(outcome, self.hunt.target.plan, self.hunt.seed, 0))
 
@@ -229,10 +230,10 @@ class CheckHunt(HuntRunner):
         content = digest(to_saved(outcome, self.hunt.target.plan, 0, 0))
         return replace(saved, hunt_seed=int(content, 16) % MAX_SEED, number=1)
 
-    def report_symptoms(self, outcome: Outcome, number: int) -> None:
+    def report_symptoms(self, outcome: Outcome, number: int, examination: Examination) -> None:
         saved = self.save(outcome, number)
         if self.error is not None:
-            self.explained.failure = diagnose(self.execution, self.error)
+            self.explained.failure = diagnose(examination)
         if outcome.kind and self.error is None:  # its repetition has ended differently
             record = plain_failure(self.item, self.settings, outcome.kind[0], outcome.message)
         else:

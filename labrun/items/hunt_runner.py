@@ -36,6 +36,7 @@ from labrun.items.trial.explaining import diagnose
 from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.known_failures.store import SavedScenario
 from labrun.record import Record, cause_of, facts_of, message_of
+from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_run import no_output
@@ -114,7 +115,8 @@ class HuntRunner(ItemRunner):
             self._repeat_with_journal(found.outcome, self.final_window)
             self.execution.try_without_stalls(LabTest(), self.error)
             failure = HuntFailure(found, self.details())
-            self.explained.failure = diagnose(self.execution, failure if self.error is None else self.error)
+            error = failure if self.error is None else self.error
+            self.explained.failure = diagnose(Examination(self.execution, error))
             raise failure
         if hunt.scenarios or hunt.fixed:
             self._show_coverage()
@@ -224,14 +226,15 @@ class HuntRunner(ItemRunner):
         claims.answers.update(dict.fromkeys(new, Answer(self.node.test, Mistake())))
         earlier = self.explained.findings
         self._repeat_with_journal(outcome, Window())
-        self.explained.inspect(self.execution, LabTest(), self.error)
-        self.report_symptoms(outcome, number)
+        examination = Examination(self.execution, self.error)
+        self.explained.inspect(examination)
+        self.report_symptoms(outcome, number, examination)
         self.explained.findings = tuple(
             {finding.key: finding for finding in (*self.explained.findings, *earlier)}.values()
         )
 
     @abstractmethod
-    def report_symptoms(self, outcome: Outcome, number: int) -> None:
+    def report_symptoms(self, outcome: Outcome, number: int, examination: Examination) -> None:
         """Pass on a scenario that has just been recorded. `explained.findings` and `error` are its own."""
 
     def details(self) -> list[str]:

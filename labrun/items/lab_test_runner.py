@@ -30,8 +30,8 @@ from labrun.items.trial.judging import Judging
 from labrun.items.trial.lab_item import LabItem
 from labrun.layout.sections import code_of, rows_of
 from labrun.record import Record
-from labrun.trials.evidence import worded
 from labrun.trials.excerpts import with_explanation
+from labrun.trials.sanitizing import worded
 from labrun.watchers.rule_check import RuleCheck
 from labrun.worded_finding import LEAK, printed_warning, warning_of
 

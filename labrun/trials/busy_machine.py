@@ -19,7 +19,7 @@ import pytest
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.failures import FailureKind, LabFailure, kind_of
 from labrun.record import Cause, cause_of, message_of
-from labrun.trials.evidence import shows
+from labrun.trials.examination import Examination
 from labrun.trials.trial_run import TrialRun
 from labrun.trials_table import LOAD_REMEDY
 from labwatch.findings.finding import FLOOD
@@ -82,7 +82,7 @@ def _judge_overload(run: TrialRun, error: BaseException) -> bool:
     )
     if lost < tolerance.lost:
         return False
-    if shows(run, FLOOD) or _is_wrong_on_any_machine(run, error, events):
+    if Examination(run).finds(FLOOD) or _is_wrong_on_any_machine(run, error, events):
         return False
     run.findings.overload = (
         f"the machine did not let the test run for {lost:.1f} of its last {recent:.1f} s, so this result says nothing "

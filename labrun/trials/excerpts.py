@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from labrpc.harness.stacks.source_files import head_of, is_docstring
 from labrpc.harness.wording import one_line
-from labrun.trials.evidence import shown_facts, worded
+from labrun.trials.sanitizing import sanitize_facts, worded
 from labrun.worded_finding import Excerpt, Note, ShownCode, Statement
 
 if TYPE_CHECKING:
@@ -33,8 +33,8 @@ FILLER = 6  # is added to the rank of a `def`, which the title replaces, and hal
 
 def with_explanation(record: Record, explanation: Explanation, run: TrialRun) -> Record:
     """Add the explanation of a trial to its record."""
-    if explanation.highlights and run.journal is not None:
-        record = record.changed(shown_code=choose_code(explanation, run.source(), run.journal))
+    if explanation.highlights and explanation.source and run.journal is not None:
+        record = record.changed(shown_code=choose_code(explanation, explanation.source, run.journal))
     causes = (replace(worded(found, text, "diagnosis"), brief=brief) for found, text, brief in explanation.found)
     return record.with_findings([*causes, *record.all_findings]).changed(
         facts=explanation.facts,
@@ -57,7 +57,7 @@ def choose_code(explanation: Explanation, source: Source, journal: Journal) -> S
     if not by_scope:
         return None
     excerpts = [_make_excerpt(scope, own, source, journal) for scope, own in by_scope.items()]
-    with_line = shown_facts(explanation.facts_with_line, journal)
+    with_line = sanitize_facts(explanation.facts_with_line, journal)
     return ShownCode(tuple(excerpts), tuple(fact for fact in explanation.facts if fact not in with_line))
 
 
@@ -174,7 +174,7 @@ def _notes(highlights: Sequence[Highlight], span: range, journal: Journal) -> It
 
     rows = {highlight.fact: row_of(highlight.line) for highlight in highlights if highlight.fact}
     for fact, row in rows.items():
-        whole, *texts = shown_facts([str(fact), *(fact.notes or [fact.text])], journal)
+        whole, *texts = sanitize_facts([str(fact), *(fact.notes or [fact.text])], journal)
         yield from (Note(one_line(text, MAX_NOTE), whole, row) for text in texts)
     if noted := next((highlight for highlight in highlights if highlight.note), None):
         yield Note(one_line(noted.note, MAX_NOTE), row=row_of(noted.line))

@@ -10,9 +10,11 @@ from typing import NamedTuple
 
 from labrpc.harness.wording import shown
 from labrun.record import WordedFinding
-from labrun.trials.evidence import examined_model, has_facts, shown_facts, worded
+from labrun.trials.evidence import has_facts
+from labrun.trials.examination import Examination
 from labrun.trials.excerpts import choose_code
-from labrun.trials.trial_run import LabTest, TrialRun
+from labrun.trials.sanitizing import sanitize_facts, worded
+from labrun.trials.trial_run import TrialRun
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Explanation
 from labwatch.findings.fact import as_lines, first_facts
@@ -31,16 +33,16 @@ class Inspection(NamedTuple):
     unchecked: tuple[str, ...] = ()  # why findings may be missing
 
 
-def inspect_trial(run: TrialRun, test: LabTest, error: Exception | None = None) -> Inspection:
-    """Record a finished trial in virtual time, and run its lab's inspections. `error` is what the test raised."""
-    if run.trial is None or not has_facts(error):
+def inspect_trial(examination: Examination) -> Inspection:
+    """Run the lab's inspections on a trial that `record_changes` has repeated in virtual time."""
+    run = examination.run
+    if run.trial is None or not has_facts(examination.error):
         return Inspection()
-    run.record_changes(test, error)
     if obstacle := _obstacle(run):
         return Inspection(unchecked=(_not_checked(obstacle),))
     found: dict[object, WordedFinding] = {}
     try:
-        trial = examined_model(run, error=error)
+        trial = examination.model
         for finding in (finding for detector in run.tools.diagnostics().inspections for finding in detector(trial)):
             key = finding.kind, finding.blamed
             if finding.certainty != "suspected" and key not in found and len(found) < MAX_FINDINGS:
@@ -68,7 +70,7 @@ def _worded(finding: Finding, trial: AnyModel) -> WordedFinding:
     facts = first_facts(locate(finding, trial))
     journal = trial.evidence.journal
     explanation = Explanation(
-        shown_facts(as_lines(facts), journal),
+        sanitize_facts(as_lines(facts), journal),
         facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
         highlights=find_highlights([finding], facts, trial),
     )

@@ -11,6 +11,7 @@ from labwatch.findings.finding import Finding
 
 if TYPE_CHECKING:
     from labwatch.findings.highlights import Highlight
+    from labwatch.source import Source
 
 
 @dataclass(frozen=True)
@@ -46,6 +47,7 @@ class Explanation:
     facts_with_line: tuple[str, ...] = ()  # a screen with code shows these only as notes
     code: str = ""  # the line that the main finding blames, as "FILE:LINE | CODE"
     highlights: tuple[Highlight, ...] = ()  # the lines to show
+    source: Source | None = None  # that has these lines
     mistake: Mistake = Mistake()
 
     @property

@@ -51,7 +51,7 @@ def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
             causes.append(Cause(finding, word(finding, trial), _briefly(finding, explanation.highlights, trial)))
         except Exception as e:
             causes.append(Cause(finding, no_cause(e)))
-    return replace(explanation, found=tuple(causes))
+    return replace(explanation, found=tuple(causes), source=trial.evidence.source)
 
 
 def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation:

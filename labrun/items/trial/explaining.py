@@ -6,8 +6,6 @@ subject (labrun.items.trial.claims). Only Ctrl-C escapes from this stage, so it 
 
 from __future__ import annotations
 
-import warnings
-from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 from labrpc.harness.stacks.thread_report import describe_deadlock
@@ -24,10 +22,11 @@ from labrun.items.unexplained import plain_failure
 from labrun.record import COSTLY, Kind, Record, WordedFinding, cause_of, message_of
 from labrun.report import MOST_JOURNALS
 from labrun.trials.busy_machine import TooBusy
-from labrun.trials.evidence import explain, has_facts
+from labrun.trials.evidence import has_facts
+from labrun.trials.examination import Examination
 from labrun.trials.excerpts import with_explanation
 from labrun.trials.similar_failure import find_similar, symptom_of
-from labrun.trials.trial_run import LabTest, TrialRun
+from labrun.trials.trial_run import TrialRun
 from labrun.trials.which_half import TRIALS, compare_pieces
 from labrun.trials.world_run import failure_of
 from labrun.watchers.polling import Polling, find_polling
@@ -50,22 +49,24 @@ class Explained:
     uninspected: tuple[str, ...] = ()  # why --inspect may have missed some
     polling: Polling | None = None  # of --inspect
 
-    def inspect(self, run: TrialRun, test: LabTest, error: Exception | None) -> None:
-        """Run the lab's inspections on a trial, and keep their results."""
+    def inspect(self, examination: Examination) -> None:
+        """Run the lab's inspections on a recorded trial, and keep their results."""
         from labrun.trials.inspection import inspect_trial  # not above: passing trials do without the detectors
 
-        self.findings, unchecked = inspect_trial(run, test, error)
+        run = examination.run
+        self.findings, unchecked = inspect_trial(examination)
         self.uninspected = tuple(dict.fromkeys([*self.uninspected, *unchecked]))  # a hunt inspects several trials
         if run.findings.wake_ups and not self.polling:
             self.polling = find_polling(run.findings.wake_ups, run.solutions.owns, run.source())
 
 
-def diagnose(run: TrialRun, error: BaseException, caught: Iterable[warnings.WarningMessage] = ()) -> Explanation:
-    """Return the facts and likely causes of a failure, from the evidence that the trial has by now."""
-    run.check_rules()
-    if isinstance(error, TooBusy):
+def diagnose(examination: Examination) -> Explanation:
+    """Return the facts and likely causes of a failure. A busy machine or a busy loop is the first cause."""
+    run = examination.run
+    run.check_rules()  # the record lists the broken rules, whatever the cause is
+    if isinstance(examination.error, TooBusy):
         return Explanation().with_first_cause(run.findings.overload)
-    explanation = explain(run, caught, error)
+    explanation = examination.explain()
     if loop := run.findings.busy_loop:
         return explanation.with_first_cause(shown(loop.message(run.source())))
     return explanation
@@ -97,25 +98,39 @@ class Explaining:
 
     def _explain_pass(self, *, has_lab_warning: bool) -> None:
         run = self._run
-        broken = run.rules.broken if run.rules and self._is_recordable else ()
-        if broken and self._claims.claim(self._item, f"rule {broken[0].kind}", in_all_processes=True):
+        explains_rule = self._claim_broken_rule()
+        explains_warning = has_lab_warning and self._settings.trials == 1
+        needs_facts = (explains_rule or explains_warning) and self._is_recordable
+        if needs_facts or self._is_inspectable(None):
             run.record_changes(self._lab_item.test(), None)
-            self._explained.facts_of_rule = explain(run, self._verdict.warnings).facts
-        if has_lab_warning and self._settings.trials == 1:
-            if self._is_recordable:
-                run.record_changes(self._lab_item.test(), None)
-            self._explained.warning = explain(run, self._verdict.warnings)
-        self._inspect(None)
+
+        examination = self._examine(None)
+        if self._settings.inspect:
+            self._explained.inspect(examination)
+        if explains_rule or explains_warning:
+            explanation = examination.explain()
+            if explains_rule:
+                self._explained.facts_of_rule = explanation.facts
+            if explains_warning:
+                self._explained.warning = explanation
+
+    def _claim_broken_rule(self) -> bool:
+        """Whether this trial is the run's first one with a certain broken rule, and can show its facts."""
+        rules = self._run.rules
+        if not rules or not rules.broken or not self._is_recordable:
+            return False
+        return self._claims.claim(self._item, f"rule {rules.broken[0].kind}", in_all_processes=True)
 
     def _explain_failure(self, error: BaseException) -> None:
         explanation = None
         which_half = ""
         if isinstance(error, Exception) and not isinstance(error, TooBusy) and not self._verdict.is_of_subtest:
             with self._lab_item.hidden_runs():
-                self._inspect(error)
-                explanation = self._record_failure(error)
+                explanation = self._record_and_diagnose(error)
                 which_half = self._compare_pieces(error)
-        explanation = (explanation or self._diagnose(error)).with_first_cause(which_half)
+        if explanation is None:  # the trial cannot run again, or its hidden run has timed out
+            explanation = diagnose(self._examine(error))
+        explanation = explanation.with_first_cause(which_half)
         if not (explanation.facts or explanation.code):
             explanation = replace(explanation, facts=self._how_to_get_facts(error))
         self._explained.failure = explanation
@@ -125,12 +140,11 @@ class Explaining:
                 if similar and (similar.causes or not explanation.causes):
                     self._explained.similar = similar
 
-    def _diagnose(self, error: BaseException) -> Explanation:
-        return diagnose(self._run, error, self._verdict.warnings)
+    def _examine(self, error: BaseException | None) -> Examination:
+        return Examination(self._run, error, self._verdict.warnings)
 
-    def _inspect(self, error: Exception | None) -> None:
-        if self._settings.inspect:
-            self._explained.inspect(self._run, self._lab_item.test(), error)
+    def _is_inspectable(self, error: Exception | None) -> bool:
+        return self._settings.inspect and self._run.trial is not None and has_facts(error)
 
     def _kind_of(self, error: Exception) -> Kind:
         return Kind.of(self._lab_item.node.test, cause_of(error), message_of(error))
@@ -147,17 +161,30 @@ class Explaining:
         options = "--sim --trials 20" + (", and without --isolate" if self._settings.isolate else "")
         return (f"to see which lines changed the servers' fields, run this test with {options}",)
 
-    def _record_failure(self, error: Exception) -> Explanation | None:
-        """Repeat the first failures of each kind with a recording. Return the explanation if that has produced one."""
+    def _record_and_diagnose(self, error: Exception) -> Explanation:
+        """Repeat a trial with a recording if that is worth its time, and then examine the trial once."""
         run = self._run
-        limit = MOST_JOURNALS if report_folder(self._item.config) else 1
-        if self._settings.trials > 1 and not self._claims.claim(self._item, str(self._kind_of(error)), limit=limit):
-            run.journal = None
-        elif self._settings.sim and run.trial and cause_of(error) not in COSTLY:
-            if self._may_refer_to_other_test():
-                return self._record_or_refer(error)
+        is_claimed = self._claim_failure(error)
+        needs_facts = is_claimed and self._settings.sim and run.trial is not None and cause_of(error) not in COSTLY
+        if needs_facts and self._may_refer_to_other_test():
+            return self._refer_or_record(error)
+        if needs_facts or self._is_inspectable(error):
             run.record_changes(self._lab_item.test(), error)
-        return None
+        time_limit.stop(self._item)  # the limit is for the solution's code
+
+        examination = self._examine(error)
+        if self._settings.inspect:
+            self._explained.inspect(examination)
+        if not is_claimed:
+            run.journal = None  # earlier trials have explained this kind of failure, so this one gets no diagnosis
+        return diagnose(examination)
+
+    def _claim_failure(self, error: Exception) -> bool:
+        """Whether a failure is among the first ones of its kind, which are explained."""
+        if self._settings.trials == 1:
+            return True
+        limit = MOST_JOURNALS if report_folder(self._item.config) else 1
+        return self._claims.claim(self._item, str(self._kind_of(error)), limit=limit)
 
     def _may_refer_to_other_test(self) -> bool:
         """Whether the user reads all failures in one place, and a reference to another one would save a recording."""
@@ -165,17 +192,21 @@ class Explaining:
         if report_folder(config) or any(config.getoption(option, None) for option in EDITORS):
             return False
         lacks_only_recording = self._run.journal is not None and not self._run.recording
-        return self._is_recordable and lacks_only_recording and not self._settings.which_half
+        needs_own_run = self._settings.which_half or self._settings.inspect
+        return self._is_recordable and lacks_only_recording and not needs_own_run
 
-    def _record_or_refer(self, error: Exception) -> Explanation:
-        """Refer to an earlier test whose journal has shown the same mistake. If there is none, record this trial."""
-        explanation = self._diagnose(error)
+    def _refer_or_record(self, error: Exception) -> Explanation:
+        """Refer to an earlier test whose journal has shown the same mistake. If there is none, record this trial.
+
+        The recording is new evidence, so only here is a trial examined twice.
+        """
+        explanation = diagnose(self._examine(error))
         subject = f"{symptom_of(error)}: {explanation.mistake}"
         if explanation.mistake.kind and (answer := self._claims.answers.get(subject)):
             note = f"this looks like the failure of {answer.test}; run this test alone to see the changes of fields"
             return replace(explanation, facts=(note,), fact_ranks=(), fact_code=(), mistake=answer.mistake)
         self._run.record_changes(self._lab_item.test(), error)
-        explanation = self._diagnose(error)
+        explanation = diagnose(self._examine(error))
         self._claims.answers[subject] = Answer(self._lab_item.node.test, explanation.mistake)
         return explanation
 
@@ -218,7 +249,7 @@ class Explaining:
         trial.record_changes(test, failure)
         if not trial.is_repeatable:
             return None
-        explanation = explain(trial, self._verdict.warnings, failure)  # labgob's warnings are about the source
+        explanation = Examination(trial, failure, self._verdict.warnings).explain()  # the warnings are about the source
         settings = replace(self._settings, sim=True, seeds=Seeds(trial.seed - self._lab_item.node.trial))
         record = plain_failure(self._item, settings, cause_of(failure), whole_message(failure))
         return with_explanation(record, explanation.with_first_cause(which_half), trial)

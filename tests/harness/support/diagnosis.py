@@ -19,7 +19,7 @@ from labrun.layout.shortening import short_ids
 from labrun.record import COSTLY, cause_of, message_of
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
-from labrun.trials.evidence import explain
+from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
 from support.fork_server import run_module
@@ -90,7 +90,7 @@ def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True, record
     assert not trial.journal.failures, trial.journal.failures
     if recorded and error is not None and cause_of(error) not in COSTLY:
         trial.record_changes(LabTest(), error)
-    explanation = explain(trial, seen, error)
+    explanation = Examination(trial, error, seen).explain()
     _assert_single_sentences(explanation.causes)
     return Diagnosed(message, explanation.causes, explanation.kinds)
 

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from conftest import REPOSITORY
+from labrun.trials.examination import Examination
 from labrun.trials.inspection import Inspection, inspect_trial
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
@@ -23,4 +24,5 @@ def inspected(raft: Path | str, test: str, seed: int = 1) -> Inspection:
     trial = trial_of(raft, test)
     trial.seed = seed
     trial.run()
-    return inspect_trial(trial, LabTest())
+    trial.record_changes(LabTest(), None)
+    return inspect_trial(Examination(trial))

@@ -17,7 +17,7 @@ from conftest import REPOSITORY
 from labrun.command_line.options import RACE_SHARE
 from labrun.isolated.judge import run as isolated
 from labrun.labs.lab2.diagnoses.wrong_steps import every_wrong_step
-from labrun.trials.evidence import examined_model, explain
+from labrun.trials.examination import Examination
 from labrun.trials.virtual_time import VirtualTimeRun, Window
 from support.paths import SOLUTIONS
 from support.solutions import solutions
@@ -67,7 +67,7 @@ def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> Non
     assert trial.rules.monitor.unchecked == []
     if test in DIAGNOSED:  # a diagnosis that is also true of a correct Raft would mislead after a failure
         assert trial.journal is not None
-        assert explain(trial, ()).causes == ()
+        assert Examination(trial).explain().causes == ()
     if test in INSPECTED:
         assert trial.recording.changes
-        assert not list(every_wrong_step(examined_model(trial)))
+        assert not list(every_wrong_step(Examination(trial).model))

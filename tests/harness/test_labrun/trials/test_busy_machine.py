@@ -11,7 +11,7 @@ from conftest import ISOLATE, Lab
 from labrpc import Request
 from labrun.record import Record, cause_of, from_line
 from labrun.trials.busy_machine import blamed_on_busy_machine
-from labrun.trials.evidence import explain
+from labrun.trials.examination import Examination
 from labrun.trials.real_time import RealTimeRun
 from labrun.trials.trial_run import TrialRun
 from labrun.trials_table import repeat_lines, trials_table
@@ -118,7 +118,7 @@ def test_broken_rule_is_not_excused() -> None:
 def test_flood_is_named_unless_commands_explain_it() -> None:
     run = failed_trial((12.0, 19.0), gap=0.01)
     assert cause_after(run) == "lab"
-    assert explain(run, ()).causes[0].startswith("server 0 sent 199 RPCs to server 1, each within 30 ms")
+    assert Examination(run).explain().causes[0].startswith("server 0 sent 199 RPCs to server 1, each within 30 ms")
     assert cause_after(failed_trial((12.0, 19.0), gap=0.01, commands=50)) == "load"
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab
+from labrun.trials.examination import Examination
 from labrun.trials.inspection import inspect_trial
 from labrun.trials.trial_run import LabTest
 from support.changes import INHERITED, changed
@@ -84,7 +85,8 @@ def test_trial_that_cannot_be_repeated_says_that_it_was_not_inspected() -> None:
     trial = trial_of(REPOSITORY / "raft/raft.py", "TestInitialElection2A")
     trial.run()
     trial.test = "TestReElection2A"  # as if the solution had another source of randomness
-    (reason,) = inspect_trial(trial, LabTest()).unchecked
+    trial.record_changes(LabTest(), None)
+    (reason,) = inspect_trial(Examination(trial)).unchecked
     assert reason.startswith("not checked: the servers' steps, because a repetition of the trial ended differently")
 
 

@@ -10,7 +10,7 @@ import pytest
 from labrun.catalog.own import own_lab_in
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
-from labrun.trials.evidence import explain
+from labrun.trials.examination import Examination
 from labrun.trials.inspection import Inspection, inspect_trial
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
@@ -137,12 +137,13 @@ class Jobs:
         if recorded:
             trial.record_changes(LabTest(), failed.value)
         assert trial.is_repeatable
-        return explain(trial, [], failed.value)
+        return Examination(trial, failed.value).explain()
 
     def inspection(self, test="test_checks_nothing"):
         trial = self.trial(test)
         trial.run()
-        return inspect_trial(trial, LabTest())
+        trial.record_changes(LabTest(), None)
+        return inspect_trial(Examination(trial))
 
     def place(self, word):
         (number,) = (n for n, line in enumerate(self.source.splitlines(), 1) if line.endswith(f"# {word}"))

@@ -13,7 +13,7 @@ import pytest
 
 from conftest import REPOSITORY
 from labrpc.harness.stacks.frames import paused_garbage_collector
-from labrun.trials.evidence import explain
+from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_run import no_output
 from support.changes import REFERENCE, changed
@@ -40,7 +40,7 @@ def explanation(raft, test, seed, *, recorded=True):
         except Exception as e:
             if recorded:
                 trial.record_changes(LabTest(), e)
-            found = explain(trial, [], e)
+            found = Examination(trial, e).explain()
     lines = [line.partition("  #")[0].strip() for line in raft.read_text().splitlines()]
     place = re.compile(rf"(?:\S*[/\\]with(?:out)?[/\\])?{raft.name}:(\d+)")
     return [place.sub(lambda at: f"<{lines[int(at[1]) - 1]}>", text) for text in (*found.facts, *found.causes)]
@@ -119,6 +119,6 @@ def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
     with no_output(), pytest.raises(AssertionError) as failed:
         trial.run()
     trial.record_changes(LabTest(), failed.value)
-    facts = "\n".join(explain(trial, [], failed.value).facts)
+    facts = "\n".join(Examination(trial, failed.value).explain().facts)
     assert re.search(r"service \d  `not leads or killed\(\)` was .*\(kv.server\.py:\d+\)", facts)
     assert "ofTheRaft" not in facts

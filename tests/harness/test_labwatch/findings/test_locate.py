@@ -15,7 +15,7 @@ from labgrade.results import grades
 from labgrade.results.texts import describe_test, repeat_on_windows
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.record import Cause
-from labrun.trials.evidence import explain
+from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.trials.world_run import no_output
@@ -40,7 +40,7 @@ def explain_first_failure(raft: Path, test: str, service: Path | None = None) ->
                 trial.run()
         except Exception as e:
             trial.record_changes(LabTest(), e)
-            found = explain(trial, [], e)
+            found = Examination(trial, e).explain()
             assert len(found.facts) <= 6
             return found
     pytest.fail("no trial fails")

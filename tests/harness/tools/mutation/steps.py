@@ -27,7 +27,7 @@ from labrun.hunt.execute import Target
 from labrun.hunt.plan import Outcome
 from labrun.hunt.search import Hunt
 from labrun.record import COSTLY, LAB_WARNING, cause_of, message_of
-from labrun.trials import evidence
+from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun, Window
 from labrun.trials.world_run import no_output
@@ -212,7 +212,7 @@ def _explained(finding: Finding, target: Target, outcome: Outcome) -> Finding:
 
 def _failure(step: Step, trial: VirtualTimeRun, caught: list[warnings.WarningMessage], error: Exception) -> Finding:
     loop = [trial.findings.busy_loop.message(trial.source())] if trial.findings.busy_loop else []
-    found = evidence.explain(trial, caught, error)
+    found = Examination(trial, error, caught).explain()
     output = str(error), *found.facts, *loop, *found.causes
     causes = *loop, *found.causes
     return Finding(step, trial.test, message_of(error), causes, is_failure=True, output=output)

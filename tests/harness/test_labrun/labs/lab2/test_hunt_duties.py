@@ -18,7 +18,7 @@ from labrun.hunt.search import Hunt
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, Scenario, Step, all_but
 from labrun.labs.lab2.hunt.phrases import NEW_LEADER, applied, beats
 from labrun.scoring import ExtendedRules
-from labrun.trials.evidence import explain
+from labrun.trials.examination import Examination
 from labrun.trials.virtual_time import Window
 from support.changes import INHERITED, changed
 from support.fork_server import run_module
@@ -111,7 +111,7 @@ def test_explanation_of_a_neglected_duty_names_the_line(name: str, cause: str, w
     trial.window = Window()
     with pytest.raises(AssertionError) as raised:
         trial.run()
-    explanation = explain(trial, (), raised.value)
+    explanation = Examination(trial, raised.value).explain()
     assert explanation.kinds[0] == cause
     assert any(word in fact and f"({name}.py:" in fact for fact in explanation.facts)
 
@@ -236,7 +236,7 @@ def test_operation_that_stays_with_a_cut_off_leader_is_explained(name: str, kind
     trial.window = Window()
     with pytest.raises(AssertionError, match="has not returned: client 10 reaches server") as raised:
         trial.run()
-    explanation = explain(trial, (), raised.value)
+    explanation = Examination(trial, raised.value).explain()
     assert explanation.kinds[0] == kind
     assert any(f"{place}{name}.py:" in text for text in (*explanation.facts, *explanation.causes))
 

@@ -9,7 +9,7 @@ import pytest
 
 from conftest import REPOSITORY
 from labrun.labs.lab2.diagnoses.wrong_steps import every_wrong_step
-from labrun.trials.evidence import examined_model, explain
+from labrun.trials.examination import Examination
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_run import no_output
 from support.changes import MARK, PLAIN, changed, marked_line, write_raft
@@ -35,7 +35,7 @@ def record(raft: Path, test: str, seed: int = 1, **options):
 
 
 def wrong_steps(run, error=None) -> set[tuple[str, int, str]]:
-    found = every_wrong_step(examined_model(run, error=error))
+    found = every_wrong_step(Examination(run, error).model)
     return {(finding.kind, finding.blamed.number, finding.certainty) for finding in found}
 
 
@@ -238,7 +238,7 @@ def test_first_wrong_step_stands_above_the_facts_of_its_effect(tmp_path):
     raft = write_raft(tmp_path, changed(*MISTAKES["a snapshot removes one entry too few"][:2]))
     line = marked_line(raft)
     run, error = record(raft, "TestSnapshotBasic2D")
-    found = explain(run, [], error)
+    found = Examination(run, error).explain()
     assert found.kinds == ("snapshot moves entries",)
     assert re.fullmatch(rf"first wrong step: .* in discardUpTo \(myraft.py:{line}\) from Snapshot .*", found.facts[0])
     assert any("discardUpTo" not in fact for fact in found.facts[1:])  # the step's own facts are all there
@@ -249,7 +249,7 @@ def test_wrong_step_without_an_effect_explains_no_failure(tmp_path):
     line = marked_line(raft)
     run, error = record(raft, "TestPersist12C")
     assert wrong_steps(run, error) == {("vote not saved", line, "proved")}
-    assert "first wrong step" not in str(explain(run, [], error).facts)
+    assert "first wrong step" not in str(Examination(run, error).explain().facts)
 
 
 # --- correct Rafts ---
@@ -381,7 +381,7 @@ def test_correct_raft_in_an_unusual_style_has_no_wrong_step(tmp_path, style, tes
     run, error = record(write_raft(tmp_path, changed(PLAIN, edits)), test)
     assert error is None
     assert wrong_steps(run) == set()
-    instances = examined_model(run).reading.instances
+    instances = Examination(run).model.reading.instances
     assert [name for name in confirmed.split() if not any(getattr(each, name).changes for each in instances)] == []
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from labrun.trials.examination import Examination
 from labrun.trials.inspection import inspect_trial
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun, Window
@@ -114,7 +115,8 @@ def inspect(tmp_path):
         raft = solutions(write_raft(tmp_path, [*more, *named(names.split())]))
         trial = VirtualTimeRun(raft, tmp_path / "test_it.py", test, 1, print, paper=True, window=Window())
         trial.run()
-        return inspect_trial(trial, LabTest())
+        trial.record_changes(LabTest(), None)
+        return inspect_trial(Examination(trial))
 
     return run
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from labrun.trials.examination import Examination
 from labrun.trials.inspection import inspect_trial
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
@@ -91,7 +92,8 @@ def findings(folder, test, *edits):
     raft = solutions(write_raft(folder, changed(PLAIN, *edits)))
     trial = VirtualTimeRun(raft, folder / "test_it.py", test, 1, print, paper=True)
     trial.run()
-    return [finding.kind for finding in inspect_trial(trial, LabTest())[0]]
+    trial.record_changes(LabTest(), None)
+    return [finding.kind for finding in inspect_trial(Examination(trial))[0]]
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ from labrpc.harness.stacks.threads import AwaitedLock, Place, ThreadFacts, numbe
 from labrun.catalog.lab4 import CONTROLLER_LAB, SHARDED_LAB
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
-from labrun.trials.evidence import explain
+from labrun.trials.examination import Examination
 from labrun.trials.inspection import inspect_trial
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
@@ -125,7 +125,8 @@ def line_with(text: str, file: Path) -> str:
 
 def findings_of(trial: VirtualTimeRun):
     trial.run()
-    inspection = inspect_trial(trial, LabTest())
+    trial.record_changes(LabTest(), None)
+    inspection = inspect_trial(Examination(trial))
     assert inspection.unchecked == ()
     return inspection.findings
 
@@ -142,7 +143,7 @@ def failure_of(trial: VirtualTimeRun) -> Failure:
     with pytest.raises(AssertionError) as raised:
         trial.run()
     trial.record_changes(LabTest(), raised.value)
-    found = explain(trial, (), raised.value)
+    found = Examination(trial, raised.value).explain()
     threads = "\n".join(step for step in trial.trial.events if step.kind == "thread")
     return Failure(str(raised.value), "\n".join(found.facts), found.causes, found.kinds, threads)
 

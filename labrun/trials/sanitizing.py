@@ -1,0 +1,63 @@
+"""Make findings and facts fit for a record. They quote a solution's values and lines, which may contain anything."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from dataclasses import replace
+
+from labrpc.harness.cluster import TIME_LIMIT
+from labrpc.harness.wording import shown
+from labrun.worded_finding import FoundBy, WordedFinding
+from labsim.modules.time_shims import CLOCK_STARTS
+from labwatch import Journal
+from labwatch.findings.explanation import Cause, Explanation, Mistake
+from labwatch.findings.finding import Family, Finding
+
+LARGE_FLOAT = re.compile(r"\b\d{5,}\.\d{3}\b")  # may be the reading of a simulated clock
+
+
+def sanitize_explanation(explanation: Explanation, journal: Journal) -> Explanation:
+    causes = []
+    for finding, text, brief in explanation.found:
+        causes.append(Cause(finding, shown(text), None if brief is None else shown(brief)))
+    return replace(
+        explanation,
+        facts=sanitize_facts(explanation.facts, journal),
+        found=tuple(causes),
+        fact_code=tuple(shown(code) for code in explanation.fact_code),
+        code=shown(explanation.code),
+        mistake=Mistake(shown(explanation.mistake.kind), shown(explanation.mistake.place)),
+    )
+
+
+def sanitize_facts(facts: Iterable[str], journal: Journal) -> tuple[str, ...]:
+    """Sanitize facts, and write the readings of the simulated clocks, such as a deadline, as times of the trial."""
+
+    def as_time_of_trial(number: re.Match[str]) -> str:
+        for start_of_clock in CLOCK_STARTS:
+            time = float(number[0]) - start_of_clock - journal.origin
+            if -0.001 < time < 2 * TIME_LIMIT:  # rounding can make the time 0 slightly negative
+                return f"<time {abs(time):.3f} s>"
+        return number[0]
+
+    return tuple(shown(LARGE_FLOAT.sub(as_time_of_trial, fact)) for fact in facts)
+
+
+def worded(finding: Finding, text: str, found_by: FoundBy) -> WordedFinding:
+    """Return a finding with its sentence, in the form that a record keeps. The caller adds any facts and code."""
+    lines = (finding.blamed, finding.quoted, *finding.lines, *finding.places)
+    places = [shown(str(line)) for line in lines if line]
+    return WordedFinding(
+        shown(finding.kind),
+        finding.certainty,
+        shown(str(finding.blamed or "")),
+        shown(text),
+        has_effect=finding.has_effect,
+        found_by=found_by,
+        servers=tuple(finding.servers),
+        period=finding.period,
+        advice=shown(finding.question) if found_by == "rules" else "",
+        is_slip=finding.family is Family.SLIP,
+        lines=tuple(dict.fromkeys(places)),
+    )
