@@ -18,7 +18,9 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
+from labrpc.harness.wording import counted
 from labwatch import journal as j
+from labwatch.messages import decoded, sent_fields
 
 
 class Call(msgspec.Struct, eq=False):
@@ -208,3 +210,30 @@ class CallModel(TrialModel[Call, Server]):
 def handlers_of(reader: object, prefix: str) -> dict[type[j.Event], Callable[[Any], Any]]:
     """Return a reader's methods by kind of event, such as `see_held_back` for HeldBack if the prefix is "see_"."""
     return {kind: getattr(reader, prefix + name) for kind, name in j.KINDS.items() if hasattr(reader, prefix + name)}
+
+
+def request_fields(sent: j.Sent) -> dict[str, Any]:
+    """Return the fields of a request, in the order of its class."""
+    request = sent.request
+    args = decoded(request.args, request.args_type)
+    if not isinstance(args, dict):
+        return {}
+    return {each.name: args.get(each.name) for each in sent_fields(request.args_type)}
+
+
+def quote_sent(sent: j.Sent) -> str:
+    """Quote the numbers and sizes in a request, as in "Copy(Version=3, Keys: 2 items)"."""
+    parts = []
+    for name, value in request_fields(sent).items():
+        if type(value) is int:
+            parts.append(f"{name}={value}")
+        elif type(value) is list and value:
+            parts.append(f"{name}: {counted(len(value), 'item')}")
+        elif type(value) is bytes:
+            parts.append(f"{name}: {counted(len(value), 'byte')}")
+    return f"{sent.method_name}({', '.join(parts)})"
+
+
+def quote_request(call: Call) -> str:
+    """Quote a request with its sender, as in "Copy(Version=3, Keys: 2 items) of server 1"."""
+    return f"{quote_sent(call.sent)} of server {call.sent.server}"

@@ -17,11 +17,11 @@ from labrun.trials.sanitizing import sanitize_facts, worded
 from labrun.trials.trial_run import TrialRun
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Explanation
-from labwatch.findings.fact import as_lines, first_facts
+from labwatch.findings.fact import first_facts, in_order_of_time
 from labwatch.findings.finding import Finding
 from labwatch.findings.highlights import find_highlights
 from labwatch.findings.locate import locate
-from labwatch.findings.present import quote, word
+from labwatch.findings.wording import quote, word
 
 MAX_FINDINGS = 20  # of a trial
 
@@ -70,7 +70,7 @@ def _worded(finding: Finding, trial: AnyModel) -> WordedFinding:
     facts = first_facts(locate(finding, trial))
     journal = trial.evidence.journal
     explanation = Explanation(
-        sanitize_facts(as_lines(facts), journal),
+        sanitize_facts(map(str, in_order_of_time(facts)), journal),
         facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
         highlights=find_highlights([finding], facts, trial),
     )

@@ -3,11 +3,15 @@
     model     examined_model    the trial's calls and servers, its evidence, and its recording (state_index)
     detect    finding           detector(model) yields Findings; see labwatch.detectors, and a lab's own folder
     locate    locate            a Finding's events and variables -> recorded changes, each with its line
-    present   present           leave out consequences, choose the facts, and word the likely causes
+    present   present           leave out consequences, and choose the facts and the likely causes
               highlights        choose the lines that the report shows
+              wording           put a cause into words
 
 A likely cause states what was observed, with servers and times, and may go on with a question. A fact repeats what was
 recorded, in the solution's own names, so it is true even if it was badly chosen:
 
     2.401 s  server 2  votedFor: 0 -> -1  in sendEntries (myraft.py:194)
+
+Choosing facts and lines is guesswork. So a function that guesses ends its docstring with "Screen: NAME", a failure in
+tests/harness/screens whose report needs it. A test switches the function off, and checks that this report changes.
 """

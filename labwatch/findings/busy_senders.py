@@ -1,59 +1,84 @@
-"""The facts behind too many RPCs: the lines that sent them, those that started their threads, and the conditions."""
+"""The facts behind too many RPCs: the lines that sent them or started their threads, and the conditions."""
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
-from itertools import islice, zip_longest
-from typing import Any
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import zip_longest
+from typing import Any, NamedTuple
 
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.state_index import StateIndex
 from labwatch.state.recording import Decision, Origin, Owner
 
-MAX_PAUSE = 0.05  # s between the end of a wait and the RPC that it has led to
 MAX_GROUPS = 2  # of RPCs
 MAX_RPCS_OF_THREAD = 2  # a thread that sends more counts as sending in a loop
+SKIPS_ITSELF = re.compile(r"\w+ [!=]= _?me")  # the condition in each loop over the peers
+
+
+class Rpc(NamedTuple):
+    sent: j.Sent
+    origin: Origin
 
 
 def busiest_senders(state: StateIndex[Any], requests: Iterable[j.Sent]) -> Iterator[Fact]:
-    groups: dict[object, list[tuple[j.Sent, Origin]]] = defaultdict(list)
+    """Describe the largest groups of RPCs that a server has sent in the same way. Screen: raft-lead."""
+    groups: dict[object, list[Rpc]] = defaultdict(list)
     for sent in requests:
-        if origin := state.recording.origins.get(sent.number):
-            start = state.start_of(origin)
-            groups[state.owner_of(sent), sent.request.method, origin.stack, start and start.stack].append(
-                (sent, origin)
-            )
+        origin = state.recording.origins.get(sent.number)
+        if origin is None:
+            continue  # it was sent outside the recorded time
+        start = state.start_of(origin)
+        starting_lines = start.stack if start else None
+        groups[state.owner_of(sent), sent.request.method, origin.stack, starting_lines].append(Rpc(sent, origin))
+
     largest = sorted(groups.values(), key=len, reverse=True)[:MAX_GROUPS]
-    described = [_describe_group(state, group) for group in largest if len(group) > max(1, len(largest[0]) // 3)]
-    for facts in zip_longest(*described):  # in turns, so that each group gets some of the lines
-        yield from filter(None, facts)
+    descriptions = [_describe_group(state, group) for group in largest if len(group) > 1]
+    for facts in zip_longest(*descriptions):  # in turns, so that each group gets some of the report's lines
+        yield from (fact for fact in facts if fact)
 
 
-def _describe_group(state: StateIndex[Any], group: list[tuple[j.Sent, Origin]]) -> Iterator[Fact]:
+def _describe_group(state: StateIndex[Any], group: Sequence[Rpc]) -> Iterator[Fact]:
     """Describe RPCs of one server and method, which one line has sent in threads that one line has started."""
-    (first, _), (last, origin) = group[0], group[-1]
-    owner, method = state.owner_of(last), last.method_name
-    threads = Counter(each.ident for _, each in group)
-    yield state.action(origin, owner, f"had sent {len(group)} {method} from here since {first.time:.3f} s")
+    first, last = group[0], group[-1]
+    owner = state.owner_of(last.sent)
+    method = last.sent.method_name
+    yield state.action(last.origin, owner, f"had sent {len(group)} {method} from here since {first.sent.time:.3f} s")
 
-    # If a thread sends many RPCs, its own loop lets it go on. Otherwise a condition lets another thread start it.
-    thread, count = threads.most_common(1)[0]
-    start = state.start_of(origin)
-    if count > MAX_RPCS_OF_THREAD or start is None:
-        cause = next(each for _, each in reversed(group) if each.ident == thread)
-        decisions = state.guards_passed(owner, cause, state.position_at(cause.time))
-        decisions = [decision for decision in decisions if state.code.is_loop(decision.line)] or decisions
-    else:
-        yield Fact.at(start, owner, f"had started {len(threads)} threads for {method}")
-        guards = state.guards_passed(owner, start, state.position_at(start.time))
-        decisions = _early_wake_ups(state, owner, start) or [d for d in guards if not state.decided(d).is_routine]
-    if decisions:
-        yield from islice(state.with_inputs(decisions[0]), 4 if state.code.is_wait(decisions[0].line) else 1)
+    rpcs_by_thread = Counter(rpc.origin.ident for rpc in group)
+    busiest_thread, most_rpcs = rpcs_by_thread.most_common(1)[0]
+    start = state.start_of(last.origin)
+    if start is None or most_rpcs > MAX_RPCS_OF_THREAD:
+        rpcs_of_thread = [rpc for rpc in group if rpc.origin.ident == busiest_thread]
+        decision = _decision_to_send_again(state, owner, rpcs_of_thread[-1].origin)
+    else:  # each RPC has its own thread
+        yield Fact.at(start, owner, f"had started {len(rpcs_by_thread)} threads for {method}")
+        decision = _decision_to_start(state, owner, start)
+    if decision:
+        yield state.decided(decision)
 
 
-def _early_wake_ups(state: StateIndex[Any], owner: Owner, start: Origin) -> list[Decision]:
-    """The true predicates of `wait_for` in a thread shortly before it started another one; the last one first."""
-    own = (d for d in reversed(state.decisions[owner]) if d.ident == start.ident and d.outcome)
-    return [d for d in own if start.time - MAX_PAUSE <= d.time <= start.time and state.code.is_wait(d.line)]
+def _decision_to_send_again(state: StateIndex[Any], owner: Owner, sending: Origin) -> Decision | None:
+    """Return the test of the loop in which a thread sends, or else the thread's last decision before its RPC.
+
+    Screen: sends-without-pause.
+    """
+    decisions = state.guards_passed(owner, sending, state.position_at(sending.time))
+    for decision in decisions:
+        if state.code.is_loop(decision.line):
+            return decision
+    return decisions[0] if decisions else None
+
+
+def _decision_to_start(state: StateIndex[Any], owner: Owner, start: Origin) -> Decision | None:
+    """Return the last decision that has let a thread start a sender, apart from those that every sender passes.
+
+    Screen: raft-lead.
+    """
+    for decision in state.guards_passed(owner, start, state.position_at(start.time)):
+        only_skips_itself = SKIPS_ITSELF.fullmatch(state.code.condition(decision.line))
+        if not state.is_exit_not_taken(decision) and not only_skips_itself:
+            return decision
+    return None

@@ -31,13 +31,16 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
 
     def rank_of(self, server: int) -> float:
         """Return a sort key for choosing whose facts to show. The causes' and the failure's servers come first."""
-        named = [*self.named_servers, *(self.evidence.error.servers if self.evidence.error else ())]
+        named = list(self.named_servers)
+        if self.evidence.error:
+            named += self.evidence.error.servers
         return named.index(server) if server in named else math.inf
 
     @property
     def source(self) -> Source:
-        """The source of the servers that make the model's Calls."""
-        return next(iter(self.evidence.source.pieces), self.evidence.source)
+        """The source of the servers that make the model's Calls. They are the lab's first piece."""
+        pieces = self.evidence.source.pieces
+        return pieces[0] if pieces else self.evidence.source
 
     @functools.cached_property
     def state(self) -> StateIndex[CallType] | None:
@@ -51,8 +54,11 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
 
     def has_incomplete_reply(self, call: CallType) -> bool:
         """Whether labgob has reported an unsent field in the class of a Call's reply, so that its values mislead."""
-        name = call.sent.request.reply_type.__name__
-        return any(c.cls == name and c.kind in ("private", "undeclared") for c in self.evidence.complaints)
+        reply_class = call.sent.request.reply_type.__name__
+        for complaint in self.evidence.complaints:
+            if complaint.cls == reply_class and complaint.kind in ("private", "undeclared"):
+                return True
+        return False
 
     # --- what depends on the protocol ---
 
@@ -75,6 +81,7 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
                 yield call.sent.request.method, call.delivered.reply
 
     def is_refusal(self, call: CallType) -> bool:
+        """Whether the reply to a Call refuses its request."""
         return False
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from labrpc.harness.wording import one_line
@@ -37,55 +37,67 @@ class Fact:
         return cls(origin.time, owner, text, origin.stack)
 
     def __str__(self) -> str:
-        time = f"{'before ' if self.is_earlier else ''}{self.time:.3f} s"
+        time = f"before {self.time:.3f} s" if self.is_earlier else f"{self.time:.3f} s"
         parts = time, str(self.owner or ""), one_line(self.text, MAX_TEXT), describe_place(self.stack, self.callers)
-        line = "  ".join(filter(None, parts))
+        line = "  ".join(part for part in parts if part)
         return f"{self.heading}: {line}" if self.heading else line
 
 
 def describe_change(change: Change) -> str:
-    is_first = change.old is ABSENT and len(change.path) == 1
-    text = str(change)
-    if change.is_initial and change.origin.stack:
-        text += " at the restart" if change.owner.incarnation > 1 else " at the start"
-    elif is_first and not change.is_initial:
-        text += ", a new field"  # whose name may be misspelt
-    return text
+    """Describe a change, and say if it gives a field its first value."""
+    if change.is_initial:
+        if not change.origin.stack:  # the value is from before the recording began
+            return str(change)
+        return f"{change} at the restart" if change.owner.incarnation > 1 else f"{change} at the start"
+    if change.old is ABSENT and len(change.path) == 1:
+        return f"{change}, a new field"  # whose name may be misspelt
+    return str(change)
 
 
 def describe_place(stack: Sequence[Line], callers: int = 1) -> str:
-    """Name the line and its callers, because a correct helper may have been called by mistake."""
-    lines = [line for line in stack if not line.function.startswith("<")] or stack  # such as <listcomp>
-    if not lines:
+    """Name a line and some of its callers, because a correct helper may have been called by mistake."""
+    if not stack:
         return ""
-    named = lines[:1] if lines[0].function == "__init__" else lines[: 1 + callers]
-    return "in " + " from ".join(f"{line.function} ({line})" for line in named)
-
-
-def as_lines(facts: Iterable[Fact]) -> list[str]:
-    """Return the first MAX_FACTS facts in the order of time."""
-    return [str(fact) for fact in in_order_of_time(first_facts(facts))]
+    named_frames = [line for line in stack if not line.function.startswith("<")]  # unlike <listcomp>
+    lines = named_frames or stack
+    if lines[0].function == "__init__":
+        callers = 0  # a constructor's caller has no choice
+    return "in " + " from ".join(f"{line.function} ({line})" for line in lines[: 1 + callers])
 
 
 def in_order_of_time(facts: Iterable[Fact]) -> list[Fact]:
+    """Sort facts as a report prints them. A fact with a heading comes before all others."""
     return sorted(facts, key=lambda fact: (not fact.heading, fact.time, fact.position))
 
 
 def first_facts(facts: Iterable[Fact]) -> list[Fact]:
-    """Return the first MAX_FACTS facts. Changes by one execution of a line count as one fact."""
-    chosen: dict[object, Fact] = {}
-    seen: list[tuple[float, Sequence[Line]]] = []
-    for fact in dict.fromkeys(facts):
-        key = (fact.time, fact.owner, fact.stack) if fact.stack else fact
-        if fact.position != math.inf and any((fact.position, stack) in seen for stack in (fact.stack, ())):
-            continue  # the same change or decision, in other words
-        seen.append((fact.position, fact.stack))
-        if key in chosen:
-            first, second = sorted((chosen[key], fact), key=lambda each: each.position)
-            notes = (*(first.notes or [first.text]), *(second.notes or [second.text]))
-            chosen[key] = replace(first, text=f"{first.text}; {second.text}", notes=notes, heading=chosen[key].heading)
-        elif len(chosen) == MAX_FACTS:
-            break
+    """Return the first MAX_FACTS different facts. Changes by one execution of a line are joined into one fact."""
+    chosen: dict[object, Fact] = {}  # by the execution of a line
+    for fact in _without_repetitions(facts):
+        execution = (fact.time, fact.owner, fact.stack) if fact.stack else fact
+        if execution in chosen:
+            chosen[execution] = _joined(chosen[execution], fact)
+        elif len(chosen) < MAX_FACTS:
+            chosen[execution] = fact
         else:
-            chosen[key] = fact
+            break
     return list(chosen.values())
+
+
+def _without_repetitions(facts: Iterable[Fact]) -> Iterator[Fact]:
+    """Leave out equal facts, and facts that describe the same change or decision as an earlier one in other words."""
+    described: set[tuple[float, tuple[Line, ...]]] = set()  # positions, each with the stack of its fact
+    for fact in dict.fromkeys(facts):
+        if fact.position != math.inf:
+            # The fact that a field still has its first value has no stack, and stands for the change that gave it.
+            if (fact.position, fact.stack) in described or (fact.position, ()) in described:
+                continue
+            described.add((fact.position, fact.stack))
+        yield fact
+
+
+def _joined(chosen: Fact, other: Fact) -> Fact:
+    """Join two facts of one line, such as `self.term, self.vote = term, None`, in the order of their changes."""
+    first, second = sorted((chosen, other), key=lambda fact: fact.position)
+    notes = (*(first.notes or [first.text]), *(second.notes or [second.text]))
+    return replace(first, text=f"{first.text}; {second.text}", notes=notes, heading=chosen.heading)

@@ -101,15 +101,21 @@ class Finding:
     recorded: Sequence[Change | Decision | Saved | Fact] = ()  # of a wrong step: the step itself, and then its context
 
     def __post_init__(self) -> None:
-        if not self.servers:
-            servers = (getattr(event, "server", None) for event in reversed(self.events))
-            object.__setattr__(self, "servers", tuple(dict.fromkeys(s for s in servers if s is not None)))
+        if self.servers:
+            return
+        servers = []  # of the events; the last event is the main one
+        for event in reversed(self.events):
+            server = getattr(event, "server", None)
+            if server is not None and server not in servers:
+                servers.append(server)
+        object.__setattr__(self, "servers", tuple(servers))  # the class is frozen
 
     @property
     def period(self) -> tuple[float, float] | None:
-        """The first and the last time (s) that the finding is about."""
+        """The first and the last time (s) that the finding is about. Its facts count only if it has no other times."""
         times = [*self.times, *(event.time for event in self.events)]
-        times = times or [fact.time for fact in self.facts if not fact.is_routine]
+        if not times:
+            times = [fact.time for fact in self.facts if not fact.is_routine]
         return (min(times), max(times)) if times else None
 
     def after(self, phrase: str) -> Finding:
@@ -163,15 +169,20 @@ def only_if(applies: Callable[[Model], object], *detectors: Detector[Model]) -> 
 
 def first_missing(stages: Iterable[Detector[Model]], model: Model) -> Finding | None:
     """Return the finding of the first stage that has not happened. Each stage may rely on those before it."""
-    return next((finding for stage in stages for finding in stage(model)), None)
+    for stage in stages:
+        for finding in stage(model):
+            return finding
+    return None
 
 
 def earliest(*detectors: Detector[Model]) -> Detector[Model]:
     """Combine detectors of wrong steps. The earliest step comes first, because later ones may follow from it."""
 
     def find(model: Model) -> list[Finding]:
-        firsts = (finding for detector in detectors for finding in itertools.islice(detector(model), 1))
-        return sorted(firsts, key=lambda finding: finding.events[-1].number)
+        first_findings: list[Finding] = []  # of each detector
+        for detector in detectors:
+            first_findings += itertools.islice(detector(model), 1)
+        return sorted(first_findings, key=lambda finding: finding.events[-1].number)
 
     return Detector(find, "wrong step", WRONG_STEP)
 

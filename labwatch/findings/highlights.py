@@ -17,18 +17,19 @@ The report shows the first MAX_FUNCTIONS functions that have a candidate. The ma
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain
-from typing import Literal, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import Any, Literal, NamedTuple
 
-from labrpc.harness.stacks.source_files import head_of, is_docstring, name_of
+from labrpc.harness.stacks.source_files import is_docstring
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.findings.locate import functions_of, locate
 from labwatch.findings.passes import in_same_pass
-from labwatch.source import Line, Source
-from labwatch.source.unreached import last_reached
+from labwatch.findings.state_index import StateIndex, concerns
+from labwatch.source import Line
+from labwatch.source.code import Variable
+from labwatch.source.unreached import last_reached, names_in, unrun_assignment
 
 NEVER_RAN = "never ran"
 
@@ -54,175 +55,238 @@ def find_highlights(findings: Sequence[Finding], facts: Sequence[Fact], trial: A
     candidates = _candidates(findings, recorded, trial)
     if not candidates:
         return ()
-    first = candidates[0]
-    stack = next(
-        (
-            highlight.fact.stack
-            for highlight in recorded
-            if highlight.fact and highlight.line.location == first.line.location
-        ),
-        (),
-    )
-    caller = _deciding_caller(stack, trial)
-    candidates[1:1] = [Highlight(caller)] if caller else _behind_condition(first.line, recorded, trial)
 
-    by_function: dict[object, list[Highlight]] = {}
-    for highlight in candidates:
-        if len(by_function) < MAX_FUNCTIONS + bool(caller) or _function_of(highlight.line, trial) in by_function:
-            by_function.setdefault(_function_of(highlight.line, trial), []).append(highlight)
+    first, *others = candidates
+    caller = _caller_of_helper(first.line, recorded, trial)
+    if caller:
+        by_function = _first_functions([first, Highlight(caller), *others], MAX_FUNCTIONS + 1, trial)
+    else:
+        comparisons = _comparisons_in_helpers(first.line, trial)
+        assignments = _missing_assignments(first.line, recorded, trial)
+        by_function = _first_functions([first, *comparisons, *assignments, *others], MAX_FUNCTIONS, trial)
+
+    # A function that is shown anyway also gets the other facts about its lines.
     for highlight in recorded:
-        by_function.get(_function_of(highlight.line, trial), []).append(highlight._replace(role="input"))
+        function = _function_of(highlight.line, trial)
+        if function in by_function:
+            by_function[function].append(highlight._replace(role="input"))
     if caller:
         helper = _function_of(first.line, trial)
         by_function[helper] = [highlight._replace(role="helper") for highlight in by_function[helper]]
-    highlights = [highlight for of_function in by_function.values() for highlight in _of_one_pass(of_function, trial)]
-    inputs = [line for highlight in highlights for line in _inputs_of(highlight.line, trial)]
-    return *highlights, *(Highlight(line, role="input") for line in inputs if _function_of(line, trial) in by_function)
 
-
-def _candidates(findings: Sequence[Finding], recorded: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
-    """The findings' lines, their facts and their functions. Without facts of their own, other facts may fit them."""
-    lines = [line for finding in findings if (line := finding.blamed or finding.quoted)]
-    lines += [line for finding in findings for line in finding.lines if line]
-    functions = [Highlight(line, role="function") for finding in findings for line in functions_of(finding, trial)]
-    telling = [highlight for highlight in recorded if highlight.fact and not highlight.fact.is_routine]
-    if own := {fact.stack[0] for finding in findings for fact in locate(finding, trial) if fact.stack}:
-        telling = [highlight for highlight in telling if highlight.line in own]
-    elif any(finding.blamed for finding in findings):
-        telling = []
-    elif named := {_function_of(line, trial) for line in (*lines, *(highlight.line for highlight in functions))}:
-        telling = [highlight for highlight in telling if _function_of(highlight.line, trial) in named]
-
-    candidates: list[Highlight] = []
-    for highlight in (*map(Highlight, lines), *telling, *functions):
-        if trial.evidence.source.has_file(highlight.line.file):  # an isolated server may name any file
-            is_optional = bool(candidates) and highlight.role == "function"
-            candidates += _having_run(highlight, recorded, trial, is_optional=is_optional)
-    return candidates
+    highlights: list[Highlight] = []
+    for of_function in by_function.values():
+        highlights += _of_one_pass(of_function, trial)
+    inputs: list[Highlight] = []
+    for highlight in highlights:
+        inputs += _inputs_of(highlight.line, trial)
+    return *highlights, *inputs
 
 
 def _rank(fact: Fact) -> tuple[bool, ...]:
+    """Return a sort key: the line that built a wrong message, then conditions, then changes, and first values last."""
     return fact.is_routine, not fact.is_source, not fact.has_code
 
 
 def _function_of(line: Line, trial: AnyModel) -> object:
-    return next(iter(trial.evidence.source.functions_at(line)), line.location)
+    """Return a key for the innermost function around a line. A line outside any function has a key of its own."""
+    functions = trial.evidence.source.functions_at(line)
+    return functions[0] if functions else line.location
+
+
+def _first_functions(candidates: Sequence[Highlight], limit: int, trial: AnyModel) -> dict[object, list[Highlight]]:
+    """Group candidates by their functions, and keep the first `limit` groups."""
+    by_function: dict[object, list[Highlight]] = {}
+    for highlight in candidates:
+        function = _function_of(highlight.line, trial)
+        if function in by_function:
+            by_function[function].append(highlight)
+        elif len(by_function) < limit:
+            by_function[function] = [highlight]
+    return by_function
+
+
+# --- the candidates ---
+
+
+def _candidates(findings: Sequence[Finding], recorded: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
+    """Return the findings' lines, then their facts, and then their functions."""
+    main_lines = [finding.blamed or finding.quoted for finding in findings]
+    further_lines = [line for finding in findings for line in finding.lines]
+    lines = [Highlight(line) for line in (*main_lines, *further_lines) if line]
+    functions = [Highlight(line, role="function") for finding in findings for line in functions_of(finding, trial)]
+    facts = _fitting_facts(findings, recorded, [*lines, *functions], trial)
+
+    candidates: list[Highlight] = []
+    for highlight in (*lines, *facts, *functions):
+        if not trial.evidence.source.has_file(highlight.line.file):  # an isolated server may name any file
+            continue
+        if trial.state is None or not _has_never_run(highlight, trial.state):
+            candidates.append(highlight)
+        elif highlight.role == "function" and trial.state.source.function_has_run(highlight.line):
+            # The line only stands for its function, so another line of that function will do.
+            reached = last_reached(highlight.line, trial.state.source, trial.code)
+            if reached:
+                candidates.append(highlight._replace(line=reached))
+        elif highlight.role == "line" or not candidates:  # a function that has never run is only a last resort
+            candidates += _way_to_line_that_never_ran(highlight.line, recorded, trial, trial.state)
+    return candidates
+
+
+def _fitting_facts(
+    findings: Sequence[Finding], recorded: Sequence[Highlight], named: Sequence[Highlight], trial: AnyModel
+) -> list[Highlight]:
+    """Return the recorded facts that may choose a function to show. `named` are the findings' lines and functions.
+
+    The facts of a later finding would show code that the first cause says nothing about. Screen: raft-next_message.
+    """
+    unusual = [highlight for highlight in recorded if highlight.fact and not highlight.fact.is_routine]
+    own_lines: set[Line] = set()
+    for finding in findings:
+        own_lines.update(fact.stack[0] for fact in locate(finding, trial) if fact.stack)
+    if own_lines:
+        return [highlight for highlight in unusual if highlight.line in own_lines]
+
+    # The findings have no facts of their own. Other facts fit if they lie in the functions that the findings name.
+    if not named:
+        return unusual
+    named_functions = {_function_of(highlight.line, trial) for highlight in named}
+    return [highlight for highlight in unusual if _function_of(highlight.line, trial) in named_functions]
+
+
+def _has_never_run(highlight: Highlight, state: StateIndex[Any]) -> bool:
+    """Whether a recording shows that a line has never run. It knows only about the lines in functions."""
+    if highlight.fact:
+        return False
+    return bool(state.source.functions_at(highlight.line)) and not state.source.has_run(highlight.line)
+
+
+def _way_to_line_that_never_ran(
+    line: Line, recorded: Sequence[Highlight], trial: AnyModel, state: StateIndex[Any]
+) -> Iterator[Highlight]:
+    """Yield the last line that has run on the way to a line that has not, with a note. Screen: raft-spawn."""
+    reached = last_reached(line, state.source, trial.code)
+    if reached is None:
+        yield Highlight(line, note=NEVER_RAN)
+    elif _function_of(reached, trial) == _function_of(line, trial):
+        yield Highlight(reached, _last_fact_at(reached, recorded, state))
+        yield Highlight(line, note=NEVER_RAN)
+    else:
+        note = f"no thread got from here to {line.function} ({line})"
+        yield Highlight(reached, _last_fact_at(reached, recorded, state), note=note)
+
+
+def _last_fact_at(line: Line, recorded: Sequence[Highlight], state: StateIndex[Any]) -> Fact | None:
+    """Return the report's fact about a line, or else the line's last decision on any server."""
+    for highlight in recorded:
+        if highlight.line.location == line.location:
+            return highlight.fact
+    for decision in reversed(state.recording.decisions):
+        if decision.line.location == line.location and decision.time <= state.end:
+            return state.decided(decision)
+    return None
+
+
+# --- the code that has decided for the first candidate ---
+
+
+def _caller_of_helper(line: Line, recorded: Sequence[Highlight], trial: AnyModel) -> Line | None:
+    """If a fact happened in a line of a helper, return the nearest caller that is no helper, or else the outermost one.
+
+    Screen: raft-Start.
+    """
+    stacks = [each.fact.stack for each in recorded if each.fact and each.line.location == line.location]
+    if not stacks or not _is_helper(line, trial):
+        return None
+    callers = [caller for caller in stacks[0] if _function_of(caller, trial) != _function_of(line, trial)]
+    for caller in callers:
+        if not _is_helper(caller, trial):
+            return caller
+    return callers[-1] if callers else None
 
 
 def _is_helper(line: Line, trial: AnyModel) -> bool:
-    functions = trial.evidence.source.functions_at(line)[:1]
-    statements = (node for function in functions for part in function.body for node in ast.walk(part))
-    return sum(isinstance(node, ast.stmt) and not is_docstring(node) for node in statements) <= MAX_HELPER
+    """Whether the innermost function around a line has at most MAX_HELPER statements, including nested ones."""
+    functions = trial.evidence.source.functions_at(line)
+    if not functions:
+        return True
+    statements = [node for node in ast.walk(functions[0]) if isinstance(node, ast.stmt) and not is_docstring(node)]
+    statements.remove(functions[0])  # the `def` itself
+    return len(statements) <= MAX_HELPER
 
 
-def _deciding_caller(stack: Sequence[Line], trial: AnyModel) -> Line | None:
-    """If a stack begins in a helper, return the first line above all helpers, or else the last caller."""
-    callers = [line for line in stack if _function_of(line, trial) != _function_of(stack[0], trial)]
-    if not callers or not _is_helper(stack[0], trial):
-        return None
-    return next((line for line in callers if not _is_helper(line, trial)), callers[-1])
+def _comparisons_in_helpers(line: Line, trial: AnyModel) -> Iterator[Highlight]:
+    """If a condition tests the result of a function that compares something, yield that function's `return`s.
 
-
-def _behind_condition(line: Line, recorded: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
-    """If a line is a condition: the helpers whose results it tests, and why one of its fields has never changed."""
+    In `if self.is_majority(votes):`, the wrong comparison is not in the condition itself. Screen: raft-is_majority.
+    """
     code = trial.code
     if not code.condition(line):
-        return []
-    highlights: list[Highlight] = []
-    for helper in sorted(code.helpers(line)):
-        results = [each for each in code.returns(helper) if each.file == line.file]
-        statements = filter(None, map(trial.evidence.source.statement, results))
-        if any(isinstance(node, ast.Compare) for statement in statements for node in ast.walk(statement)):
-            highlights += map(Highlight, reversed(results))
-    return [
-        *highlights,
-        *(each for highlight in _why_constant(line, trial) for each in _having_run(highlight, recorded, trial)),
-    ]
-
-
-def _why_constant(condition: Line, trial: AnyModel) -> Iterator[Highlight]:
-    """Yield a line that would change a field in a condition, if that field has never changed on any server."""
-    state = trial.state
-    if state is None:
         return
-    changed = {change.variable for change in state.recording.changes if not change.is_initial}
-    source = state.source
-    decisions = (each for each in reversed(state.recording.decisions) if each.line.location == condition.location)
-    evaluated = next((dict(decision.operands) for decision in decisions), {})
-    skipped = {text for span, text in trial.code.operands(condition).items() if span not in evaluated}
-    inputs = (line for name, line in trial.code.local_sources(condition).items() if name not in skipped)
-    written = _names_in((condition, *inputs), source)  # a helper reads fields for other purposes
-    for variable in trial.code.variables_read(condition):
-        if variable[-1] in written and not any(each[: len(variable)] == variable[: len(each)] for each in changed):
-            writers = (line for line in trial.code.writers(variable) if line.file == condition.file)
-            writers = (line for line in writers if _names_in([line], source).issuperset(variable))
-            unrun = [line for line in writers if not source.has_run(line) and not _only_restores(line, source)]
-            yield from map(Highlight, sorted(unrun, key=lambda line: not source.function_has_run(line))[:1])
+    for helper in sorted(code.helpers(line)):
+        returns = [result for result in code.returns(helper) if result.file == line.file]
+        if any(_has_comparison(result, trial) for result in returns):
+            for result in reversed(returns):
+                yield Highlight(result)
 
 
-def _names_in(lines: Iterable[Line], source: Source) -> set[str]:
-    """The names of the variables, attributes and functions in some statements, without their blocks."""
-    parts = (part for statement in filter(None, map(source.statement, lines)) for part in head_of(statement))
-    return {name_of(node) for part in parts for node in ast.walk(part)}
+def _has_comparison(line: Line, trial: AnyModel) -> bool:
+    statement = trial.evidence.source.statement(line)
+    return statement is not None and any(isinstance(node, ast.Compare) for node in ast.walk(statement))
 
 
-def _only_restores(line: Line, source: Source) -> bool:
-    """Whether a line runs only in a constructor, or in a function outside the classes, such as Make."""
-    members = (node for cls in source.nodes(ast.ClassDef) for node in cls.body)
-    methods = {node.name for node in members if isinstance(node, ast.FunctionDef)}
-    users = [function.name for use in source.uses(line.function) for function in source.functions_at(use)[-1:]]
-    return line.function == "__init__" or (bool(users) and (methods - {"__init__"}).isdisjoint(users))
+def _missing_assignments(condition: Line, recorded: Sequence[Highlight], trial: AnyModel) -> Iterator[Highlight]:
+    """If a condition tests a field that has never changed on any server, yield an assignment to it that never ran.
 
-
-def _having_run(
-    highlight: Highlight, recorded: Sequence[Highlight], trial: AnyModel, *, is_optional: bool = False
-) -> Iterator[Highlight]:
-    """Yield a highlight. If a recording shows that its line has never run, first yield the last line that has.
-
-    An optional highlight in a function that has never run is left out.
+    If `commitIndex` stays 0, the thread that waits for it is not to blame. Screen: slip-unrelated.
     """
     state = trial.state
-    if (
-        state is None
-        or highlight.fact
-        or state.source.has_run(highlight.line)
-        or not state.source.functions_at(highlight.line)
-    ):
-        yield highlight
+    if state is None or not trial.code.condition(condition):
         return
-    reached = last_reached(highlight.line, state.source, trial.code)
-    is_near = reached is not None and _function_of(reached, trial) == _function_of(highlight.line, trial)
-    if reached and is_near and highlight.role == "function":
-        yield highlight._replace(line=reached)
-    elif reached and not is_optional:
-        known = (each.fact for each in recorded if each.line.location == reached.location)
-        decisions = (each for each in reversed(state.recording.decisions) if each.line.location == reached.location)
-        fact = next(chain(known, (state.decided(each) for each in decisions if each.time <= state.end)), None)
-        if is_near:
-            yield from (Highlight(reached, fact), Highlight(highlight.line, note=NEVER_RAN))
-        else:
-            yield Highlight(
-                reached, fact, note=f"no thread got from here to {highlight.line.function} ({highlight.line})"
-            )
-    elif not is_optional:
-        yield Highlight(highlight.line, note=NEVER_RAN)
+    changes = [change for change in state.recording.changes if not change.is_initial]
+    for field in _fields_tested_by(condition, state):
+        if any(concerns(change, field) for change in changes):
+            continue
+        assignment = unrun_assignment(field, condition.file, state.source, trial.code)
+        if assignment:
+            yield from _way_to_line_that_never_ran(assignment, recorded, trial, state)
+
+
+def _fields_tested_by(condition: Line, state: StateIndex[Any]) -> list[Variable]:
+    """Return the fields that a condition names, or that the assignments of its local variables name.
+
+    The fields that only its helpers read do not count, because a helper also reads fields for other purposes.
+    """
+    lines = [condition, *state.code.local_sources(condition).values()]
+    names = names_in(lines, state.source)
+    return [field for field in state.code.variables_read(condition) if field[-1] in names]
+
+
+# --- the other lines of an excerpt ---
 
 
 def _of_one_pass(highlights: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
-    """Replace the facts in one function by those of the first fact's pass. The line of another pass loses its mark."""
-    anchor = next((highlight.fact for highlight in highlights if highlight.fact), None)
-    if anchor is None or trial.state is None:
-        return list(dict.fromkeys(highlights))
-    marked = (
-        highlight._replace(fact=highlight.fact and in_same_pass(highlight.fact, anchor, trial.state))
-        for highlight in highlights
-    )
-    return list(dict.fromkeys(marked))
+    """Replace the facts in one function by those of the first fact's pass. The line of another pass loses its fact."""
+    facts = [highlight.fact for highlight in highlights if highlight.fact]
+    of_one_pass = []
+    for highlight in highlights:
+        if highlight.fact and trial.state:
+            highlight = highlight._replace(fact=in_same_pass(highlight.fact, facts[0], trial.state))
+        if highlight not in of_one_pass:
+            of_one_pass.append(highlight)
+    return of_one_pass
 
 
-def _inputs_of(line: Line, trial: AnyModel) -> Iterator[Line]:
-    """Yield the assignments of a line's local variables, and the condition that leads to it."""
-    code = trial.code
-    yield from code.parts_of_condition(line).values()
-    yield from code.local_writers(line)
-    yield from (guard for guard, _ in code.guards(line)[-1:])
+def _inputs_of(line: Line, trial: AnyModel) -> Iterator[Highlight]:
+    """Yield the assignments of the local variables that a line reads, and the last condition before the line.
+
+    Screen: raft-next_message.
+    """
+    inputs = list(trial.code.local_writers(line))
+    guards = trial.code.guards(line)
+    if guards:
+        last_condition, _ = guards[-1]
+        inputs.append(last_condition)
+    for each in inputs:
+        if _function_of(each, trial) == _function_of(line, trial):  # a nested function may read its parent's variables
+            yield Highlight(each, role="input")

@@ -1,17 +1,21 @@
-"""Find the condition that has kept a server from some lines."""
+"""Explain why something has not happened: find the condition that has kept a server from some lines."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from typing import NamedTuple
+import math
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
-from labwatch.source import Line, Source
-from labwatch.source.code import Code
-from labwatch.state.recording import Decision
+from labwatch.findings.fact import Fact
+from labwatch.findings.state_index import StateIndex
+from labwatch.source import Line
+from labwatch.source.code import Variable
+from labwatch.state.recording import Decision, Owner
 
 MAX_CALLERS = 3  # calls in a row that are followed backwards from a line
+INSTANT = 0.001  # s within which several tests of a condition count as one
 
-ByLine = Mapping[tuple[str, int], list[Decision]]  # by file and line
+ByCondition = Mapping[tuple[str, int], list[Decision]]  # by the location of the condition
 
 
 class Obstacle(NamedTuple):
@@ -22,55 +26,171 @@ class Obstacle(NamedTuple):
     callers: int  # the calls between the condition and the line
 
 
-class Obstacles:
-    """`decisions` are all those of a recording."""
+def why_not_reached(
+    state: StateIndex[Any], owner: Owner, lines: Iterable[Line], since: float, until: float = math.inf
+) -> Iterator[Fact]:
+    """Yield the condition that has kept an owner from some lines between two times (s), and the changes it has read."""
+    maker = state.changes[owner][0].origin.ident if state.changes[owner] else None
+    tested = []
+    for branch in _branches(state, owner, until):
+        # An earlier decision counts if its condition is permanent, as that may have ended a thread. But the thread that
+        # has made the owner does not count: it has only found no saved state to restore.
+        if branch.time >= since or (branch.ident != maker and _is_permanent(state, branch)):
+            tested.append(branch)
 
-    def __init__(self, source: Source, code: Code, decisions: Iterable[Decision]) -> None:
-        self._source, self._code = source, code
-        self._outcomes = {(decision.line.location, decision.outcome) for decision in decisions}
+    obstacle = _likeliest_obstacle(state, lines, tested, since)
+    if obstacle:
+        first, last = obstacle.decisions[0], obstacle.decisions[-1]
+        is_repeated = first.time < last.time - INSTANT
+        yield from state.with_inputs(last, after=" repeatedly" if is_repeated else "")
 
-    def find(
-        self, lines: Iterable[Line], tested: Iterable[Decision], since: float = 0.0, max_callers: int = MAX_CALLERS
-    ) -> Obstacle | None:
-        """Return the likeliest obstacle among some decisions. Before `since`, only permanent obstacles count.
 
-        An obstacle is likelier if it is near the line, if it is permanent, and if a thread has met it after `since`.
-        Of equal ones, the last tested one wins.
-        """
-        by_line: dict[tuple[str, int], list[Decision]] = {}  # in the order of their last decisions
-        for decision in tested:
-            if decision.time >= since or not self._has_had(decision.line, not decision.outcome):
-                by_line[decision.line.location] = by_line.pop(decision.line.location, [])
-                by_line[decision.line.location].append(decision)
-        order = list(by_line)
+def why_unchanged(
+    state: StateIndex[Any],
+    owner: Owner,
+    variable: Variable,
+    since: float,
+    until: float = math.inf,
+    without: Container[str] = (),
+) -> Iterator[Fact]:
+    """Say why a variable has not changed between two times (s): a line assigned the old value, or no such line ran.
 
-        def likelihood(obstacle: Obstacle) -> tuple[int, int]:
-            last = obstacle.decisions[-1]
-            is_recent = last.time >= since
-            return obstacle.is_permanent + is_recent - obstacle.callers, order.index(last.line.location)
+    `without` are functions that change the variable for another purpose than the missing one.
+    """
+    if not variable:
+        return
+    writers = [line for line in state.code.writers(variable) if line.function not in without]
+    kept = _assignment_of_old_value(state, owner, variable, writers)
+    if kept and since <= kept.time <= until:
+        yield kept
+    else:
+        yield from why_not_reached(state, owner, writers, since, until)
 
-        return max(self._search(list(lines), by_line, since, max_callers), key=likelihood, default=None)
 
-    def _search(self, lines: list[Line], by_line: ByLine, since: float, max_callers: int) -> Iterator[Obstacle]:
-        """Yield the first obstacle before each line. If no thread has come near a line, go on with its callers."""
-        seen = {"__init__"}
-        for callers in range(max_callers + 1):
-            unreached = set()
-            for line in lines:
-                met = [
-                    (at, by_line[at.location], needed)
-                    for at, needed in self._code.guards(line)
-                    if at.location in by_line
-                ]
-                for at, decisions, needed in met:
-                    if all(decision.outcome != needed for decision in decisions):
-                        recent = [decision for decision in decisions if decision.time >= since]
-                        yield Obstacle(recent or decisions, not self._has_had(at, needed), callers)
-                        break
-                if all(decisions[-1].time < since for _, decisions, _ in met):
-                    unreached.add(line.function)
-            lines = [line for function in sorted(unreached - seen) for line in self._source.uses(function)]
-            seen |= unreached
+def _assignment_of_old_value(
+    state: StateIndex[Any], owner: Owner, variable: Variable, writers: Iterable[Line]
+) -> Fact | None:
+    """Describe the last time that one of some lines has assigned a variable its old value.
 
-    def _has_had(self, line: Line, outcome: bool) -> bool:
-        return (line.location, outcome) in self._outcomes
+    Screen: raft-take_entries-2.
+    """
+    writes = []
+    for writer in writers:
+        write = state.recording.idle_writes.get((owner, writer.file, writer.number))
+        if write:
+            writes.append(write)
+    if not writes:
+        return None
+    time, line = max(writes)
+    values = state.describe_values(owner, [variable], state.position_at(time))
+    kept = values[0] if values else ".".join(variable)
+    return Fact(time, owner, f"kept {kept} as it was", (line,))
+
+
+def why_waiting(state: StateIndex[Any], owner: Owner, lines: Sequence[Line]) -> Iterator[Fact]:
+    """Yield the condition whose last outcome keeps an owner from some lines, however long ago it was tested.
+
+    A thread that has missed a notification tests nothing any more. Screen: missing-notification-in-a-helper.
+    """
+    last_by_condition = {branch.line.location: branch for branch in _branches(state, owner, state.end)}
+    last_tests = sorted(last_by_condition.values(), key=lambda decision: decision.time)
+    obstacle = _likeliest_obstacle(state, lines, last_tests, since=0.0)
+    decision = obstacle.decisions[0] if obstacle else _wait_in_helper(state, lines, last_tests)
+    if decision:
+        yield state.decided(decision, after=" when it was last tested")
+
+
+def _wait_in_helper(state: StateIndex[Any], lines: Sequence[Line], last_tests: Sequence[Decision]) -> Decision | None:
+    """Return the false predicate of a `wait_for` in a helper that some lines, or their conditions, call.
+
+    Screen: missing-notification-in-a-helper.
+    """
+    helpers: set[str] = set()
+    for line in lines:
+        helpers |= state.code.helpers(line)
+        for condition, _ in state.code.guards(line):
+            helpers |= state.code.helpers(condition)
+
+    for decision in reversed(last_tests):
+        if state.source.outside_lambda(decision.line).function in helpers:
+            is_waiting = state.code.is_wait(decision.line) and not decision.outcome
+            return decision if is_waiting else None
+    return None
+
+
+# --- the search for an obstacle ---
+
+
+def _branches(state: StateIndex[Any], owner: Owner, until: float) -> list[Decision]:
+    """Return an owner's decisions and `for` loops up to a time (s), in order. A loop without items counts as false."""
+    loops = [loop for loop in state.recording.loops if loop.owner == owner]
+    branches = sorted([*state.decisions[owner], *loops], key=lambda branch: branch.time)
+    return [branch for branch in branches if branch.time <= min(until, state.end)]
+
+
+def _is_permanent(state: StateIndex[Any], decision: Decision) -> bool:
+    """Whether a decision's condition has never had the other outcome, on any server."""
+    return (decision.line.location, not decision.outcome) not in state.outcomes
+
+
+def _likeliest_obstacle(
+    state: StateIndex[Any], lines: Iterable[Line], tested: Iterable[Decision], since: float
+) -> Obstacle | None:
+    """Return the likeliest obstacle before some lines, among the decisions `tested`.
+
+    An obstacle gets a point if it is permanent, and a point if a thread has met it after `since`. It loses a point for
+    each call between it and the line. Of equal obstacles, the last tested one wins.
+    """
+    by_condition: dict[tuple[str, int], list[Decision]] = {}
+    last_turn = {}  # of each condition, among the decisions
+    for turn, decision in enumerate(tested):
+        by_condition.setdefault(decision.line.location, []).append(decision)
+        last_turn[decision.line.location] = turn
+
+    def likelihood(obstacle: Obstacle) -> tuple[int, int]:
+        last = obstacle.decisions[-1]
+        points = -obstacle.callers
+        if obstacle.is_permanent:
+            points += 1
+        if last.time >= since:
+            points += 1
+        return points, last_turn[last.line.location]
+
+    return max(_obstacles(state, list(lines), by_condition, since), key=likelihood, default=None)
+
+
+def _obstacles(state: StateIndex[Any], lines: list[Line], tested: ByCondition, since: float) -> Iterator[Obstacle]:
+    """Yield the first obstacle before each line. If no thread has come near a line since a time, try its callers."""
+    searched_functions = {"__init__"}
+    for callers in range(MAX_CALLERS + 1):
+        unreached_functions = set()
+        for line in lines:
+            decisions = _first_closed_guard(state, line, tested)
+            if decisions:
+                recent = [decision for decision in decisions if decision.time >= since]
+                yield Obstacle(recent or decisions, _is_permanent(state, decisions[0]), callers)
+            if not _was_approached(state, line, tested, since):
+                unreached_functions.add(line.function)
+
+        lines = []
+        for function in sorted(unreached_functions - searched_functions):
+            lines += state.source.uses(function)
+        searched_functions |= unreached_functions
+
+
+def _first_closed_guard(state: StateIndex[Any], line: Line, tested: ByCondition) -> list[Decision]:
+    """Return the decisions of the first condition before a line that has let no thread pass; [] if there is none."""
+    for condition, needed_outcome in state.code.guards(line):
+        decisions = tested.get(condition.location, [])
+        if decisions and all(decision.outcome != needed_outcome for decision in decisions):
+            return decisions
+    return []
+
+
+def _was_approached(state: StateIndex[Any], line: Line, tested: ByCondition, since: float) -> bool:
+    """Whether a thread has tested any condition before a line since a time (s)."""
+    for condition, _ in state.code.guards(line):
+        decisions = tested.get(condition.location)
+        if decisions and decisions[-1].time >= since:
+            return True
+    return False

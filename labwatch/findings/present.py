@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import linecache
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from itertools import chain, islice
+from itertools import islice
 from typing import TypeVar
 
-from labrpc.harness.wording import one_line
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
@@ -17,111 +15,109 @@ from labwatch.findings.highlights import Highlight, find_highlights
 from labwatch.findings.links import are_linked
 from labwatch.findings.locate import functions_of, locate
 from labwatch.findings.stalls import STALLED, explain_by_stall, list_stalled_lines
+from labwatch.findings.wording import has_happened, quote, word, word_briefly
 from labwatch.source import Line
-from labwatch.source.lines import describe
 
 UNRELATED = "perhaps unrelated"  # the preamble of a finding without a link to the failure
 REMARK = "remark"  # the preamble of a slip
 
 MAX_CAUSES = 3  # the slips follow them
-MAX_CODE = 140  # characters of a quoted line
-MAX_FUNCTIONS = 3  # that one cause names; more of them would point nowhere
 
 Model = TypeVar("Model", bound=AnyModel)
 
 
 def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
-    of_trial = [detector for detector in detectors if detector.family is not Family.SLIP]
-    found = list(without_consequences(trial, of_trial))
-    findings = [finding for finding in found if finding.is_linked is not False]
-    findings = _with_stalls(findings, trial)
-    unrelated = [finding.after(UNRELATED) for finding in found if finding.is_linked is False]
-    worded = [finding for finding in (*findings, *unrelated) if finding.observation]
+    linked = []
+    unrelated = []
+    for finding in without_consequences(trial, [each for each in detectors if each.family is not Family.SLIP]):
+        if finding.is_linked is False:
+            unrelated.append(finding.after(UNRELATED))
+        else:
+            linked.append(finding)
+    linked = _with_stalls(linked, trial)
     slips = _find_slips(trial, detectors)
+
     try:
-        explanation = _facts_and_code(findings, trial)
+        explanation = _facts_and_code(linked, trial)
         if not explanation.highlights:
-            explanation = replace(explanation, highlights=find_highlights(slips[:1], (), trial))
+            explanation = replace(explanation, highlights=_highlights_of_slip(slips, trial))
     except Exception as e:
-        explanation = Explanation((no_facts(e),))
+        explanation = Explanation(facts=(no_facts(e),))
+
+    with_sentence = [finding for finding in (*linked, *unrelated) if finding.observation]
     causes = []
-    for finding in (*worded[:MAX_CAUSES], *slips):
+    for finding in (*with_sentence[:MAX_CAUSES], *slips):
         try:
-            causes.append(Cause(finding, word(finding, trial), _briefly(finding, explanation.highlights, trial)))
+            causes.append(Cause(finding, word(finding, trial), word_briefly(finding, explanation.highlights, trial)))
         except Exception as e:
             causes.append(Cause(finding, no_cause(e)))
     return replace(explanation, found=tuple(causes), source=trial.evidence.source)
 
 
-def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation:
-    """Return all of an explanation except its causes."""
-    ranked_facts = _choose_facts(findings, trial)
-    facts = in_order_of_time(ranked_facts)
-    exceptions = list(filter(_is_exception, findings))
-    others = chain(
-        (finding for finding in findings if finding.observation),
-        (finding for finding in findings if finding.quoted and finding.kind != EXCEPTION),
-    )
-    leading = [*exceptions, *islice(others, 1)]
-    line = next((finding.blamed or finding.quoted for finding in leading), None)
-    return Explanation(
-        facts=tuple(map(str, facts)),
-        facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
-        fact_ranks=tuple(map(ranked_facts.index, facts)),
-        fact_code=tuple(_code_of(fact, trial) for fact in facts),
-        code=quote(line, trial, str(line)) if line else "",
-        highlights=find_highlights(leading, ranked_facts, trial),
-        mistake=_name_mistake(findings, trial),
-    )
+# --- running the detectors ---
 
 
-def _code_of(fact: Fact, trial: AnyModel) -> str:
-    return quote(fact.stack[0], trial) if fact.stack and not fact.has_code else ""
+def without_consequences(trial: Model, detectors: Iterable[Detector[Model]]) -> Iterator[Finding]:
+    """Yield the first finding of each detector, unless it follows from an earlier one that is linked to the failure.
+
+    A detector does not run if its whole kind or family is explained.
+    """
+    explained: set[str | Family] = set()
+    exception = None
+    for detector in detectors:
+        if detector.kind in explained or detector.family in explained:
+            continue
+        unexplained = (found for found in _run(detector, trial) if found.kind not in explained)
+        finding = next(unexplained, None)
+        if finding is None:
+            continue
+        if _is_exception(finding):
+            exception = finding
+        if finding.family is Family.STAGE and Family.SYMPTOM in explained:
+            finding = replace(finding, observation="")  # an earlier cause says more, but the stage's facts may help
+        finding = _with_link(finding, exception, trial)
+        yield finding
+
+        if finding.is_linked is False:
+            continue
+        if finding.observation:  # later facts should be about the servers that the user has just read about
+            trial.named_servers += finding.servers
+        if has_happened(finding, trial):
+            explained |= finding.consequences
+        else:  # without a recording, the blamed line may never have run, so it hides no other kind of finding
+            explained.add(finding.kind)
 
 
-def _choose_facts(findings: Sequence[Finding], trial: AnyModel) -> list[Fact]:
-    """Return the facts to show, the most telling one first. After a proved wrong step, these are only its own."""
-    main = _main_finding(findings)
-    if main and main.certainty == "proved" and any(locate(main, trial)):
-        findings = [finding for finding in findings if finding is main or finding.kind in (STALLED, EXCEPTION)]
-    headed = [fact for finding in findings for fact in finding.facts if fact.heading]
-    facts = first_facts(chain(headed, (fact for finding in findings for fact in locate(finding, trial))))
-    facts[1:] = sorted(facts[1:], key=lambda fact: not fact.has_code)  # a condition says why
-    return facts
+def _run(detector: Detector[Model], trial: Model) -> Iterator[Finding]:
+    """Yield a detector's findings. An internal error becomes a finding, too."""
+    try:
+        yield from detector(trial)
+    except Exception as e:
+        yield Finding(no_cause(e), kind="internal error", family=Family.CONTEXT)
 
 
-def _main_finding(findings: Iterable[Finding]) -> Finding | None:
-    """Return the first finding that explains the failure."""
-    return next((finding for finding in findings if finding.family not in (Family.CONTEXT, Family.HINT)), None)
+def _is_exception(finding: Finding) -> bool:
+    """Whether a finding has the solution's line that has raised the failure's exception."""
+    return finding.kind == EXCEPTION and finding.quoted is not None
 
 
-def quote(line: Line, trial: AnyModel, place: str = "") -> str:
-    """Return the code of a line behind its place, which by default is its number."""
-    if not trial.evidence.source.has_file(line.file):  # an isolated server may name any file
-        return ""
-    linecache.checkcache(line.file)
-    return f"{place or line.number} | {one_line(linecache.getline(line.file, line.number).strip(), MAX_CODE)}"
-
-
-def _name_mistake(findings: Sequence[Finding], trial: AnyModel) -> Mistake:
-    main = _main_finding(findings) or next((finding for finding in findings if finding.kind == STALLED), None)
-    if main is None:
-        return Mistake()
-    lines = chain(
-        [main.blamed, main.quoted],
-        functions_of(main, trial),
-        (fact.stack[0] for fact in locate(main, trial) if fact.stack),
-    )
-    line = next(filter(None, lines), None)
-    return Mistake(main.kind, str(line) if line else "")
+def _with_link(finding: Finding, exception: Finding | None, trial: AnyModel) -> Finding:
+    """Return a finding that says whether it is linked to the failure, as far as that can be known."""
+    if trial.state and not has_happened(finding, trial):
+        return replace(finding, is_linked=False)  # the recording proves that the blamed line has never run
+    if exception is None:
+        return finding  # after other failures, the detectors look only at the last phase or at the wrong result anyway
+    if finding.is_linked is not None or finding.family is Family.CONTEXT:
+        return finding  # its detector has decided, or it is a circumstance of the whole run
+    return replace(finding, is_linked=are_linked(finding, exception, trial))
 
 
 def _with_stalls(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
     """Put a suspect stall before the findings. Without one, a list of the stalled lines follows them."""
-    blamed = list(_run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial))
-    if blamed:
-        return [*blamed, *findings]
+    suspects = list(_run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial))
+    if suspects:
+        return [*suspects, *findings]
     return [*findings, *_run(Detector(list_stalled_lines, "stalled lines", Family.HINT), trial)]
 
 
@@ -138,77 +134,66 @@ def _find_slips(trial: Model, detectors: Sequence[Detector[Model]]) -> list[Find
     return slips
 
 
-def without_consequences(trial: Model, detectors: Iterable[Detector[Model]]) -> Iterator[Finding]:
-    """Yield the first finding of each detector, unless it follows from an earlier one that is linked to the failure.
-
-    A detector does not run if its whole kind or family is explained. An exception has its own line, to which a finding
-    needs a link. After other failures, the detectors look only at the last phase or at the wrong result anyway.
-    """
-    explained: set[str | Family] = set()
-    exception = None
-    for detector in detectors:
-        if not explained.isdisjoint((detector.kind, detector.family)):
-            continue
-        finding = next((found for found in _run(detector, trial) if found.kind not in explained), None)
-        if finding is None:
-            continue
-        if _is_exception(finding):
-            exception = finding
-        if finding.family is Family.STAGE and Family.SYMPTOM in explained:
-            finding = replace(finding, observation="")
-        finding = _with_link(finding, exception, trial)
-        yield finding
-        if finding.is_linked is not False:
-            if finding.observation:  # later facts should be about the servers that the user has just read about
-                trial.named_servers += finding.servers
-            explained |= finding.consequences if _has_happened(finding, trial) else {finding.kind}
+# --- the facts and the code ---
 
 
-def _is_exception(finding: Finding) -> bool:
-    return finding.kind == EXCEPTION and finding.quoted is not None
+def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation:
+    """Return all of an explanation except its causes."""
+    ranked_facts = first_facts(fact for finding in findings for fact in locate(finding, trial))
+    facts = in_order_of_time(ranked_facts)
+    leading = _findings_with_excerpts(findings)
+    main_line = (leading[0].blamed or leading[0].quoted) if leading else None
+    return Explanation(
+        facts=tuple(str(fact) for fact in facts),
+        facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
+        fact_ranks=tuple(ranked_facts.index(fact) for fact in facts),
+        fact_code=tuple(_code_of(fact, trial) for fact in facts),
+        code=quote(main_line, trial, str(main_line)) if main_line else "",
+        highlights=find_highlights(leading, ranked_facts, trial),
+        mistake=_name_mistake(findings, trial),
+    )
 
 
-def _with_link(finding: Finding, own: Finding | None, trial: AnyModel) -> Finding:
-    """Say whether a finding is linked to the failure's `own` evidence, unless its detector has said so."""
-    if trial.state and not _has_happened(finding, trial):
-        return replace(finding, is_linked=False)
-    if own is None or finding.is_linked is not None or finding.family is Family.CONTEXT:
-        return finding
-    return replace(finding, is_linked=are_linked(finding, own, trial))
+def _findings_with_excerpts(findings: Sequence[Finding]) -> list[Finding]:
+    """Return the findings whose code a report shows: an exception, and the first cause."""
+    exceptions = [finding for finding in findings if _is_exception(finding)]
+    causes = [finding for finding in findings if finding.observation]
+    if not causes:  # a finding without a sentence may still have a line, such as an endless loop
+        causes = [finding for finding in findings if finding.quoted and finding.kind != EXCEPTION]
+    return exceptions + causes[:1]
 
 
-def _run(detector: Detector[Model], trial: Model) -> Iterator[Finding]:
-    try:
-        yield from detector(trial)
-    except Exception as e:
-        yield Finding(no_cause(e), kind="internal error", family=Family.CONTEXT)
+def _highlights_of_slip(slips: Sequence[Finding], trial: AnyModel) -> tuple[Highlight, ...]:
+    """Return the highlights of the first slip, for a report without other code. Screen: slip-without-a-recording."""
+    return find_highlights(slips[:1], (), trial)
 
 
-def _has_happened(finding: Finding, trial: AnyModel) -> bool:
-    return finding.blamed is None or trial.evidence.source.has_run(finding.blamed)
+def _code_of(fact: Fact, trial: AnyModel) -> str:
+    """Return the line of a fact, unless the fact's text quotes it."""
+    if not fact.stack or fact.has_code:
+        return ""
+    return quote(fact.stack[0], trial)
 
 
-def _briefly(finding: Finding, highlights: Iterable[Highlight], trial: AnyModel) -> str:
-    """Word a finding for a report that has the failure's message above it, and the `highlights` below it."""
-    phrases = [*finding.preamble, finding.observation]
-    error = trial.evidence.error
-    if error and error.message in phrases:
-        rest = phrases[phrases.index(error.message) + 1 :]
-        finding = replace(finding, preamble=tuple(rest), observation="")
-    quoted = {(highlight.line.file, highlight.line.function) for highlight in highlights}
-    return word(finding, trial, without=quoted).removeprefix("; ")
+def _name_mistake(findings: Sequence[Finding], trial: AnyModel) -> Mistake:
+    """Name the first finding that explains the failure, or else a stall. Failures are grouped by this name."""
+    explaining = [finding for finding in findings if finding.family not in (Family.CONTEXT, Family.HINT)]
+    stalls = [finding for finding in findings if finding.kind == STALLED]
+    if not explaining and not stalls:
+        return Mistake()
+    main = (explaining or stalls)[0]
+    line = _most_telling_line(main, trial)
+    return Mistake(main.kind, str(line) if line else "")
 
 
-def word(finding: Finding, trial: AnyModel, without: Container[tuple[str, str]] = ()) -> str:
-    """Say what was observed, ask the finding's question, and name the functions to look at.
-
-    `without` has the files and names of functions to leave out.
-    """
-    text = ": ".join(filter(None, [*finding.preamble, finding.observation, finding.question]))
-    if not _has_happened(finding, trial) and finding.family is not Family.SLIP:  # which is one in any case
-        is_question = text.endswith("?")
-        text = f"{text[:-1]}, and does that line run?" if is_question else f"{text}: does that line run?"
-    places = [line for line in functions_of(finding, trial) if (line.file, line.function) not in without]
-    if functions := describe(places[:MAX_FUNCTIONS]):
-        text += f" See {functions}" if text.endswith("?") else f"; see {functions}"
-    return text
+def _most_telling_line(finding: Finding, trial: AnyModel) -> Line | None:
+    """Return a finding's own line, or else a line of its first function, or else the line of its first fact."""
+    if finding.blamed or finding.quoted:
+        return finding.blamed or finding.quoted
+    functions = functions_of(finding, trial)
+    if functions:
+        return functions[0]
+    for fact in locate(finding, trial):
+        if fact.stack:
+            return fact.stack[0]
+    return None

@@ -7,64 +7,73 @@ from typing import Any
 
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
-from labwatch.findings.state_index import StateIndex, concerns, quote_sent, request_fields
-from labwatch.source.code import Variable
+from labwatch.findings.state_index import StateIndex, concerns
 from labwatch.state.recording import Change, Decision, Message, Origin, Owner
 from labwatch.state.values import ABSENT, Key, Object, Value
-from labwatch.trial_model import Call
+from labwatch.trial_model import Call, quote_sent, request_fields
 
 
-def request_built(state: StateIndex[Any], sent: j.Sent, field: Variable) -> Iterator[Fact]:
-    """Describe how a request was built, with the local variables through which a field went into the request."""
+def request_built(state: StateIndex[Any], sent: j.Sent) -> Iterator[Fact]:
+    """Describe where a server has built a request. Screen: source-of-a-snapshot-term."""
     owner = state.owner_of(sent)
     built = _last_built(state, owner, sent.number, sent.request.args_type.__name__, request_fields(sent))
-    if built is None:
-        return
-    origin = built.origin
-    text = note = f"built {quote_sent(sent)} for server {sent.to}"
-    for name, line in state.code.local_sources(origin.stack[0]).items():
-        if field and any(read[: len(field)] == field for read in state.code.variables_read(line)):
-            text += f"; {name} is at {line}"
-    yield Fact(origin.time, owner, text, origin.stack, built.changes - 0.25, notes=(note,))
+    if built:
+        yield _fact_about(built, f"built {quote_sent(sent)} for server {sent.to}")
 
 
 def message_built(state: StateIndex[Any], owner: Owner, passed: Origin, message: Value) -> Iterator[Fact]:
-    """Describe where an owner has built a message that it has passed on, unless one function did both."""
+    """Describe where an owner has built a message that it has passed on, as to a queue. Screen: raft-next_message."""
     if not isinstance(message, Object):
         return
     built = _last_built(state, owner, passed.event + 1, message.cls, message.fields)
-    function_of = state.source.functions_at
-    if built and not (passed.line and function_of(passed.line) == function_of(built.origin.stack[0])):
-        numbers = (f"{name}={value}" for name, value in message.fields.items() if type(value) is int and value)
-        text = f"built {message.cls}({', '.join(numbers)})"
-        yield Fact(built.origin.time, owner, text, built.origin.stack, built.changes - 0.25)
+    if built is None:
+        return
+    functions_at = state.source.functions_at
+    if passed.line and functions_at(passed.line) == functions_at(built.origin.stack[0]):
+        return  # the excerpt of the line that passes the message shows this line, too
+    numbers = ", ".join(f"{name}={value}" for name, value in _numbers_in(message).items())
+    yield _fact_about(built, f"built {message.cls}({numbers})")
 
 
-def removals_behind(state: StateIndex[Any], decision: Decision, call: Call) -> list[Change]:
-    """Return the change, if there is one, that removed the item which a handler's condition has looked for.
-
-    The request names this item: its fields have each part of the item's key.
-    """
-    named = list(request_fields(call.sent).values())
-    variables = state.code.variables_read(decision.line)
-    for change in reversed(state.recording.changes[: decision.changes]):
-        step = change.path[-1]
-        if change.owner.identity != decision.owner.identity or not isinstance(step, Key):
-            continue
-        parts = step.value if isinstance(step.value, tuple) else (step.value,)
-        if concerns(change, *variables) and all(part in named for part in parts):
-            return [change] if change.new is ABSENT else []
-    return []
+def _fact_about(built: Message, text: str) -> Fact:
+    position = built.changes - 0.25  # after the decisions that follow the last change, and before the next change
+    return Fact(built.origin.time, built.owner, text, built.origin.stack, position)
 
 
 def _last_built(
     state: StateIndex[Any], owner: Owner, event: int, cls: str, fields: Mapping[str, Value]
 ) -> Message | None:
-    """Where an object with a message's class and numbers was last built before an event. A 0 may have changed since."""
+    """Return where an owner last built an object with a message's class and numbers, before the event with a number."""
     for built in reversed(state.recording.built):
-        made = built.value
-        if built.owner == owner and built.origin.event < event and isinstance(made, Object) and made.cls == cls:
-            numbers = {name: value for name, value in made.fields.items() if type(value) is int and value}
-            if numbers.items() <= fields.items():
-                return built
+        if built.owner != owner or built.origin.event >= event:
+            continue
+        candidate = built.value
+        if not isinstance(candidate, Object) or candidate.cls != cls:
+            continue
+        if _numbers_in(candidate).items() <= fields.items():
+            return built
     return None
+
+
+def _numbers_in(message: Object) -> dict[str, int]:
+    """Return the integer fields of a message, without zeros. A solution may fill those in later."""
+    return {name: value for name, value in message.fields.items() if type(value) is int and value != 0}
+
+
+def removals_behind(state: StateIndex[Any], decision: Decision, call: Call) -> list[Change]:
+    """Return the change, if there is one, that removed the item which a handler's condition has looked for.
+
+    The request names this item: its fields have each part of the item's key. Screen: source-of-a-missing-shard.
+    """
+    values_in_request = list(request_fields(call.sent).values())
+    containers = state.code.variables_read(decision.line)
+    for change in reversed(state.recording.changes[: decision.changes]):
+        key = change.path[-1]
+        if change.owner.identity != decision.owner.identity:
+            continue
+        if not isinstance(key, Key) or not concerns(change, *containers):
+            continue
+        parts_of_key = key.value if isinstance(key.value, tuple) else (key.value,)
+        if all(part in values_in_request for part in parts_of_key):  # this is the item's last change
+            return [change] if change.new is ABSENT else []
+    return []

@@ -13,8 +13,8 @@ import ast
 import functools
 from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
-from typing import Any
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, NamedTuple
 
 from labrpc.harness.stacks.source_files import head_of, name_of
 from labrpc.harness.wording import joined, listed
@@ -33,34 +33,51 @@ MAX_LINES = 5  # in the list of stalled lines
 MAX_EFFECT_TIME = 0.005  # s from the end of a stall to an effect that another thread or server shows
 MAX_SERVICE_TIME = 0.1  # s that a slow service takes to reject a message
 
-Moment = tuple[float, int]
-"""The time and the server of something wrong."""
+
+class Moment(NamedTuple):
+    """When and where something has gone wrong."""
+
+    time: float  # s
+    server: int
 
 
 def explain_by_stall(trial: AnyModel, findings: Sequence[Finding]) -> Iterator[Finding]:
     """Yield the first cause of a failure that needs a stall, given the trial's other findings.
 
-    --check does not try a scenario without its stalls, which are many. There, a stall counts only if it is suspect, and
-    ended just before something went wrong on its server.
+    Screen: stall-between-two-sections.
     """
+    state = trial.state
     needs_stalls = trial.evidence.needs_stalls
-    state = trial.state if trial.evidence.has_stalls and needs_stalls is not False else None
-    if state is None:
+    if state is None or not trial.evidence.has_stalls or needs_stalls is False:
         return
-    moments = list(_moments([*findings, *trial.evidence.of_rules], state))
-    suspects = [stall for stall in _stalls_in(state) if (needs_stalls or stall.ends_at(moments)) and stall.outdated]
+    moments = [*_moment_of_background_failure(state), *_moments_of([*findings, *trial.evidence.of_rules])]
 
-    def rank(stall: _Stall) -> tuple[bool, bool, float]:
-        is_linked = stall.ends_at(moments) or stall.contains(moments)
-        order = -stall.begin if is_linked else stall.begin  # the first wrong step, or else the stall nearest to it
-        return stall.ends_at(moments), is_linked, order
-
+    suspects = []
+    for stall in _stalls_in(state):
+        # --check does not try a scenario without its many stalls. Then a stall needs the strongest link to the failure.
+        if needs_stalls is None and not stall.ends_just_before(moments):
+            continue
+        if stall.outdated_fields:
+            suspects.append(stall)
     if suspects:
-        yield max(suspects, key=rank).as_finding()
+        yield _closest_to_failure(suspects, moments).as_finding()
+
+
+def _closest_to_failure(stalls: Sequence[_Stall], moments: Sequence[Moment]) -> _Stall:
+    """Choose the stall to blame. Of the linked stalls, the first one wins, because later trouble may follow from it."""
+    linked = [stall for stall in stalls if stall.ends_just_before(moments)]
+    if not linked:
+        linked = [stall for stall in stalls if stall.contains(moments)]
+    if linked:
+        return min(linked, key=lambda stall: stall.begin)
+    return max(stalls, key=lambda stall: stall.begin)  # the nearest one to the end of the trial
 
 
 def list_stalled_lines(trial: AnyModel) -> Iterator[Finding]:
-    """Name the lines at which threads have stalled, if the failure needs its stalls. It accuses none of them."""
+    """Name the lines at which threads have stalled, if the failure needs its stalls. It accuses none of them.
+
+    Screen: stall-without-a-suspect.
+    """
     if not trial.evidence.needs_stalls or trial.state is None:
         return
     lines = list(dict.fromkeys(str(stall.line) for stall in _stalls_in(trial.state)))
@@ -71,47 +88,53 @@ def list_stalled_lines(trial: AnyModel) -> Iterator[Finding]:
         )
 
 
-def _moments(findings: Sequence[Finding], state: StateIndex[Any]) -> Iterator[Moment]:
-    """Yield the moments of the findings, and of a failure in the background: an exception, or a wrong message."""
-    if (failure := state.failure) and failure.background:
-        before = (e for e in reversed(state.events.values()) if e.number < failure.number)
-        cause = next((e for e in before if isinstance(e, j.Died | j.Applied | j.AppliedSnapshot)), None)
-        if cause and cause.server is not None and cause.time >= failure.time - MAX_SERVICE_TIME:
-            yield cause.time, cause.server
+def _moment_of_background_failure(state: StateIndex[Any]) -> Iterator[Moment]:
+    """Yield the moment of an exception, or of a message that a service has rejected, if that has ended the trial."""
+    failure = state.failure
+    if failure is None or not failure.background:
+        return
+    for event in reversed(state.events.values()):
+        if event.number < failure.number and isinstance(event, j.Died | j.Applied | j.AppliedSnapshot):
+            if event.server is not None and event.time >= failure.time - MAX_SERVICE_TIME:
+                yield Moment(event.time, event.server)
+            return
+
+
+def _moments_of(findings: Iterable[Finding]) -> Iterator[Moment]:
+    """Yield the moment of each finding about a mistake: that of its last event, and that of its main fact."""
     for finding in findings:
-        if finding.family not in (CONTEXT, HINT):
-            yield from ((event.time, event.server) for event in finding.events[-1:] if isinstance(event, j.OfServer))
-            yield from ((fact.time, fact.owner.server) for fact in finding.facts[:1] if isinstance(fact.owner, Owner))
+        if finding.family in (CONTEXT, HINT):
+            continue
+        event = finding.events[-1] if finding.events else None
+        if isinstance(event, j.OfServer):
+            yield Moment(event.time, event.server)
+        fact = finding.facts[0] if finding.facts else None
+        if fact and isinstance(fact.owner, Owner):
+            yield Moment(fact.time, fact.owner.server)
 
 
 def _stalls_in(state: StateIndex[Any]) -> Iterator[_Stall]:
+    """Yield the recorded stalls that began before the failure."""
     decisions: dict[int, list[Decision]] = defaultdict(list)  # by thread
     for decision in state.recording.decisions:
         decisions[decision.ident].append(decision)
-    lines = {decision.line for decision in state.recording.decisions}
-    tests = Counter(field for line in lines for field in {read[0] for read in state.code.variables_read(line)})
+
     for number, origin in state.recording.origins.items():
         event = state.events.get(number)
-        if isinstance(event, j.Stalled) and event.time < state.end:
-            places = [f"{line.file}:{line.number}" for line in origin.stack]
-            if event.where in places:  # the lines before it belong to a helper that takes the lock
-                stack = origin.stack[places.index(event.where) :]
-                yield _Stall(event, origin._replace(stack=stack), state, decisions, tests)
+        if not isinstance(event, j.Stalled) or event.time >= state.end:
+            continue
+        places = [f"{line.file}:{line.number}" for line in origin.stack]
+        if event.where in places:
+            # The frames inside the stalled line belong to a helper that takes the lock.
+            stack = origin.stack[places.index(event.where) :]
+            yield _Stall(event, origin._replace(stack=stack), state, decisions)
 
 
 class _Stall:
-    """One stall of one thread.
-
-    `decisions` has the decisions of each thread. `tests` counts the conditions in the source that test each field.
-    """
+    """One stall of one thread. `decisions` has the decisions of each thread."""
 
     def __init__(
-        self,
-        event: j.Stalled,
-        origin: Origin,
-        state: StateIndex[Any],
-        decisions: dict[int, list[Decision]],
-        tests: Counter[str],
+        self, event: j.Stalled, origin: Origin, state: StateIndex[Any], decisions: dict[int, list[Decision]]
     ) -> None:
         self.begin = event.time
         self.end = min(event.time + event.seconds, state.end)
@@ -120,127 +143,157 @@ class _Stall:
         self._origin = origin
         self._state = state
         self._decisions = decisions
-        self._tests = tests
 
-    def ends_at(self, moments: Sequence[Moment]) -> bool:
-        end = self.begin + self._event.seconds
-        return any(end <= time <= end + MAX_EFFECT_TIME for time in self._own(moments))
+    def ends_just_before(self, moments: Sequence[Moment]) -> bool:
+        """Whether something has gone wrong on the thread's server right after the thread continued."""
+        continued = self.begin + self._event.seconds
+        return self._has_moment(moments, continued, continued + MAX_EFFECT_TIME)
 
     def contains(self, moments: Sequence[Moment]) -> bool:
-        return any(self.begin <= time <= self.end for time in self._own(moments))
+        """Whether something has gone wrong on the thread's server during the stall."""
+        return self._has_moment(moments, self.begin, self.end)
 
-    def _own(self, moments: Sequence[Moment]) -> list[float]:
-        return [time for time, server in moments if server == self._server]
+    def _has_moment(self, moments: Sequence[Moment], since: float, until: float) -> bool:
+        return any(moment.server == self._server and since <= moment.time <= until for moment in moments)
 
     @functools.cached_property
     def _server(self) -> int | None:
-        owners = [decision.owner for decision in self._before if not decision.owner.is_client]
-        return owners[-1].server if owners else self._event.server
+        """The server whose fields the thread has tested last, or else the server that the journal names."""
+        for decision in reversed(self._decisions_before):
+            if not decision.owner.is_client:
+                return decision.owner.server
+        return self._event.server
 
-    def _decided(self, thread: int, since: float, until: float) -> list[Decision]:
+    def _decisions_of(self, thread: int, since: float, until: float) -> list[Decision]:
         decisions = self._decisions.get(thread, [])
         first = bisect_left(decisions, since, key=lambda decision: decision.time)
-        return decisions[first : bisect_right(decisions, until, key=lambda decision: decision.time)]
+        end = bisect_right(decisions, until, key=lambda decision: decision.time)
+        return decisions[first:end]
 
     @functools.cached_property
-    def _before(self) -> list[Decision]:
-        """The decisions that have led to the line: the thread's last ones, or those of the thread that started it.
+    def _decisions_before(self) -> list[Decision]:
+        """The decisions that have led the thread to the stalled line."""
+        origin = self._origin
+        last_decisions = self._decisions_of(origin.ident, 0, origin.time)
+        if last_decisions:  # keep those that the thread has made in one go
+            since = last_decisions[-1].time - MAX_TRANSITION_TIME
+            last_decisions = [decision for decision in last_decisions if decision.time >= since]
 
-        A thread of the lab makes one call after another, so only its decisions further up in the same function count.
-        """
-        origin, start = self._origin, self._state.start_of(self._origin)
-        own = self._decided(origin.ident, 0, origin.time)
-        last = [decision for decision in own if decision.time >= own[-1].time - MAX_TRANSITION_TIME]
+        start = self._state.start_of(origin)
         if start is not None:
-            return last or self._decided(start.ident, start.time - MAX_TRANSITION_TIME, start.time)
-        places = {line.function: line.number for line in origin.stack}
-        return last if any(decision.line.number < places.get(decision.line.function, 0) for decision in last) else []
+            # A new thread has decided nothing yet, and acts on the decisions of the thread that has started it.
+            return last_decisions or self._decisions_of(start.ident, start.time - MAX_TRANSITION_TIME, start.time)
+
+        # A thread of the lab runs one handler after another. Its last decisions belong to this call only if one of them
+        # lies further up in a function that is still running.
+        current_line = {line.function: line.number for line in origin.stack}
+        for decision in last_decisions:
+            if decision.line.number < current_line.get(decision.line.function, 0):
+                return last_decisions
+        return []
 
     @functools.cached_property
-    def changes(self) -> dict[Variable, list[Change]]:
-        """The changes on the server during the stall, without those of timers.
-
-        A service's own fields come before those of its Raft. Then the fields that most conditions test come first,
-        because they decide most: for a Raft, the term and the role.
-        """
+    def _changes(self) -> dict[Variable, list[Change]]:
+        """The changes on the thread's server during the stall."""
         state = self._state
         changes = defaultdict(list)
         for change in state.recording.changes[state.position_at(self.begin) : state.position_at(self.end)]:
-            is_own = change.owner.server == self._server and not change.owner.is_client
-            if is_own and not change.is_initial and type(change.new) is not float:
+            is_on_server = change.owner.server == self._server and not change.owner.is_client
+            is_timer = type(change.new) is float  # a timer changes during almost every stall
+            if is_on_server and not change.is_initial and not is_timer:
                 changes[change.variable].append(change)
-        piece = state.source.piece_of(self.line)
-
-        def rank(variable: Variable) -> tuple[bool, int]:
-            line = changes[variable][0].origin.line
-            return line is None or not piece.has_file(line.file), -self._tests[variable[0]]
-
-        return {variable: changes[variable] for variable in sorted(changes, key=rank)}
+        return changes
 
     @functools.cached_property
-    def outdated(self) -> list[Variable]:
-        """The changed fields that the thread had read before, and did not test afterwards."""
-        if not self._before or not self.changes:
+    def outdated_fields(self) -> list[Variable]:
+        """The changed fields that the thread had read before its stall, and did not test again afterwards."""
+        if not self._decisions_before or not self._changes:
             return []
-        code = self._state.code
-        used = {variable[0] for decision in self._before for variable in code.variables_read(decision.line)}
-        used |= {variable[0] for line in self._origin.stack for variable in code.variables_read_up_to(line)}
-        used -= {variable[0] for decision in self._checks() for variable in code.variables_read(decision.line)}
-        return [variable for variable in self.changes if variable[0] in used]
+        read_before = self._fields_tested_in(self._decisions_before)
+        for line in self._origin.stack:
+            read_before.update(variable[0] for variable in self._state.code.variables_read_up_to(line))
+        outdated = read_before - self._fields_tested_in(self._checks_afterwards())
+        return [variable for variable in self._changes if variable[0] in outdated]
 
-    def _checks(self) -> list[Decision]:
-        """Return the decisions with which the thread may have checked again after its stall.
+    def _fields_tested_in(self, decisions: Iterable[Decision]) -> set[str]:
+        fields: set[str] = set()
+        for decision in decisions:
+            fields.update(variable[0] for variable in self._state.code.variables_read(decision.line))
+        return fields
+
+    def _checks_afterwards(self) -> Iterator[Decision]:
+        """Yield the decisions with which the thread may have checked again after its stall.
 
         A helper's decision does not count if the thread has changed a field before it: that check comes too late.
         """
-        thread, changes = self._origin.ident, self._state.recording.changes
-        functions = {line.function for line in self._origin.stack}
-        begin = self._state.position_at(self.begin)
-        checks = []
-        for decision in self._decided(thread, self.end, self.end + MAX_TRANSITION_TIME):
-            origins = (change.origin for change in changes[begin : decision.changes])
-            has_acted = any(origin.ident == thread and origin.time > self.begin for origin in origins)
-            if decision.line.function in functions or not has_acted:
-                checks.append(decision)
-        return checks
+        stalled_functions = {line.function for line in self._origin.stack}
+        for decision in self._decisions_of(self._origin.ident, self.end, self.end + MAX_TRANSITION_TIME):
+            if decision.line.function in stalled_functions or not self._has_acted_before(decision):
+                yield decision
+
+    def _has_acted_before(self, decision: Decision) -> bool:
+        """Whether the thread has changed a field between its stall and a decision."""
+        changes = self._state.recording.changes[self._state.position_at(self.begin) : decision.changes]
+        return any(change.origin.ident == self._origin.ident for change in changes)
 
     def as_finding(self) -> Finding:
-        """Describe a stall that has `outdated` fields."""
-        line, state = self.line, self._state
-        shown = [self.changes[variable] for variable in self.outdated[:MAX_FIELDS]]
+        """Describe a stall that has `outdated_fields`."""
+        state = self._state
+        conditions = _count_conditions(state)
+        fields = sorted(self.outdated_fields, key=lambda field: -conditions[field[0]])[:MAX_FIELDS]
+        changes_by_field = [self._changes[field] for field in fields]
         thread = "a thread" if self._server is None else f"a thread of server {self._server}"
         waited = f"waited {self.end - self.begin:.2f} s"
-        changed = joined(map(_describe, shown))
-        observation = f"{thread} {waited} before {line}, as a real thread can, and meanwhile {changed}"
-        facts = [Fact(self.begin, self._before[-1].owner, f"{waited} here", self._origin.stack, heading="stall")]
-        tests = [decision for decision in self._before if self._reads(decision, shown[0][0])]
-        facts += [*map(state.decided, tests[-1:]), *(state.fact(changes[0]) for changes in shown)]
+        changed = joined([_describe_changes(changes) for changes in changes_by_field])
+
+        # The facts are the stall, the thread's last test of the first field, and the first change of each field.
+        owner = self._decisions_before[-1].owner
+        facts = [Fact(self.begin, owner, f"{waited} here", self._origin.stack, heading="stall")]
+        first_field = fields[0][0]
+        for decision in reversed(self._decisions_before):
+            if first_field in self._fields_tested_in([decision]):
+                facts.append(state.decided(decision))
+                break
+        facts += [state.fact(changes[0]) for changes in changes_by_field]
+
         return Finding(
-            observation,
-            _question(state.source.statement(line)),
-            quoted=line,
+            f"{thread} {waited} before {self.line}, as a real thread can, and meanwhile {changed}",
+            _question_about(state.source.statement(self.line)),
+            quoted=self.line,
             facts=facts,
             servers=[] if self._server is None else [self._server],
             times=[self.begin, self.end],
         )
 
-    def _reads(self, decision: Decision, change: Change) -> bool:
-        return any(variable[0] == change.field for variable in self._state.code.variables_read(decision.line))
+
+def _count_conditions(state: StateIndex[Any]) -> Counter[str]:
+    """Count for each field the conditions that test it. The most tested ones decide most, like a Raft's term and role.
+
+    Screen: stall-between-two-sections.
+    """
+    conditions: Counter[str] = Counter()
+    for line in {decision.line for decision in state.recording.decisions}:
+        conditions.update({variable[0] for variable in state.code.variables_read(line)})
+    return conditions
 
 
-def _question(statement: ast.stmt | None) -> str:
-    """A thread can check again after it has taken a lock, but not within a put, a save or a Call."""
-    nodes = (node for head in (head_of(statement) if statement else ()) for node in ast.walk(head))
-    called = (name_of(node.func) for node in nodes if isinstance(node, ast.Call))
-    passes_on = any(name.startswith(("put", "Save", "Call")) for name in called)
-    return "can another thread get ahead of it?" if passes_on else "does it check again?"
+def _question_about(statement: ast.stmt | None) -> str:
+    """Ask about a stalled statement. A thread can check again after it has taken a lock, but not within a call."""
+    parts = head_of(statement) if statement else []
+    for part in parts:
+        for node in ast.walk(part):
+            if isinstance(node, ast.Call) and name_of(node.func).startswith(("put", "Save", "Call")):
+                return "can another thread get ahead of it?"
+    return "does it check again?"
 
 
-def _describe(changes: Sequence[Change]) -> str:
-    """Say how a field has changed, as in "`term` went from 3 to 4"."""
+def _describe_changes(changes: Sequence[Change]) -> str:
+    """Say how a field has changed, as in "`term` went from 3 to 4". In a container, follow the first changed item."""
     first = changes[0]
     last = [change for change in changes if change.path == first.path][-1]
     name = f"`{path_text(first.path)}`"
-    if first.start is not None or last.start is not None or ABSENT in (first.old, last.new) or first.old == last.new:
+    is_splice = first.start is not None or last.start is not None  # `old` and `new` are only some items of a list
+    is_added_or_removed = ABSENT in (first.old, last.new)
+    if is_splice or is_added_or_removed or first.old == last.new:
         return f"{name} changed"
     return f"{name} went from {value_text(first.old, 24)} to {value_text(last.new, 24)}"

@@ -27,6 +27,7 @@ class Edit(NamedTuple, Generic[T]):
 
     @property
     def change(self) -> Change:
+        """The change that has left the value `after`."""
         return self.changes[-1]
 
 
@@ -47,21 +48,29 @@ class Track(Generic[T]):
         self._state = state
         self.made: Change | None = None  # the last change before the owner's entry point returned
         self.changes: list[Change] = []  # the later ones that gave a new value
-        self._values = [combine(*(None for _ in variables))]  # the first one, and the one after each of `changes`
+
+        def value_in(fields: dict[str, Value]) -> T:
+            server = Object("", fields)
+            return combine(*(read(server, variable) if variable else None for variable in variables))
+
+        self._values = [value_in({})]  # the first one, and the one after each of `changes`
         fields: dict[str, Value] = {}
         for change in state.changes[owner]:
-            if concerns(change, *variables):
-                fields = fields_after([change], fields)
-                known = Object("", fields if change.time < until else {})
-                value = combine(*(read(known, variable) if variable else None for variable in variables))
-                if change.is_initial:
-                    self.made, self.changes, self._values = change, [], [value]
-                elif value != self._values[-1]:
-                    self.changes.append(change)
-                    self._values.append(value)
+            if not concerns(change, *variables):
+                continue
+            fields = fields_after([change], fields)
+            value = value_in(fields if change.time < until else {})
+            if change.is_initial:  # the history begins anew until the entry point returns
+                self.made = change
+                self.changes = []
+                self._values = [value]
+            elif value != self._values[-1]:
+                self.changes.append(change)
+                self._values.append(value)
 
     @property
     def first(self) -> T:
+        """The value when the owner's entry point returned."""
         return self._values[0]
 
     @property
@@ -76,7 +85,7 @@ class Track(Generic[T]):
         return self._values[bisect_right(self.changes, time, key=lambda change: change.time)]
 
     def before(self, change: Change) -> T:
-        """The value just before a change of any variable."""
+        """Return the value just before a change of any variable."""
         position = self._state.position
         return self._values[bisect_left(self.changes, position[change], key=position.__getitem__)]
 
@@ -85,11 +94,11 @@ class Track(Generic[T]):
         return self._values[bisect_right(self.changes, position[change], key=position.__getitem__)]
 
     def until(self, event: j.Event) -> Sequence[T]:
-        """All values before an event."""
+        """Return all values before an event."""
         return self._values[: self._count_before(event) + 1]
 
     def last_change(self, event: j.Event) -> Change | None:
-        """The change that gave the variable its value at an event."""
+        """Return the change that gave the variable its value at an event."""
         count = self._count_before(event)
         return self.changes[count - 1] if count else self.made
 
@@ -102,17 +111,25 @@ class Track(Generic[T]):
         edits = []
         for transition, of_transition in groupby(self.changes, self._state.transition_of.__getitem__):
             changes = list(of_transition)
-            edits.append(Edit(transition, changes, self.before(changes[0]), self.after(changes[-1])))
-        return [edit for edit in edits if edit.before != edit.after]
+            edit = Edit(transition, changes, self.before(changes[0]), self.after(changes[-1]))
+            if edit.before != edit.after:
+                edits.append(edit)
+        return edits
 
 
 def read(value: Value, variable: Variable) -> Value:
-    """Read a variable in an object. A variable in a list or dict of objects gives a dict with the same keys."""
+    """Read a variable in an object, or return None if the object lacks it.
+
+    A variable in a list or dict of objects gives a dict with the same keys: ("peers", "match") gives {0: 5, 1: 3}.
+    """
     if not variable:
         return value
     if isinstance(value, Object):
         return read(value.fields.get(variable[0]), variable[1:])
-    return {key: read(part, variable) for key, part in by_key(value).items()} or None
+    items = by_key(value)
+    if not items:
+        return None
+    return {key: read(item, variable) for key, item in items.items()}
 
 
 def by_key(value: Value) -> dict[Any, Value]:

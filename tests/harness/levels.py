@@ -107,7 +107,7 @@ QUICK_RUNS = (
 """These tests are quick although they start pytest or the grader. Of a slow function, only the first case is."""
 
 EVERY_CASE_IN_CI = (
-    "test_labrun/layout/test_sections_stored_screens.py",
+    "test_labrun/layout/test_sections_stored_screens.py::test_last_screen_is_the_stored_one",
     "test_labgrade/commands/test_gallery.py",
     "test_project/test_docs.py",
     # each case is another way to cheat or to disturb the grader

@@ -12,6 +12,7 @@ Its file has the solution's path, the changes, the command and the screen:
     ...
 
 The path is relative to tests/harness. The old lines of a change, with their context, must occur once in their file.
+A change without old lines makes a new file. A solution in one file gets the files beside it that begin with `_`.
 """
 
 from __future__ import annotations
@@ -78,20 +79,26 @@ class Failure:
     def changed_files(self) -> dict[str, str]:
         """Return all files of the changed solution, by their paths beside the command."""
         place = HARNESS / self.solution
-        files = sorted(place.glob("*.py")) if place.is_dir() else [place]
+        files = sorted(place.glob("*.py")) if place.is_dir() else [place, *place.parent.glob("_[!_]*.py")]
         sources = {file.relative_to(place.parent).as_posix(): file.read_text("utf-8") for file in files}
         for hunk in self.hunks:
+            if not hunk.without("+"):
+                sources[hunk.file] = hunk.without("-")
+                continue
             old = f"\n{hunk.without('+')}"
             assert sources[hunk.file].count(old) == 1, f"{hunk.file} must have these lines once:{old}"
             sources[hunk.file] = sources[hunk.file].replace(old, f"\n{hunk.without('-')}")
         return sources
 
-    def run(self, python: str | None = None) -> Failure:
-        """Return the failure with today's screen. `python` belongs to an environment with another version."""
+    def run(self, python: str | None = None, plugin: str = "") -> Failure:
+        """Return the failure with today's screen.
+
+        `python` belongs to an environment with another version. `plugin` is the source of further hooks for pytest.
+        """
         arguments = [*shlex.split(self.command)[1:], "-p", "no:hypothesispytest"]
         with tempfile.TemporaryDirectory() as name, mock.patch.dict(os.environ, ENVIRONMENT):
             folder = Path(name)
-            for path, source in {**self.changed_files(), "keep_kind.py": KEEP_KIND}.items():
+            for path, source in {**self.changed_files(), "keep_kind.py": KEEP_KIND + plugin}.items():
                 (folder / path).parent.mkdir(exist_ok=True)
                 (folder / path).write_text(source, "utf-8")
             if python:

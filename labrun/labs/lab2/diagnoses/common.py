@@ -10,6 +10,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
+from labwatch.findings.handlers import accepting_lines
 from labwatch.source import Line
 
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election
@@ -44,7 +45,7 @@ def unsent(trial: RaftModel, kind: str, observation: str, facts: Sequence[Fact])
 
 def never_accepting(trial: RaftModel, refused: RaftCall) -> list[Line]:
     """Return a line that would accept a request, if a recording shows that no such line has ever run."""
-    lines = trial.state.accepting_lines(refused) if trial.state else []
+    lines = accepting_lines(trial.state, refused) if trial.state else []
     return [] if any(map(trial.source.has_run, lines)) else lines[-1:]
 
 

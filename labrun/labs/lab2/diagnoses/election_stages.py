@@ -13,8 +13,8 @@ from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labwatch import journal as j
 from labwatch.detectors.waits import with_waiting_thread
 from labwatch.findings.finding import STAGE, Finding, detects
-from labwatch.findings.state_index import quote_request
 from labwatch.state.recording import Owner
+from labwatch.trial_model import quote_request
 
 
 @detects("no candidate", STAGE)

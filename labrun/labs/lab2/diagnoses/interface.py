@@ -117,7 +117,7 @@ def placeholder_sent(trial: RaftModel) -> Iterator[Finding]:
                 f"{time_of(call.sent)}",
                 "is that the placeholder at index 0, or has Start left its entry empty?",
                 places=[trial.source.head("Start"), *trial.places.way_to_call("append")[:2]],
-                facts=list(request_built(trial.state, call.sent, trial.field("log"))) if trial.state else (),
+                facts=list(request_built(trial.state, call.sent)) if trial.state else (),
                 servers=[call.sent.server],
                 times=[call.sent.time],
             )

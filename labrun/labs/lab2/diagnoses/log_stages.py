@@ -15,7 +15,7 @@ from labwatch.detectors.waits import with_waiting_thread
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, Finding, detects
 from labwatch.findings.sources import request_built
-from labwatch.findings.state_index import quote_request
+from labwatch.trial_model import quote_request
 
 MANY_REFUSALS = 10  # with different indices, which show that a leader goes back in small steps
 
@@ -124,7 +124,7 @@ def _snapshot_with_another_term(phase: LastPhase, refused: RaftCall) -> Finding 
                 f"that index only in term {joined([str(each) for each in sorted(filter(None, terms))])}",
                 "is LastIncludedTerm the term of the entry at LastIncludedIndex?",
                 kind="wrong LastIncludedTerm",
-                facts=list(request_built(trial.state, install.sent, ())) if trial.state else (),
+                facts=list(request_built(trial.state, install.sent)) if trial.state else (),
                 servers=[install.sent.server, refused.sent.to],
                 times=[install.sent.time],
             )
@@ -194,7 +194,7 @@ def commits(phase: LastPhase) -> Iterator[Finding]:
         observation += f"LeaderCommit was still {commit} at {time_of(phase.newest.sent)}"
     else:
         observation += "no field of AppendEntries is recognised as LeaderCommit"
-    facts = recorded(phase, StageFacts.not_committed, leader, index)
+    facts = recorded(phase, StageFacts.not_committed, leader)
     yield Finding(
         observation,
         with_hidden_errors(question, trial),

@@ -17,6 +17,7 @@ from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import ExaminedModel
 from labwatch.findings.fact import Fact
+from labwatch.findings.handlers import answer_to_harness
 from labwatch.findings.sources import message_built
 from labwatch.source import Line
 from labwatch.source.code import Variable
@@ -62,7 +63,7 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
     def action(self, event: j.OfServer) -> Iterator[Fact]:
         """Describe an answer of Start or GetState, or the `put` of a message that has come out of applyCh."""
         if self.state is not None and isinstance(event, j.Took | j.Said):
-            yield from self.state.answer(event, "Start" if isinstance(event, j.Took) else "GetState")
+            yield from answer_to_harness(self.state, event, "Start" if isinstance(event, j.Took) else "GetState")
         if self.state is None or not isinstance(event, j.Applied | j.AppliedSnapshot):
             return
         is_snapshot = isinstance(event, j.AppliedSnapshot)

@@ -11,6 +11,7 @@ from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labwatch import journal as j
 from labwatch.findings.finding import STRICT, Certainty, Finding
+from labwatch.findings.handlers import decisions_in_handler
 from labwatch.findings.state_index import Transition
 from labwatch.state.recording import Change, Decision
 
@@ -136,7 +137,7 @@ def term_of_request_is_adopted(server: Instance) -> Iterator[Finding]:
             f"{time_of(began)}{remark}",
             "does the handler first adopt a newer term?",
             event=ended,
-            decision=_decision_against_adoption(server, server.state.decisions_in_handler(call)),
+            decision=_decision_against_adoption(server, decisions_in_handler(server.state, call)),
             line=server.handler_of(call),
             context=[server.term.last_change(ended)],
             certainty=certainty,

@@ -13,6 +13,7 @@ from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
+from labwatch.findings.obstacles import why_unchanged
 from labwatch.findings.state_index import MAX_TRANSITION_TIME
 from labwatch.findings.track import Track
 from labwatch.source import Line
@@ -302,7 +303,7 @@ def _why_unchanged(restart: Restart, field: Variable) -> Fact | None:
     """Return the main fact about a field that Make has not changed: an assignment of the old value, or a condition."""
     server = restart.new
     since = restart.start.time
-    facts = server.state.unchanged(server.owner, field, since, since + MAX_TRANSITION_TIME)
+    facts = why_unchanged(server.state, server.owner, field, since, since + MAX_TRANSITION_TIME)
     return next(facts, None)
 
 

@@ -11,6 +11,7 @@ from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.findings.finding import STRICT, Finding
+from labwatch.findings.handlers import decisions_in_handler
 from labwatch.findings.state_index import MAX_TRANSITION_TIME, Transition
 from labwatch.state.recording import Change, Decision
 from labwatch.state.values import PRESENT
@@ -277,7 +278,7 @@ def candidate_yields(server: Instance) -> Iterator[Finding]:
 
 def _first_test_of_role(server: Instance, request: RaftCall) -> Decision | None:
     """Return the first condition in a request's handler that reads the role."""
-    for decision in server.state.decisions_in_handler(request):
+    for decision in decisions_in_handler(server.state, request):
         if server.variables["role"] in server.state.code.variables_read(decision.line):
             return decision
     return None

@@ -18,6 +18,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab3.service_model import CLOCK_SKEW, ServiceIndex, fields_of
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, Finding, detects
+from labwatch.findings.obstacles import why_unchanged
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Decision, Origin, Owner
@@ -35,44 +36,30 @@ def failed_operation(service: ServiceIndex) -> Iterator[Finding]:
 
 
 def _wrong_result(state: State, service: ServiceIndex) -> Iterator[Fact]:
-    """Follow the write that a Get contradicts, at the server that has answered the Get."""
+    """Follow the write that a Get contradicts, at the server that has answered the Get. Screen: service-do-3."""
     contradiction = first_contradiction(service.harness.history)
     answer = service.answer(contradiction.get) if contradiction else None
     if contradiction is None or answer is None:
-        if suspect := _last_suspect(service, state.end):
-            yield from follow(state, service, suspect)
         return
 
     get, write, kind = contradiction
-    effects = []
-    if kind != "replaced":
-        effects = list(effects_of(state, answer.server, write, get.returned))
-    for fact, _ in effects[-2:]:
-        yield fact
-
-    if kind == "missing" and effects:
-        _, stored_copies = effects[-1]
-        if stored_copies:  # only the Get lacks the value
-            yield from follow(state, service, get)
-        else:
-            yield from _snapshot_without(state, service, write)
+    effects = list(effects_of(state, answer.server, write, get.returned)) if kind == "missing" else []
+    if not effects:
+        yield from follow(state, service, service.lost_write(contradiction) or write, answer.server)
         return
-    yield from follow(state, service, service.lost_write(contradiction) or write, answer.server)
-    if kind == "missing" and not service.entries(get):
+    last_effect, stored_copies = effects[-1]
+    yield last_effect
+    if stored_copies:  # only the Get lacks the value
         yield from follow(state, service, get)
-
-
-def _last_suspect(service: ServiceIndex, until: float) -> Operation | None:
-    """The last finished operation on a key with a wrong value, or else the last finished operation on any key."""
-    finished = [operation for operation in service.operations if operation.returned <= until]
-    for operation in reversed(finished):
-        if operation.key in service.wrong_keys:
-            return operation
-    return finished[-1] if finished else None
+    else:
+        yield from _snapshot_without(state, service, write)
 
 
 def _snapshot_without(state: State, service: ServiceIndex, write: Operation) -> Iterator[Fact]:
-    """The first snapshot that stands for a write's entry. A server that has lost the value may have restored it."""
+    """The first snapshot that stands for a write's entry. A server that has lost the value may have restored it.
+
+    Screen: service-init.
+    """
     index = min((entry.index for entry in service.applied_entries(write)), default=math.inf)
     made = [e for known in service.trial.servers.values() for e in known.made_snapshots if e.index >= index]
     first = min(made, key=lambda event: event.number, default=None)
@@ -173,8 +160,8 @@ def follow(state: State, service: ServiceIndex, operation: Operation, server: in
     if last is not None:
         if not entries:
             yield from last_decisions(state, last)
-        facts = _facts_of_clerk(state, last, with_decision=not is_regular)
-        yield from (replace(fact, owner=f"client {operation.client}") for fact in facts)
+        if not is_regular:
+            yield from _last_decision_of_clerk(state, last)
 
 
 def decision_to_execute(service: ServiceIndex, operation: Operation, server: int) -> list[Fact]:
@@ -186,7 +173,7 @@ def decision_to_execute(service: ServiceIndex, operation: Operation, server: int
 
 
 def last_decisions(state: StateIndex[Any], call: ClerkCall) -> Iterator[Fact]:
-    """The last decision of a handler of this method while the server had the request."""
+    """The last decision of a handler of this method while the server had the request. Screen: shardctrler-submit."""
     decisions = [d for d in state.recording.decisions if d.owner.server == call.server and d.owner.part != "server"]
     during = [decision for decision in decisions if call.sent <= decision.time <= call.ended + CLOCK_SKEW]
     threads = [d.ident for d in during if d.line.function == call.method.rpartition(".")[2]]
@@ -195,17 +182,13 @@ def last_decisions(state: StateIndex[Any], call: ClerkCall) -> Iterator[Fact]:
         yield from islice(state.with_inputs(decision), 2)
 
 
-def _facts_of_clerk(state: State, call: ClerkCall, *, with_decision: bool) -> Iterator[Fact]:
-    """The clerk's last decision in an operation, and its last change of each field that went into a request."""
-    clerk, operation = Owner("clerk", call.clerk, 1), call.operation
-    decisions = [d for d in state.decisions[clerk] if operation.called <= d.time <= operation.returned + CLOCK_SKEW]
-    if decisions and with_decision:
-        yield state.decided(decisions[-1])
-    changing = {change.field for change in state.changes[clerk] if not change.is_initial}
-    sent = {0, *_numbers_in(call)}  # 0 is not sent
-    changes = (c for c in state.changes[clerk] if c.time <= call.sent + CLOCK_SKEW and c.field in changing)
-    newest = {change.field: change for change in changes}
-    yield from state.facts(change for change in newest.values() if type(change.new) is int and change.new in sent)
+def _last_decision_of_clerk(state: State, call: ClerkCall) -> Iterator[Fact]:
+    """Yield the clerk's last decision in the operation of a Call. Screen: service-do-3."""
+    operation = call.operation
+    for decision in reversed(state.decisions[Owner("clerk", call.clerk, 1)]):
+        if operation.called <= decision.time <= operation.returned + CLOCK_SKEW:
+            yield replace(state.decided(decision), owner=f"client {operation.client}")
+            return
 
 
 def _numbers_in(call: ClerkCall) -> set[int]:
@@ -226,21 +209,26 @@ def _handling(state: State, server: int, index: int) -> tuple[list[Change], list
 
 
 def _not_remembered(state: State, server: int, index: int) -> Iterator[Fact]:
-    """If a service has executed an entry: why the fields that let the entry pass have remained as they were."""
+    """If a service has executed an entry, say why the fields that let the entry pass have remained as they were.
+
+    Screen: service-forgets-writes.
+    """
     changes, decisions = _handling(state, server, index)
-    store = next(filter(is_store, changes), None)
-    if store is None or not decisions:
+    stores = [change for change in changes if is_store(change)]
+    if not stores or not decisions:
         return
+    store = stores[0]
     for guard in state.guards_passed(store.owner, store.origin, state.position[store]):
         for variable in state.code.variables_read(guard.line):
             if not any(concerns(change, variable) for change in changes):
-                yield from state.unchanged(store.owner, variable, decisions[0].time, decisions[-1].time)
+                yield from why_unchanged(state, store.owner, variable, decisions[0].time, decisions[-1].time)
 
 
 def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iterator[Fact]:
-    """Show how a service handled an entry: its decision whether to execute the entry, and the fields that it changed.
+    """Show how a service handled an entry: its decision whether to execute the entry, and the change behind that.
 
     `numbers` are those of the request. One of them is the client's key in the table of executed operations.
+    Screen: service-init-2.
     """
     changes, decisions = _handling(state, server, index)
     stores = [change for change in changes if is_store(change)]
@@ -248,9 +236,7 @@ def _execution(state: State, server: int, index: int, numbers: set[int]) -> Iter
         yield state.decided(decision, f"received entry {index}; ")
         if last_input := _last_input(state, decision, numbers):
             yield state.fact(last_input)
-    if stores:
-        yield from state.facts(stores[:1])
-    else:
+    if not stores:  # show how far the service got, such as its note of the request's number
         yield from state.facts(change for change in changes if len(change.path) > 1)
 
 
@@ -305,7 +291,10 @@ def is_store(change: Change) -> bool:
 
 
 def _later_decisions(state: State, owner: Owner, origin: Origin) -> list[Decision]:
-    """The decisions of a handler after it has called Start, until its thread calls Start again."""
+    """The decisions of a handler after it has called Start, until its thread calls Start again.
+
+    Screen: fact-change-outside-the-log.
+    """
     again = (o.time for o in state.recording.origins.values() if o.ident == origin.ident and o.time > origin.time)
     until, functions = next(again, math.inf), {line.function for line in origin.stack}
     decisions = (d for d in state.decisions[owner] if d.ident == origin.ident and origin.time <= d.time < until)

@@ -25,12 +25,13 @@ from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay, Transfer
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, Finding, detects, first_missing
+from labwatch.findings.obstacles import why_not_reached
 from labwatch.findings.sources import removals_behind
-from labwatch.findings.state_index import StateIndex, quote_request, quote_sent
+from labwatch.findings.state_index import StateIndex
 from labwatch.groups import in_group
 from labwatch.messages import plainly
 from labwatch.state.recording import Owner
-from labwatch.trial_model import Call
+from labwatch.trial_model import Call, quote_request, quote_sent
 from labwatch.views.narrator import fields_of_reply
 from shardkv.api import key2shard
 
@@ -173,7 +174,7 @@ def _not_sent(trial: ShardedModel, way: ShardWay, move: Move) -> Finding:
     facts: list[Fact] = []
     for group in (move.new, move.old):
         if trial.state and group.leader is not None:
-            facts += islice(trial.state.stalled(_leader_of(group), sites, trial.end - LATELY), 2)
+            facts += islice(why_not_reached(trial.state, _leader_of(group), sites, trial.end - LATELY), 2)
     return Finding(
         f"{move}; both fetched it, but neither has called the other since {since:.3f} s",
         places=sites[:1],
@@ -224,7 +225,7 @@ def _decision_of_handler(state: StateIndex[Call], call: Call) -> Iterator[Fact]:
 
 
 def _why_no_query(state: StateIndex[Call], group: GroupModel) -> Iterator[Fact]:
-    return state.stalled(_leader_of(group), group.service.places.polling(), state.end - LATELY)
+    return why_not_reached(state, _leader_of(group), group.service.places.polling(), state.end - LATELY)
 
 
 def _leader_of(group: GroupModel) -> Owner:

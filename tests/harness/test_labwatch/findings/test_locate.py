@@ -100,7 +100,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
                     self.lastApplied += first == 3
 """,
         "TestSnapshotBasic2D",
-        r"thread 'server \d applier' put entry \d+ on applyCh  in applier .*\n.*put entry \d+ on applyCh",
+        r"(?s)done: \d+ -> \d+  in applier \(@\).*thread 'server \d applier' put entry \d+ on applyCh  in applier",
     ),
     "a thread whose target is put": (
         "                self.applyCh.put(message)\n",
@@ -122,7 +122,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "self.currentTerm = d.Decode(int)",
         f"self.currentTerm = d.Decode(int) - 1{MARK}",
         "TestPersist12C",
-        r"(?s)first wrong step: [^\n]* in readPersist \(@\).*saved for the last time .*epoch = 0 at the restart .*kept epoch = 0 as",
+        r"(?s)first wrong step: [^\n]* in readPersist \(@\).*made its last Save .*epoch = 0 at the restart .*kept epoch = 0 as",
     ),
     "a snapshot without its data": (
         "SnapshotValid=True, Snapshot=args.Data, SnapshotTerm=term, SnapshotIndex=index",
@@ -210,7 +210,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "[LogEntry(term)]\n        self.encodedLog = encode(self.log)\n",
         "[LogEntry(term)]\n",
         "TestSnapshotInit2D",
-        r"encodedLog: \d+ bytes -> \d+ bytes  in setFrom .*\n.*saved for the last time",
+        r"encodedLog: \d+ bytes -> \d+ bytes  in setFrom .*\n.*made its last Save",
     ),
     "a weak check of the previous entry": (
         "elif self.term(prev) != args.PrevLogTerm:",
