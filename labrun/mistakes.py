@@ -2,8 +2,8 @@
 
 A *proof* decides first: a racing field, the line of an exception, a deadlock, a proved wrong step, or a broken rule.
 Findings with the same proof are one mistake, and findings with different proofs stay apart. A failure without a proof,
-such as a missed agreement, joins the failures that have its diagnosis. A broken rule may also join the wrong step or
-the rule that has its diagnosis. Only a warning can join a group as an effect.
+such as a missed agreement, joins the failures that have its diagnosis. A broken rule may also join the wrong step
+that has led to it, or the rule that has its diagnosis. A warning may join a finding of which it looks like an effect.
 
 The groups only choose what to show: verdicts and points count all trials.
 """

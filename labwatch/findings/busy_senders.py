@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import zip_longest
@@ -15,7 +14,6 @@ from labwatch.state.recording import Decision, Origin, Owner
 
 MAX_GROUPS = 2  # of RPCs
 MAX_RPCS_OF_THREAD = 2  # a thread that sends more counts as sending in a loop
-SKIPS_ITSELF = re.compile(r"\w+ [!=]= _?me")  # the condition in each loop over the peers
 
 
 class Rpc(NamedTuple):
@@ -78,7 +76,6 @@ def _decision_to_start(state: StateIndex[Any], owner: Owner, start: Origin) -> D
     Screen: raft-lead.
     """
     for decision in state.guards_passed(owner, start, state.position_at(start.time)):
-        only_skips_itself = SKIPS_ITSELF.fullmatch(state.code.condition(decision.line))
-        if not state.is_exit_not_taken(decision) and not only_skips_itself:
+        if not state.is_exit_not_taken(decision) and not state.only_skips_itself(decision):
             return decision
     return None

@@ -19,6 +19,7 @@ from labwatch.findings.handlers import changes_in_handler, decisions_in_handler,
 from labwatch.findings.obstacles import why_unchanged
 from labwatch.findings.sources import request_built
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
+from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Object
@@ -105,20 +106,26 @@ def line_that_built_the_request(wrong: Contradiction) -> Iterator[Fact]:
     Screen: source-of-a-message.
     """
     request = wrong.last.event
-    if isinstance(request, j.Sent) and not _may_copy_field(request, wrong.main_field, wrong.state):
-        for fact in request_built(wrong.state, request):
-            yield replace(fact, is_source=True)
+    if not isinstance(request, j.Sent):
+        return
+    for built in request_built(wrong.state, request):
+        if _may_be_miscomputed(request, built.stack[0], wrong.main_field, wrong.state):
+            yield replace(built, is_source=True)
 
 
-def _may_copy_field(request: j.Sent, field: Variable, state: StateIndex[Any]) -> bool:
-    """Whether a request may have a plain copy of a field. If not, a line has computed the request from the field."""
+def _may_be_miscomputed(request: j.Sent, builder: Line, field: Variable, state: StateIndex[Any]) -> bool:
+    """Whether a request should depend on a field, and has no plain copy of it. `builder` has built the request.
+
+    Screen: wrong-number-in-a-request.
+    """
     value = state.value(state.owner_of(request), field, state.position_at(request.time))
-    if type(value) is int:  # such as the term
-        return value in request_fields(request).values()
-    is_container = isinstance(
-        value, tuple | dict | Object
-    )  # such as the log, of which a request has an index or a part
-    return not is_container
+    if isinstance(value, tuple | dict | Object):
+        return True  # of a container such as the log, a request has only an index or a part
+    if type(value) is not int:
+        return False  # no request has a field such as the role
+    # Small numbers are often equal by chance, so a copy also needs a line that reads the field.
+    is_copy = value in request_fields(request).values() and field in state.code.variables_read(builder)
+    return not is_copy
 
 
 def line_of_the_last_save(wrong: Contradiction) -> Iterator[Fact]:

@@ -55,13 +55,16 @@ def describe_change(change: Change) -> str:
 
 
 def describe_place(stack: Sequence[Line], callers: int = 1) -> str:
-    """Name a line and some of its callers, because a correct helper may have been called by mistake."""
+    """Name a line and some of its callers, because a correct helper may have been called by mistake.
+
+    A constructor is named without its callers.
+    """
     if not stack:
         return ""
     named_frames = [line for line in stack if not line.function.startswith("<")]  # unlike <listcomp>
     lines = named_frames or stack
     if lines[0].function == "__init__":
-        callers = 0  # a constructor's caller has no choice
+        callers = 0
     return "in " + " from ".join(f"{line.function} ({line})" for line in lines[: 1 + callers])
 
 

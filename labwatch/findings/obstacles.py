@@ -30,19 +30,9 @@ def why_not_reached(
     state: StateIndex[Any], owner: Owner, lines: Iterable[Line], since: float, until: float = math.inf
 ) -> Iterator[Fact]:
     """Yield the condition that has kept an owner from some lines between two times (s), and the changes it has read."""
-    maker = state.changes[owner][0].origin.ident if state.changes[owner] else None
-    tested = []
-    for branch in _branches(state, owner, until):
-        # An earlier decision counts if its condition is permanent, as that may have ended a thread. But the thread that
-        # has made the owner does not count: it has only found no saved state to restore.
-        if branch.time >= since or (branch.ident != maker and _is_permanent(state, branch)):
-            tested.append(branch)
-
-    obstacle = _likeliest_obstacle(state, lines, tested, since)
+    obstacle = _obstacle_between(state, owner, lines, since, until)
     if obstacle:
-        first, last = obstacle.decisions[0], obstacle.decisions[-1]
-        is_repeated = first.time < last.time - INSTANT
-        yield from state.with_inputs(last, after=" repeatedly" if is_repeated else "")
+        yield from _describe(state, obstacle)
 
 
 def why_unchanged(
@@ -63,6 +53,7 @@ def why_unchanged(
     kept = _assignment_of_old_value(state, owner, variable, writers)
     if kept and since <= kept.time <= until:
         yield kept
+        yield from _permanent_obstacle(state, owner, writers, since, until)
     else:
         yield from why_not_reached(state, owner, writers, since, until)
 
@@ -85,6 +76,26 @@ def _assignment_of_old_value(
     values = state.describe_values(owner, [variable], state.position_at(time))
     kept = values[0] if values else ".".join(variable)
     return Fact(time, owner, f"kept {kept} as it was", (line,))
+
+
+def _permanent_obstacle(
+    state: StateIndex[Any], owner: Owner, lines: Iterable[Line], since: float, until: float
+) -> Iterator[Fact]:
+    """Yield a condition that has kept all servers from one of some lines, in the whole trial.
+
+    While one line assigns a field its old value, another line may be the one that should run.
+    Screen: raft-take_entries-2.
+    """
+    obstacle = _obstacle_between(state, owner, lines, since, until)
+    if obstacle and obstacle.is_permanent:
+        yield next(_describe(state, obstacle))
+
+
+def _describe(state: StateIndex[Any], obstacle: Obstacle) -> Iterator[Fact]:
+    """Yield an obstacle's last decision, and then the changes that this decision has read."""
+    first, last = obstacle.decisions[0], obstacle.decisions[-1]
+    is_repeated = first.time < last.time - INSTANT
+    return state.with_inputs(last, after=" repeatedly" if is_repeated else "")
 
 
 def why_waiting(state: StateIndex[Any], owner: Owner, lines: Sequence[Line]) -> Iterator[Fact]:
@@ -119,6 +130,20 @@ def _wait_in_helper(state: StateIndex[Any], lines: Sequence[Line], last_tests: S
 
 
 # --- the search for an obstacle ---
+
+
+def _obstacle_between(
+    state: StateIndex[Any], owner: Owner, lines: Iterable[Line], since: float, until: float
+) -> Obstacle | None:
+    """Return the likeliest obstacle that has kept an owner from some lines between two times (s)."""
+    maker = state.changes[owner][0].origin.ident if state.changes[owner] else None
+    tested = []
+    for branch in _branches(state, owner, until):
+        # An earlier decision counts if its condition is permanent, as that may have ended a thread. But the thread that
+        # has made the owner does not count: it has only found no saved state to restore.
+        if branch.time >= since or (branch.ident != maker and _is_permanent(state, branch)):
+            tested.append(branch)
+    return _likeliest_obstacle(state, lines, tested, since)
 
 
 def _branches(state: StateIndex[Any], owner: Owner, until: float) -> list[Decision]:

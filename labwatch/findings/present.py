@@ -139,7 +139,7 @@ def _find_slips(trial: Model, detectors: Sequence[Detector[Model]]) -> list[Find
 
 def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation:
     """Return all of an explanation except its causes."""
-    ranked_facts = first_facts(fact for finding in findings for fact in locate(finding, trial))
+    ranked_facts = first_facts(_all_facts(findings, trial))
     facts = in_order_of_time(ranked_facts)
     leading = _findings_with_excerpts(findings)
     main_line = (leading[0].blamed or leading[0].quoted) if leading else None
@@ -152,6 +152,22 @@ def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation
         highlights=find_highlights(leading, ranked_facts, trial),
         mistake=_name_mistake(findings, trial),
     )
+
+
+def _all_facts(findings: Sequence[Finding], trial: AnyModel) -> Iterator[Fact]:
+    """Yield the facts of some findings, the most telling one first."""
+    yield from _facts_with_heading(findings)
+    for finding in findings:
+        yield from locate(finding, trial)
+
+
+def _facts_with_heading(findings: Sequence[Finding]) -> Iterator[Fact]:
+    """Yield a stall and the first wrong step. An exception is an earlier finding, whose facts would crowd them out.
+
+    Screen: exception-after-a-cut-log.
+    """
+    for finding in findings:
+        yield from (fact for fact in finding.facts if fact.heading)
 
 
 def _findings_with_excerpts(findings: Sequence[Finding]) -> list[Finding]:

@@ -25,6 +25,7 @@ MAX_TRANSITION_TIME = 0.005  # s between two changes of a Transition without a l
 MAX_VALUES = 4  # operands and fields that are shown with a decision
 MAX_WRITERS = 3  # lines that are listed for a field which has never changed
 MAX_VALUE = 40  # characters
+SKIPS_ITSELF = re.compile(r"\w+ [!=]= _?me")
 CONSTANT = re.compile(r"[A-Z]\w+(\.\w+)?")  # such as LEADER or Role.Leader
 
 
@@ -236,8 +237,17 @@ class StateIndex(Generic[CallType]):
 
     def decision_before(self, owner: Owner, origin: Origin, position: int) -> Decision | None:
         """Return the last decision that let a thread get to its line, or to one of the callers."""
-        passed = self.guards_passed(owner, origin, position)
-        return passed[0] if passed else None
+        for decision in self.guards_passed(owner, origin, position):
+            if not self.only_skips_itself(decision):
+                return decision
+        return None
+
+    def only_skips_itself(self, decision: Decision) -> bool:
+        """Whether a decision is the `peer != me` of a loop over the peers, which explains nothing.
+
+        Screen: loop-skips-itself.
+        """
+        return SKIPS_ITSELF.fullmatch(self.code.condition(decision.line)) is not None
 
     def guards_passed(self, owner: Owner, origin: Origin, position: int) -> list[Decision]:
         """Return the decisions that have just let a thread get to its line or its callers, the last one first."""
@@ -265,6 +275,7 @@ class StateIndex(Generic[CallType]):
     # --- facts about changes ---
 
     def fact(self, change: Change) -> Fact:
+        """Describe a change, with its line. If the recording began late, a first value may be older than its time."""
         stack = change.origin.stack
         return Fact(
             change.time,
@@ -410,7 +421,7 @@ def is_opaque(value: Value) -> bool:
 
 
 def is_constant(change: Change) -> bool:
-    """Whether a change only gives a field its first value, which is the same in correct solutions.
+    """Whether a change only gives a field its first value, and so says nothing about this run.
 
     After a restart, a first value may come from the saved state, unless it is a lock or the server's number.
     """

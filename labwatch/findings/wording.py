@@ -26,7 +26,7 @@ def word(finding: Finding, trial: AnyModel, without: Container[tuple[str, str]] 
     phrases = (*finding.preamble, finding.observation, finding.question)
     text = ": ".join(phrase for phrase in phrases if phrase)
 
-    # A slip is a mistake whether or not its line runs. Any other blamed line explains the failure only if it has run.
+    # A blamed line explains the failure only if it has run. A slip is only a remark, which claims no such thing.
     if finding.family is not Family.SLIP and not has_happened(finding, trial):
         if text.endswith("?"):
             text = f"{text.removesuffix('?')}, and does that line run?"

@@ -198,7 +198,7 @@ class Explaining:
     def _refer_or_record(self, error: Exception) -> Explanation:
         """Refer to an earlier test whose journal has shown the same mistake. If there is none, record this trial.
 
-        The recording is new evidence, so only here is a trial examined twice.
+        The recording is new evidence, so a recorded trial is then examined a second time.
         """
         explanation = diagnose(self._examine(error))
         subject = f"{symptom_of(error)}: {explanation.mistake}"

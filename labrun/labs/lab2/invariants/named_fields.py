@@ -23,6 +23,8 @@ class RecordedFields:
         for change in state.in_order:
             if change.owner.part != "server":
                 continue
+            # Make may assign a whole object, whose attributes are then fields, too. An object in a list or dict, such
+            # as a log entry, is no field. The attributes of a later object count once a change assigns them.
             is_in_container = change.path != change.variable  # the path has an index or a key
             self._add(change.variable, change.new, with_attributes=change.is_initial and not is_in_container)
 

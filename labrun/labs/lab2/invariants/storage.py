@@ -156,8 +156,10 @@ def _unsafe_commits_of_leaders(follower: Instance) -> Iterator[UseOfEntry]:
             index = edit.after
             log = leader.log.after(edit.change)
             event = _event_after(edit.change)
-            if not index or log is None or event.time >= follower.end:
+            if not index or log is None:
                 continue
+            if event.time >= follower.end:
+                continue  # the follower's fields and Saves are not known at this time
             term = leader.term.after(edit.change)
             has_accepted = highest_acknowledged(leader, follower.me, term, event) >= index
             if has_accepted and not _majority_may_have_saved(leader, index, log, event):
@@ -165,7 +167,10 @@ def _unsafe_commits_of_leaders(follower: Instance) -> Iterator[UseOfEntry]:
 
 
 def _majority_may_have_saved(leader: Instance, index: int, log: Log, event: j.Event) -> bool:
-    """Whether a majority may have saved the entry at an index of a leader's log, before an event."""
+    """Whether a majority may have saved the entry at an index of a leader's log, before an event.
+
+    In doubt the answer is True: a server counts if any of its incarnations, even a later one, may have the entry.
+    """
     savers = {leader.me}  # `_commits_with_own_copy` judges the leader's copy
     for instance in leader.all_instances:
         saved_log = _value_at_last_save(instance, instance.log, event)

@@ -261,8 +261,10 @@ def candidate_yields(server: Instance) -> Iterator[Finding]:
             continue
         if any(began.time <= change.time <= deadline for change in server.role.changes):
             continue
+        # If the term changes at once, the server is a candidate of another term. A later change is no excuse: it is
+        # the next election, which a follower would not have begun so soon.
         if server.term.at_time(ended.time + MAX_TRANSITION_TIME) != call.term:
-            continue  # it is a candidate of another term, for example because it has just begun the next election
+            continue
 
         yield wrong_step(
             "stays a candidate",
