@@ -63,7 +63,7 @@ def _assignment_of_old_value(
 ) -> Fact | None:
     """Describe the last time that one of some lines has assigned a variable its old value.
 
-    Screen: raft-take_entries-2.
+    Screen: assignment-keeps-the-old-value.
     """
     writes = []
     for writer in writers:
