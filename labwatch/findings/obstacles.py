@@ -81,7 +81,7 @@ def _assignment_of_old_value(
 def _permanent_obstacle(
     state: StateIndex[Any], owner: Owner, lines: Iterable[Line], since: float, until: float
 ) -> Iterator[Fact]:
-    """Yield a condition that has kept all servers from one of some lines, in the whole trial.
+    """Yield a condition that has kept all servers from one of some lines, in the whole recording.
 
     While one line assigns a field its old value, another line may be the one that should run.
     Screen: raft-take_entries-2.
