@@ -45,7 +45,7 @@ TOLERANCE_BY_KIND: dict[FailureKind, Tolerance] = {
     "no agreement": Tolerance(1.5, 12.0),
     "too slow": Tolerance(0.25, TIME_LIMIT),  # a mean over the whole test
 }
-"""The first two checks try again for seconds, and so outlast an election. docs/measurements.md has the measurement."""
+"""The first two checks try again for seconds, and so outlast an election. The tool bench_stalls measures this."""
 
 WRONG_RESULTS: tuple[FailureKind, ...] = ("wrong result", "served by a minority")  # no delay explains them
 

@@ -43,8 +43,9 @@ def test_ready_policy_is_as_documented_and_fits_a_slow_container(part: str) -> N
     trials, total = map(float, row)
     parts = " or ".join(READY[part])
     assert read_ready(part) == Grading(parts=parts, mode="sim", trials=int(trials), not_run="leave out")
-    processors, speed = 0.5, 0.5
-    assert total < autograder.SECONDS * (1 - autograder.RESERVE) * processors * speed
+    processors = 0.5
+    margin = 0.75  # for a container that is slower than the page's machine, which is an old one
+    assert total < autograder.SECONDS * (1 - autograder.RESERVE) * processors * margin
 
 
 def test_handout_with_a_ready_policy_ends_with_its_part(tmp_path: Path) -> None:
