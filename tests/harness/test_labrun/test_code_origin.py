@@ -13,6 +13,7 @@ import pytest
 from conftest import ISOLATE, REPOSITORY
 from labrun import PACKAGES
 from labsim.code_origin import is_library, lies_in
+from support.paths import copy_sources
 
 OWN_TEST = """
 import pytest
@@ -36,8 +37,8 @@ def course(tmp_path_factory):
     folder = tmp_path_factory.mktemp("course")
     packages = folder / "env/lib/site-packages"
     for name in PACKAGES:
-        shutil.copytree(REPOSITORY / name, packages / name)
-    shutil.copytree(REPOSITORY / "tests", packages / "labrun/lab", ignore=shutil.ignore_patterns("harness"))
+        copy_sources(REPOSITORY / name, packages / name)
+    copy_sources(REPOSITORY / "tests", packages / "labrun/lab", ignore=shutil.ignore_patterns("harness"))
     (folder / "env/pyvenv.cfg").touch()
     (folder / "test_mine.py").write_text(OWN_TEST)
     shutil.copy(REPOSITORY / "raft/raft.py", folder / "mine.py")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import importlib
-import shutil
 import subprocess
 import sys
 
@@ -11,6 +10,7 @@ import pytest
 
 from conftest import QUICK_TEST, REPOSITORY, Lab
 from labrun.moved_modules import MOVED_MODULES
+from support.paths import copy_sources
 
 
 def test_old_path_gives_the_module_itself_or_the_names_of_all_its_parts() -> None:
@@ -113,7 +113,7 @@ def TestStarts3A(make_config):
 @pytest.mark.slow
 @pytest.mark.parametrize("how", WAYS, ids="".join)
 def test_service_of_a_handout_imports_its_own_common(lab: Lab, how: list[str]) -> None:
-    service = shutil.copytree(REPOSITORY / "kvraft", lab.pytester.path / "ann/kvraft")
+    service = copy_sources(REPOSITORY / "kvraft", lab.pytester.path / "ann/kvraft")
     for name, line in (("common.py", "OWN = True"), ("client.py", "from kvraft.common import OWN")):
         (service / name).write_text(f"{(service / name).read_text()}\n{line}\n")
     lab.run_quick("--service", "ann", *how, source=SERVICE_TEST).assert_outcomes(passed=1)

@@ -13,6 +13,7 @@ import pytest
 from conftest import REPOSITORY
 from labrun import PACKAGES, TESTS
 from labrun.command_line import shell
+from support.paths import copy_sources
 
 pytestmark = pytest.mark.platform
 
@@ -66,7 +67,7 @@ def test_lab_finds_its_tests_below_a_folder_with_brackets(
 ) -> None:
     home = tmp_path / "R&D [1]"
     for name in PACKAGES:
-        shutil.copytree(REPOSITORY / name, home / name)
+        copy_sources(REPOSITORY / name, home / name)
     for folder in ("tests", "mine"):
         (home / folder).mkdir()
     shutil.copy(TESTS / "test_2a.py", home / "tests")

@@ -1,6 +1,5 @@
 """The last screens of labs 3 and 4, for the skeletons and for planted traps."""
 
-import shutil
 from pathlib import Path
 
 import pytest
@@ -8,6 +7,7 @@ import pytest
 from labrun import HOME
 from labrun.catalog import lab_of_part
 from labrun.hunt.steps import Scenario
+from support.paths import copy_sources
 from tools.traps.__main__ import PLANTED
 from tools.traps.finding import target_for
 
@@ -70,6 +70,6 @@ HANDLER = '"""RPC handler: fill in the reply."""'
     ],
 )
 def test_skeleton_learns_what_to_write_next(last_screen, part, test, handler, advice):
-    server = Path(shutil.copytree(HOME / lab_of_part(part).package / "skeleton", "mine"), "server.py")
+    server = Path(copy_sources(HOME / lab_of_part(part).package / "skeleton", "mine"), "server.py")
     server.write_text(server.read_text().replace(HANDLER, handler))
     assert advice in last_screen(part, "mine", f"-k{test}")

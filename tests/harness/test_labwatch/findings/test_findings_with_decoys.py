@@ -18,7 +18,7 @@ from labrun.trials.trial_run import LabTest
 from labrun.trials.world_run import no_output
 from support.changes import REFERENCE, changed
 from support.decoys import write_with_decoys
-from support.paths import BROKEN, SOLUTIONS
+from support.paths import BROKEN, SOLUTIONS, copy_sources
 from support.solutions import solutions
 from support.virtual_trials import trial_of
 
@@ -106,7 +106,7 @@ def test_sleep_in_which_no_thread_stood_is_not_blamed(tmp_path):
 
 def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
     """The Raft has the same file name, and a condition on every line."""
-    service = shutil.copytree(REPOSITORY / "kvraft", tmp_path / "kv")
+    service = copy_sources(REPOSITORY / "kvraft", tmp_path / "kv")
     text, count = re.subn(r"if op\.Number <= ", "if op.Number <= 1 + ", (service / "server.py").read_text())
     assert count == 1
     (service / "server.py").write_text(text)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from random import Random
 
 import pytest
@@ -14,7 +13,7 @@ from labrun.labs.lab4.hunt.density import TransferSteps
 from labrun.labs.lab4.hunt.interpreter import CLIENTS, GROUPS
 from labrun.labs.lab4.hunt.patterns import ANSWERED
 from support.changes import changed
-from support.paths import SOLUTIONS
+from support.paths import SOLUTIONS, copy_sources
 from tools.traps.finding import target_for
 
 OLD, NEW, SPARE = GROUPS
@@ -34,7 +33,7 @@ def plain(tmp_path):
     """Return a function that returns the plain service with edits, as the target of a hunt."""
 
     def with_edits(*edits):
-        folder = shutil.copytree(SOLUTIONS / "plain_shards/shardkv", tmp_path / f"service{len(edits)}" / "shardkv")
+        folder = copy_sources(SOLUTIONS / "plain_shards/shardkv", tmp_path / f"service{len(edits)}" / "shardkv")
         (folder / "server.py").write_text(changed((folder / "server.py").read_text(), *edits))
         return target_for("4B", folder)
 
