@@ -38,7 +38,9 @@ def course(tmp_path_factory):
     packages = folder / "env/lib/site-packages"
     for name in PACKAGES:
         copy_sources(REPOSITORY / name, packages / name)
-    copy_sources(REPOSITORY / "tests", packages / "labrun/lab", ignore=shutil.ignore_patterns("harness"))
+    shutil.copytree(
+        REPOSITORY / "tests", packages / "labrun/lab", ignore=shutil.ignore_patterns("harness", "__pycache__")
+    )
     (folder / "env/pyvenv.cfg").touch()
     (folder / "test_mine.py").write_text(OWN_TEST)
     shutil.copy(REPOSITORY / "raft/raft.py", folder / "mine.py")
