@@ -88,7 +88,7 @@ def _fields_changed_by_handlers(actions: Sequence[Action], state: StateIndex[Any
 
 
 def condition_that_skipped_the_field(wrong: Contradiction) -> Iterator[Fact]:
-    """A single handler should have changed the main field, such as the timer, and has not: yield the reason.
+    """If the finding is about a single handler, yield why that handler has not changed the main field.
 
     Screen: raft-accepts_leader-2.
     """
@@ -101,7 +101,7 @@ def condition_that_skipped_the_field(wrong: Contradiction) -> Iterator[Fact]:
 
 
 def line_that_built_the_request(wrong: Contradiction) -> Iterator[Fact]:
-    """The last action is a request that may be wrong although the main field is right: yield the line that built it.
+    """Yield the line that built the last request, if that request may be wrong although the main field is right.
 
     Screen: source-of-a-message.
     """
@@ -129,14 +129,14 @@ def _may_be_miscomputed(request: j.Sent, builder: Line, field: Variable, state: 
 
 
 def line_of_the_last_save(wrong: Contradiction) -> Iterator[Fact]:
-    """The last action is a Save: yield its line. Screen: snapshot-not-saved."""
+    """Yield the line of the last action, if that is a Save. Screen: snapshot-not-saved."""
     save = wrong.last.event
     if isinstance(save, j.Saved):
         yield from wrong.state.save(save, f"saved {save.state} bytes, and a snapshot of {save.snapshot}")
 
 
 def line_of_the_last_action(wrong: Contradiction) -> Iterator[Fact]:
-    """The last action is one that the lab's model knows, such as an answer of GetState: yield its line.
+    """Yield the line of the last action, if the lab's model can describe it, as it can an answer of GetState.
 
     Screen: raft-tick.
     """
@@ -144,7 +144,7 @@ def line_of_the_last_action(wrong: Contradiction) -> Iterator[Fact]:
 
 
 def checks_of_the_handlers_between(wrong: Contradiction) -> Iterator[Fact]:
-    """A handler between the two actions may have let a wrong request in: yield its check.
+    """Yield the check of each handler between the two actions, because it may have accepted a wrong request.
 
     Screen: raft-take_entries-3.
     """
@@ -154,7 +154,7 @@ def checks_of_the_handlers_between(wrong: Contradiction) -> Iterator[Fact]:
 
 
 def number_that_decreased(wrong: Contradiction) -> Iterator[Fact]:
-    """Most numbers of a protocol only grow: yield the change that has lowered one of the fields, and its reason.
+    """Yield the change that has lowered one of the fields, and its reason. Most numbers of a protocol only grow.
 
     Screen: index-that-decreases.
     """
@@ -195,7 +195,7 @@ def reason_for_the_last_change(wrong: Contradiction) -> Iterator[Fact]:
 
 
 def check_of_the_first_handler(wrong: Contradiction) -> Iterator[Fact]:
-    """The first action is a handler that has not changed the main field, but may have had to: yield its check.
+    """If the first action is a handler that has left the main field unchanged, yield that handler's check.
 
     Screen: raft-take_entries.
     """

@@ -1,4 +1,4 @@
-"""What a solution's function did with one request: its changes, its decisions, and its answer.
+"""Find the changes and decisions of one RPC handler in a recording, and the `return` that has answered the harness.
 
 A handler may leave its work to another thread, such as an event loop, and wait for the result. The functions that do
 this work are the handler's *delegates*.

@@ -185,7 +185,7 @@ class StageFacts:
             yield state.fact(moves[-2])
 
     def not_committed(self, leader: Owner) -> Iterator[Fact]:
-        """The followers have an entry: yield what keeps the leader from committing it. Screen: slip-unrelated."""
+        """Yield what keeps the leader from committing an entry that its followers have. Screen: slip-unrelated."""
         return self._stuck(leader, "commit", "match", "log", without=self._handlers)
 
     def not_applied(self, owner: Owner, wanted: int) -> Iterator[Fact]:
