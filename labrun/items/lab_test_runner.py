@@ -17,7 +17,6 @@ from dataclasses import replace
 
 import pytest
 
-from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrpc.harness.wording import shown
 from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals
@@ -53,19 +52,13 @@ class LabTestRunner(ItemRunner):
 
     @contextmanager
     def active(self) -> Iterator[None]:
-        """A context in which to run and report the trial.
-
-        At the end, the trial's servers and journal are released: pytest keeps its items until the session ends.
-        """
+        """A context in which to run and report the trial."""
         option = _option_that_started(self.item.config)
         no_debugger = debugger_refused(lambda: self._judging.run.trial, option) if option else nullcontext()
-        # A simulated world consists of reference cycles. Collecting during its trial would traverse them and free none.
-        pause = paused_garbage_collector() if self.settings.sim else nullcontext()
-        with exit_refused(lambda: self._judging.run.trial), no_debugger, pause:
+        with exit_refused(lambda: self._judging.run.trial), no_debugger:
             yield
             if self.execution.trial:
                 self.settings.leaked += self.execution.trial.leaked
-            self.execution.trial = self.execution.rules = self.execution.journal = self.execution.recording = None
 
     def run(self) -> None:
         try:

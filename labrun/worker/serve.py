@@ -6,6 +6,7 @@ with its input. It runs as a script and imports nothing of the lab, so that pyte
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import sys
@@ -26,6 +27,10 @@ def main() -> None:
             status = pytest.main([*arguments, *QUIET])
             sys.stdout.flush()
             Path(file).write_text(str(int(status)))
+            # The lab's plugin has exempted this session's objects from garbage collection, and the next session will do
+            # the same to all that it finds.
+            gc.unfreeze()
+            gc.collect()
 
 
 if __name__ == "__main__":

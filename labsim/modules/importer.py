@@ -42,6 +42,7 @@ from labsim.code_origin import count_as_program, is_library, lies_in
 from labsim.modules import dataclass_cache
 from labsim.modules.shared_modules import SharedModules
 from labsim.modules.stdlib_shims import REEXECUTED, Shims, copy_module
+from labsim.scheduler.python_versions import clear_typing_caches
 
 if TYPE_CHECKING:
     from labsim.race.detector import Detector
@@ -116,11 +117,12 @@ class Importer:
         count_as_program(folders)
 
     def close(self) -> None:
-        """Restore `sys.modules`."""
+        """Restore `sys.modules`, and remove the world's classes from the caches of the process."""
         for name in list(self._before):
             self._restore(name)
         self._shared_modules.release()
         dataclass_cache.uninstall()
+        clear_typing_caches()
 
     def import_(
         self,

@@ -9,6 +9,7 @@ from __future__ import annotations
 import ctypes
 import gc
 import sys
+import typing
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from types import CodeType
@@ -60,3 +61,9 @@ def set_in_builtin_class(cls: type, name: str, value: object) -> None:
     attributes[name] = value
     ctypes.pythonapi.PyType_Modified(ctypes.py_object(cls))
     del previous
+
+
+def clear_typing_caches() -> None:
+    """Make `typing` forget annotations such as `Optional[Entry]`. Through the class, each would keep a whole world."""
+    for clear in vars(typing)["_cleanups"]:
+        clear()

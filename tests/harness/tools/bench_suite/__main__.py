@@ -4,7 +4,7 @@
     python -m tests.harness.tools.bench_suite --beside FOLDER   # compare it with another checkout
     python -m tests.harness.tools.bench_suite --tables          # tables for the parts and for long logs
 
-All figures are processor time, medians over several seeds. With a second checkout, the two take turns with each seed, so
+The figures are processor time and peak memory, medians over several seeds. With a second checkout, the two take turns with each seed, so
 that other work on the machine affects both alike. The last column is the median of the ratios.
 
 The figures for `--race` are those of `--race-share 0`. A higher share adds scheduling points, so that the same seed
@@ -17,6 +17,7 @@ import argparse
 import ast
 import functools
 import json
+import os
 import resource
 import shutil
 import statistics
@@ -36,6 +37,8 @@ LONG_LOG_TRIALS = Path(__file__).with_name("long_log_trials.py")
 MODES: dict[str, dict[str, bool]] = {"--sim": {}, "--race": {"race": True}, "--sim --isolate": {"isolate": True}}
 TABLE_ROWS = {"--sim": "2A 2B 2C 2D 3A 3B", "--race": "2A 2B", "--sim --isolate": "2A 2B"}
 SNAPSHOT_PARTS = ("2D", "3B")  # the plain Raft has no snapshots
+MAXRSS_UNIT = 1 if sys.platform == "darwin" else 1024  # bytes
+MEMORY_RUNS = {"-m 2A": 10, "-m 2C -k TestFigure8Unreliable2C": 2}  # the trials of the shorter run
 
 WORKER = """
 import gc, json, os, sys, time
@@ -136,7 +139,16 @@ class Tree:
         """Measure part 2A with pytest and two xdist workers: processor time for each seed, in s."""
 
         arguments = ["-q", "-p", "no:cacheprovider", "-m", "2A", "--sim", "-n", "2", "--trials", str(trials), "tests"]
-        return lambda seed: self._run("pytest", *arguments, "--seed", str(1000 * seed)) / trials
+        return lambda seed: _seconds(self._run("pytest", *arguments, "--seed", str(1000 * seed))) / trials
+
+    def peak_memory(self, arguments: str, trials: int) -> Callable[[int], float]:
+        """Measure the peak memory of one process of pytest with so many trials in virtual time, in bytes."""
+
+        def run(seed: int) -> float:
+            how = ["-q", "-p", "no:cacheprovider", "--sim", f"--trials={trials}", f"--seed={seed}", "tests"]
+            return self._run("pytest", *arguments.split(), *how).ru_maxrss * MAXRSS_UNIT
+
+        return run
 
     def grading(self, trials: int) -> Callable[[int], float]:
         """Measure the grading of a submission of 2A, with the trials that the checkout adds by default: s."""
@@ -145,18 +157,24 @@ class Tree:
             how = ["--sim", "--trials", str(trials), "--seed", str(seed), "--sandbox", "none", "-n", "1"]
             with tempfile.TemporaryDirectory() as folder:
                 submission = shutil.copy(self.home / "raft" / "raft.py", folder)
-                return self._run("labgrade", "grade", submission, "--out", f"{folder}/out", *how)
+                return _seconds(self._run("labgrade", "grade", submission, "--out", f"{folder}/out", *how))
 
         return run
 
-    def _run(self, module: str, *arguments: str) -> float:
-        """Run a module as a program, and return the processor time of its processes in s."""
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    def _run(self, module: str, *arguments: str) -> resource.struct_rusage:
+        """Run a module as a program, and return what its processes have used."""
         environment: Any = {"PYTHONPATH": str(self.home), "PATH": "/usr/bin:/bin"}
         command = [sys.executable, "-m", module, *arguments]
-        subprocess.run(command, cwd=self.home, env=environment, check=True, capture_output=True)
-        after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+        process = subprocess.Popen(command, cwd=self.home, env=environment, stdout=subprocess.DEVNULL)
+        _, status, usage = os.wait4(process.pid, 0)
+        process.returncode = os.waitstatus_to_exitcode(status)
+        if process.returncode:
+            raise subprocess.CalledProcessError(process.returncode, command)
+        return usage
+
+
+def _seconds(usage: resource.struct_rusage) -> float:
+    return usage.ru_utime + usage.ru_stime
 
 
 def compare(
@@ -167,6 +185,14 @@ def compare(
     medians = [statistics.median(column) / unit for column in zip(*rows, strict=True)]
     ratio = f"  ratio {statistics.median(row[-1] / row[0] for row in rows):.2f}" if len(trees) > 1 else ""
     print(f"{name:52}" + "".join(f"{median:9.3g}" for median in medians) + ratio, flush=True)
+
+
+def compare_memory(trees: list[Tree]) -> None:
+    """Print the peak memory with few trials and with ten times as many. A finished trial should leave only its record."""
+    for arguments, few in MEMORY_RUNS.items():
+        for trials in (few, 10 * few):
+            measure = functools.partial(Tree.peak_memory, arguments=arguments, trials=trials)
+            compare(f"{arguments.split()[-1]}, {trials} trials, peak memory: MB", 2**20, 1, measure, trees)
 
 
 def median_cell(measure: Callable[[int], float], seeds: int) -> str:
@@ -223,6 +249,7 @@ def main() -> None:
             compare(f"{part}, with --{how}: times as long", 1, few, with_it, trees)
     churn = "TestReliableChurn2C"
     compare(f"{churn}, one seed: s", 1, few, lambda tree: tree.test(tree.file("2C"), churn), trees)
+    compare_memory(trees)
     compare(
         "pytest -m 2A --sim --trials 100 -n 2, a seed: ms", 1e-3, 1 + few // 5, lambda tree: tree.pytest(100), trees
     )
