@@ -21,6 +21,7 @@ FailureKind = Literal[
     "RPCs for entries",  # too many
     "RPCs while idle",  # too many
     "RPC bytes",  # too many
+    "flood",  # in a scenario: two peers repeat the same exchange without a pause
     "log too large",
     "snapshot too large",
 ]

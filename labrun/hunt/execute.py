@@ -10,11 +10,13 @@ such as KeyboardInterrupt.
 from __future__ import annotations
 
 import functools
+import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
+from labrpc.harness.failures import kind_of
 from labrun.hunt.activity import Activity
 from labrun.hunt.fixed import FixedScenarioRun
 from labrun.hunt.plan import Outcome, Pattern, Plan, Profile, ScenarioRun, hunts_of
@@ -98,6 +100,7 @@ class Target:
             race_share=self.race_share,
             keep_journal=keep_journal,
             rules_first=True,
+            ends_floods=not self.is_graded,
             scenario=scenario,
             wait_for_calls=wait_for_calls,
         )
@@ -120,6 +123,7 @@ def execute(
     if depth == "steps":
         trial.window, trial.shared_source = Window(only_changes=True), target.source
     error = None
+    began = time.monotonic()
     try:
         trial.run()
     except (SolutionError, Unsupported):
@@ -128,12 +132,14 @@ def execute(
         error, outcome = e, trial.outcome()
         cause, outcome.message = cause_of(e), message_of(e)
         outcome.kind = cause, e.rule if isinstance(e, PaperBroken) else without_numbers(outcome.message)
+        outcome.is_flood = kind_of(e) == "flood"
         failed_in_background = trial.trial is not None and trial.trial.failure is not None
         may_be_delay = outcome.has_reached_check and cause == outcome.cause_of_delay
         if may_be_delay and not failed_in_background and not wait_for_calls:
             return execute(target, scenario, seed, wait_for_calls=True, depth=depth, activity=activity)
     else:
         outcome = trial.outcome()
+    outcome.seconds = time.monotonic() - began
     if trial.stalls:
         outcome.unreached_stalls = trial.stalls.unreached
         if activity is not None:

@@ -158,6 +158,15 @@ class UserHunt(HuntRunner):
             tries += 1
         return False
 
+    def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
+        super().report(report, call)
+        hunt = self.hunt
+        if report.when == "call" and report.passed and hunt.fixed_scenarios < len(hunt.fixed):
+            report.lab_note = (  # type: ignore[attr-defined]
+                f"lab: the hunt of part {self.node.part} had time for only {hunt.fixed_scenarios} of its "
+                f"{len(hunt.fixed)} fixed scenarios; give --hunt more seconds, or run them all with --hunt 1x"
+            )
+
     def keep_failure(self, outcome: Outcome, number: int) -> None:
         if number:
             self._remember(self.save(outcome, number))

@@ -41,12 +41,13 @@ from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_run import no_output
 from labrun.worded_finding import warning_of
-from labwatch.findings.explanation import Mistake
+from labwatch.findings.explanation import Explanation, Mistake
 
 __tracebackhide__ = True
 
 SECONDS_BETWEEN_LINES = 0.5  # of progress
 MAX_STACK = 5  # lines
+NO_TIME_TO_EXPLAIN = "the hunt had no time left to explain this failure; the command below repeats and explains it"
 
 
 class HuntFailure(Exception):
@@ -88,6 +89,7 @@ class HuntRunner(ItemRunner):
         self.lost_stall = ""  # a line at which the last known failure stalls, and which the solution no longer has
         self.error: Exception | None = None  # of `execution`
         self._has_kept_failure = False
+        self._has_named_failure = False
         self._progress_time = 0.0  # when progress was last shown
         self.execution = self.target.new_run(Scenario(node.part, 3, ()), self.hunt.seed, profile=None)
 
@@ -112,16 +114,26 @@ class HuntRunner(ItemRunner):
                 speed = f"{scenarios} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
                 self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
         if found:
-            self._repeat_with_journal(found.outcome, self.final_window)
-            self.execution.try_without_stalls(LabTest(), self.error)
-            failure = HuntFailure(found, self.details())
-            error = failure if self.error is None else self.error
-            self.explained.failure = diagnose(Examination(self.execution, error))
-            raise failure
+            raise self._explain(found)
         if hunt.scenarios or hunt.fixed:
             self._show_coverage()
         if hunt.warned:
             self._show_warnings(hunt.warned.outcome)
+
+    def _explain(self, found: Found) -> HuntFailure:
+        """Record and examine the failing scenario, as far as the hunt's time allows. Return the hunt's failure."""
+        if not self.hunt.has_time_to_explain(found.outcome):
+            self.execution = self.target.new_run(found.outcome.scenario, found.outcome.seed, self.target.profile)
+            self.error = None
+            self.explained.failure = Explanation(facts=(NO_TIME_TO_EXPLAIN,))
+            return HuntFailure(found)
+        self._repeat_with_journal(found.outcome, self.final_window)
+        if self.hunt.has_time_to_explain(found.outcome):
+            self.execution.try_without_stalls(LabTest(), self.error)
+        failure = HuntFailure(found, self.details())
+        error = failure if self.error is None else self.error
+        self.explained.failure = diagnose(Examination(self.execution, error))
+        return failure
 
     def _show_coverage(self) -> None:
         """Say how many of the patterns' situations the hunt has reached, and name those that it has tried in vain."""
@@ -253,6 +265,10 @@ class HuntRunner(ItemRunner):
     def _progress(self, hunt: Hunt) -> None:
         if hunt.found and not self._has_kept_failure:
             self.keep_failure(hunt.found.first, hunt.found.number)
+        if hunt.found and not self._has_named_failure:  # shrinking and explaining may take a while
+            self._has_named_failure = True
+            self._clear_progress()
+            self.print_line(f"  found a failure: {shown(hunt.found.first.message)}")
         now = time.monotonic()
         if now < self._progress_time + SECONDS_BETWEEN_LINES or not sys.__stdout__ or not sys.__stdout__.isatty():
             return

@@ -62,6 +62,7 @@ class Terminal:
         self._selections: list[Selection] = []  # that the workers of xdist have sent
         self._failure_texts = FailureTexts()
         self._undecided: dict[str, pytest.TestReport] = {}  # passes by node id, which --report does not have yet
+        self._last_notes: dict[str, str] = {}  # by test: a line for the end of the output
         self._shown_kinds: set[Kind] = set()  # of failures, with --no-summary
         self._has_begun = False
         self._seen_failures: SeenFailures | None = None  # from the first test on
@@ -196,6 +197,8 @@ class Terminal:
         elif self.report:
             record = self.report.add(self._about_own_run(report, record), record)
         self._selected.add(record)
+        if hasattr(report, "lab_note"):
+            self._last_notes[record.test] = report.lab_note
         if self._seen_failures and (trial := self._selected.by_nodeid.get(report.nodeid)):
             self._seen_failures.remember(trial, record)
 
@@ -313,7 +316,7 @@ class Terminal:
             reporter.write_sep("=", INSPECTION_TITLE)
             lines = inspection_lines(sorted(self.records, key=self._selected.place_of), terminal_width(self.config))
             reporter.write_line(colour_code(self._wrapped("\n".join(lines)), self.config))
-        self._write_note("\n".join(unchecked_lines(self.records)))
+        self._write_note("\n".join([*unchecked_lines(self.records), *self._last_notes.values()]))
         for words, records in counts_for_last_line(self.records).items():
             pytest_internals.count_in_last_line(reporter, words, records)
         if first and screen:

@@ -133,6 +133,11 @@ class Stalls:
     def has_stalled(self) -> bool:
         return self._until > 0
 
+    @property
+    def is_stalling(self) -> bool:
+        """Whether a thread is stalled at this moment."""
+        return self._until > self._scheduler.now()
+
     def before(self, function: str, code: str, seconds: float, *, nth: int = 1) -> None:
         """From now on, let half of the threads that reach a line without a lock wait there, for up to `seconds`."""
         line = StallLine(function, code, nth)

@@ -20,7 +20,7 @@ LONG = 1.0  # s after which a server has stopped doing its work
 OVERDUE = 0.3  # s after which undone work may have caused a failure
 MAX_SAMPLE_AGE = 0.1  # s
 
-STALLS = ("", "no election", "no agreement", "no return", "no progress", "duty", "too slow")
+STALLS = ("", "no election", "no agreement", "no return", "no progress", "duty", "too slow", "flood")
 """The kinds of failures that a wait can cause."""
 SIGNALS = {"Event": "set()", "Condition": "notify", "Queue": "put", "SimpleQueue": "put"}  # that end a wait
 ALL_DELAYS = (WARNING, SYMPTOM, STAGE)  # while threads wait for each other, nothing else can work

@@ -175,6 +175,11 @@ class Delays:
         """Whether a message or a service has been held since the last `release` or `lose`."""
         return bool(self._held)  # a lock would let a hunt, which looks before each step, change the schedule
 
+    @property
+    def delays_a_service(self) -> bool:
+        """Whether a service is slow, or has been held since the last `release` or `lose`."""
+        return bool(self._slow) or any(held.request is None for held in self._held)
+
     def wait_until_held(self, seconds: float) -> bool:
         """Wait up to `seconds` until a message is held, and return whether one is."""
         for _ in range(round(seconds / POLL)):

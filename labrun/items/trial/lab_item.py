@@ -114,6 +114,7 @@ class LabItem:
             trial.keep_journal = settings.trials == 1 or settings.sim_check or settings.columns
         if isinstance(trial, VirtualTimeRun):
             trial.sim_check = settings.sim_check
+            trial.ends_floods = self.item.get_closest_marker("hunt") is not None
             if settings.watch or settings.picture:
                 trial.window = Window()
         return trial

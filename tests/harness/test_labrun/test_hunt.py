@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import gc
 import json
+import shlex
+import time
 import weakref
 import zlib
 from pathlib import Path
@@ -460,3 +462,33 @@ def test_cache_keeps_the_released_words_for_steps(part: str, stored: str, kind: 
     scenario = from_saved(SavedScenario(3, ((stored, 0, 1, 1000),), 1), plan)
     assert scenario.steps == (Step(kind, pause=1000),)
     assert to_saved(Outcome(scenario, 1, False), plan, 0, 0).steps[0][0] == stored
+
+
+# --- the hunt's time ---
+
+
+def test_hunt_that_skips_fixed_scenarios_says_so_at_the_end(lab: Lab) -> None:
+    lab.solution(
+        "from labrun.hunt.search import Hunt\nHunt.left = property(lambda hunt: 2 - hunt.fixed_scenarios)", "two.py"
+    )
+    result = run_pytest(lab, "-m2B", "--hunt=1x", "-p", "two")
+    assert "the hunt of part 2B had time for only 2 of its" in " ".join(result.outlines[-3:])
+    assert "had time for only" not in run_pytest(lab, "-m2A", "--hunt=1x").stdout.str()
+
+
+def test_failure_after_the_hunts_time_is_explained_by_its_command(lab: Lab) -> None:
+    lab.solution(
+        "from labrun.hunt.search import Hunt\nHunt.seconds = property(lambda hunt: 1000 * hunt.failures)", "late.py"
+    )
+    result, record = run_hunt(lab, "-m2A", "--hunt=60", "--raft", BROKEN / "forgets_vote.py", "--seed=1", "-p", "late")
+    assert "the hunt had no time left to explain this failure" in result.stdout.str()
+    assert "| " not in result.stdout.str()  # an excerpt
+    explained = run_pytest(lab, *shlex.split(record["repeat"])[1:])
+    assert record["message"] in explained.stdout.str()
+    assert "| " in explained.stdout.str()
+
+
+@pytest.mark.parametrize(("run_time", "has_time"), [(1.0, True), (10.0, False)])
+def test_explanation_begins_only_if_it_can_end_in_time(run_time: float, has_time: bool) -> None:
+    hunt = Hunt(target("2A"), 1, Amount(seconds=30), began=time.monotonic() - 30)
+    assert hunt.has_time_to_explain(Outcome(Scenario("2A", 3, ()), 1, False, seconds=run_time)) == has_time

@@ -1,0 +1,60 @@
+"""End a scenario in which two peers repeat the same exchange without a pause.
+
+A leader that answers each refusal with the same request sends thousands of RPCs a second. Simulating them until the
+scenario's last check would take most of a hunt's time.
+
+A repetition proves that the earlier answers have changed nothing. But a correct leader may repeat a request while the
+follower waits for its service or for a stalled thread, so repetitions do not count during these faults.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from typing import Any
+
+from labrpc import Request
+from labrun.trials.stalls import Stalls
+
+__tracebackhide__ = True
+
+# The lab allows about ten heartbeats a second. `cfg.scenario` slows a flood down to 200 replies a second, and that must
+# still reach the limit.
+MAX_REPETITIONS = 500
+PERIOD = 3.0  # s, after which counting begins again
+
+
+class FloodWatch:
+    """Counts the exchanges between the peers of a trial in virtual time. It has no scheduling point until it fails.
+
+    `cfg` is the trial's Config, and `now` reads the world's clock.
+    """
+
+    def __init__(self, cfg: Any, stalls: Stalls, now: Callable[[], float]) -> None:
+        self._cfg = cfg
+        self._stalls = stalls
+        self._now = now
+        self._exchanges: Counter[tuple[int, int, int]] = Counter()  # by sender, receiver, and hash of both messages
+        self._since = now()
+
+    def see_reply(self, request: Request, reply: bytes, sender: int, receiver: int) -> None:
+        """Count a request that a peer has answered."""
+        now = self._now()
+        if now > self._since + PERIOD or self._stalls.is_stalling or self._cfg.delays.delays_a_service:
+            self._exchanges.clear()
+            self._since = now
+        exchange = sender, receiver, hash((request.args, reply))
+        self._exchanges[exchange] += 1
+        if self._exchanges[exchange] == MAX_REPETITIONS:
+            self._fail(request.method.rpartition(".")[2], sender, receiver)
+
+    def _fail(self, method: str, sender: int, receiver: int) -> None:
+        cfg = self._cfg
+        if cfg._trial.failure is not None or cfg.checkFinished():
+            return
+        message = f"server {sender} repeats the same {method} without a pause"
+        facts = f"server {receiver} gave the same reply {MAX_REPETITIONS} times within {PERIOD:g} s, most recently"
+        try:
+            cfg.fail(message, facts, kind="flood", cause="duty", servers=[sender, receiver])
+        except AssertionError as failure:  # the world's own LabFailure, which must end the test and not this thread
+            cfg._trial.fail_later(failure.with_traceback(None))

@@ -1,0 +1,92 @@
+"""Tests of the end of a flood in a scenario."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from labrun.hunt.execute import Target, execute
+from labrun.hunt.steps import Scenario, Step
+from labrun.watchers.floods import MAX_REPETITIONS, PERIOD, FloodWatch
+from support.paths import BROKEN
+from support.solutions import solutions
+
+FLOODING_RAFT = BROKEN / "sends_without_pause.py"
+
+
+class Cluster:
+    """A Config, its stalls and its clock, as far as a FloodWatch uses them."""
+
+    def __init__(self):
+        self.failures = []
+        self.now = 0.0
+        self.is_stalling = False
+        self.delays = SimpleNamespace(delays_a_service=False)
+        self._trial = SimpleNamespace(failure=None, fail_later=self.failures.append)
+        self._watch = FloodWatch(self, self, lambda: self.now)
+
+    def checkFinished(self):
+        return False
+
+    def fail(self, message, facts, **details):
+        raise AssertionError(message)
+
+    def exchange(self, times, *, args=b"request", reply=b"reply", receiver=1, gap=0.001):
+        for _ in range(times):
+            self.now += gap
+            self._watch.see_reply(SimpleNamespace(method="Raft.AppendEntries", args=args), reply, 0, receiver)
+
+
+def test_flood_fails_at_its_limit():
+    cluster = Cluster()
+    cluster.exchange(MAX_REPETITIONS - 1)
+    assert not cluster.failures
+    cluster.exchange(1)
+    assert list(map(str, cluster.failures)) == ["server 0 repeats the same AppendEntries without a pause"]
+
+
+@pytest.mark.parametrize("difference", [{"args": b"other"}, {"reply": b"other"}, {"receiver": 2}])
+def test_different_exchanges_count_apart(difference):
+    cluster = Cluster()
+    cluster.exchange(MAX_REPETITIONS - 1)
+    cluster.exchange(MAX_REPETITIONS - 1, **difference)
+    assert not cluster.failures
+
+
+def test_frequent_heartbeats_are_no_flood():
+    cluster = Cluster()
+    cluster.exchange(10 * MAX_REPETITIONS, gap=1.1 * PERIOD / MAX_REPETITIONS)
+    assert not cluster.failures
+
+
+def test_repetitions_count_only_after_a_stall_and_a_delay_of_a_service():
+    cluster = Cluster()
+    cluster.is_stalling = True
+    cluster.exchange(MAX_REPETITIONS)
+    cluster.is_stalling = False
+    cluster.delays.delays_a_service = True
+    cluster.exchange(MAX_REPETITIONS)
+    assert not cluster.failures
+    cluster.delays.delays_a_service = False
+    cluster.exchange(MAX_REPETITIONS)
+    assert cluster.failures
+
+
+@pytest.mark.slow
+def test_only_a_students_hunt_ends_a_flood():
+    scenario = Scenario("2A", 3, (Step("wait", pause=5000),))
+    of_student = execute(Target(solutions(FLOODING_RAFT), "2A"), scenario, 1)
+    assert of_student.is_flood
+    assert of_student.kind[0] == "duty"
+    assert execute(Target(solutions(FLOODING_RAFT), "2A", is_graded=True), scenario, 1).kind is None
+
+
+def test_hunt_names_a_flood_at_once_and_its_saved_scenario_fails_too(lab):
+    result = lab.run_as_given("-m2A", f"--raft={FLOODING_RAFT}", "--hunt=1x", "--seed=1")
+    result.stdout.fnmatch_lines(
+        ["  found a failure: server ? repeats the same AppendEntries without a pause", "*1 fixed*"]
+    )
+    first, last = result.outlines.index("import pytest"), len(result.outlines)
+    last = next(n for n in range(first, last) if result.outlines[n].startswith("---"))
+    lab.solution("\n".join(result.outlines[first:last]), "test_scenario.py")
+    again = lab.run_as_given("test_scenario.py", f"--raft={FLOODING_RAFT}")
+    again.stdout.fnmatch_lines(["*first failure*", "server ? repeats the same AppendEntries without a pause*"])
