@@ -19,7 +19,12 @@ These hunts ran with the services in the student's folder, because a cache names
 
 Since 51d5a3f0, `student/stalling.py` is a Raft whose Start checks its role and appends in two critical sections:
 
-    stalled             -m 2B --raft stalling.py --hunt 150x --seed 1. Scenario 18 has failed; it is dense and has stalls
+    stalled             -m 2B --raft stalling.py --hunt 150x --seed 1. A dense scenario with stalls has failed
+
+Since 296c3b12, `student/dense.py` is a Raft that fails at a late restart in one dense scenario of 2D, and in one of 4B:
+
+    dense-2D            -m 2D --raft dense.py --hunt 5x --seed 1. The scenario crashes servers at events
+    dense-4B            the same for 4B. The scenario moves a few shards back and forth, and shuts their old owner down
 
 If seeds ever give other random numbers, replace the numbers after unpacking the Raft.
 """
@@ -48,9 +53,11 @@ FAILED_TRIALS = {
     "25cf341": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "c632e59": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "51d5a3f0": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
+    "296c3b12": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
 }
-LISTED_SCENARIOS = {"f1393c3": 3, "25cf341": 3, "c632e59": 3, "51d5a3f0": 4}  # the number in the command of --check
-STALL_IN_START = 'cfg.stalls.before("Raft.Start", "with self.mu:", 1.22, nth=2)'
+# The number in the command of --check
+LISTED_SCENARIOS = {"f1393c3": 3, "25cf341": 3, "c632e59": 3, "51d5a3f0": 4, "296c3b12": 4}
+STALL_IN_START = 'cfg.stalls.before("Raft.Start", "with self.mu:", {seconds}, nth=2)'
 SERVICES = {
     "3B": ["--service=myservice"],
     "4A": ["--shardctrler=myctrler"],
@@ -59,7 +66,7 @@ SERVICES = {
 
 # The newest release comes first: .ci/run has the first case of a slow test, and most students have its caches.
 each_release = pytest.mark.parametrize("release", list(reversed(FAILED_TRIALS)))
-each_release_with_all_hunts = pytest.mark.parametrize("release", ["51d5a3f0", "c632e59"])
+each_release_with_all_hunts = pytest.mark.parametrize("release", ["296c3b12", "51d5a3f0", "c632e59"])
 
 
 def student_with(release: str, cache: str, folder: Path) -> Path:
@@ -159,11 +166,12 @@ def test_command_from_a_hunt_runs_the_scenario_before_shrinking(
     assert "ValueError: rare in a generated scenario" in output
 
 
-def test_dense_scenario_stalls_the_same_line(tmp_path: Path) -> None:
-    output = failing_run(student_with("51d5a3f0", "stalled", tmp_path), "--hunt=1x", part="2B", raft="stalling.py")
+@pytest.mark.parametrize(("release", "stall", "interval"), [("296c3b12", 0.41, 0.2), ("51d5a3f0", 1.22, 0.4)])
+def test_dense_scenario_stalls_the_same_line(tmp_path: Path, release: str, stall: float, interval: float) -> None:
+    output = failing_run(student_with(release, "stalled", tmp_path), "--hunt=1x", part="2B", raft="stalling.py")
     assert "the scenario that failed in the last hunt fails again" in output
-    assert STALL_IN_START in output
-    assert "cfg.random_commands.start(0.4)" in output
+    assert STALL_IN_START.format(seconds=stall) in output
+    assert f"cfg.random_commands.start({interval})" in output
     assert "cfg.delays.drop_requests(" in output
     assert re.search(r"waited [\d.]+ s before stalling.py:103", output)
 
@@ -184,7 +192,35 @@ def test_command_from_a_hunt_runs_the_dense_scenario_before_shrinking(tmp_path: 
     delete_shrunk_scenario(student)
     output = failing_run(student, "--hunt=18x", "--seed=1", part="2B", raft="stalling.py")
     assert "the scenario that failed in the last hunt fails again" in output
-    assert STALL_IN_START in output
+    assert STALL_IN_START.format(seconds=1.22) in output
+
+
+@pytest.mark.parametrize(
+    ("part", "lines"),
+    [
+        ("2D", ["crashes.in_save([0, 1, 2], 0.79, shrinking=True)", "crashes.after_commit([0, 1, 2], 0.79, nth=2)"]),
+        ("4B", ["ShutdownGroup(2)", "wait_for_transfers(3)", "ShutdownGroup(1)", "groups[0].restart_all()"]),
+    ],
+    ids=["2D", "4B"],
+)
+def test_dense_scenario_crashes_the_same_servers(tmp_path: Path, part: str, lines: list[str]) -> None:
+    output = failing_run(student_with("296c3b12", f"dense-{part}", tmp_path), "--hunt=1x", part=part, raft="dense.py")
+    assert "the scenario that failed in the last hunt fails again" in output
+    assert "ValueError: rare in a dense scenario" in output
+    assert [line for line in lines if f"cfg.{line}" not in output] == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("part", "number"), [("2D", 3), ("4B", 2)])
+def test_whole_dense_scenario_passes_with_a_correct_raft(tmp_path: Path, part: str, number: int) -> None:
+    """The scenario before shrinking has more kinds of steps. After a failure, the hunt would shrink it again."""
+    student = student_with("296c3b12", f"dense-{part}", tmp_path)
+    delete_shrunk_scenario(student)
+    (student / "dense.py").write_text((HOME / "raft/raft.py").read_text())
+    options = [*SERVICES.get(part, ()), f"--hunt={number}x", "--seed=1"]
+    done = run_module("pytest", "-m", part, "--raft=dense.py", *options, cwd=student)
+    assert done.returncode == pytest.ExitCode.OK, done.stdout + done.stderr
+    assert "passes now" in done.stdout
 
 
 @each_release_with_all_hunts
@@ -208,6 +244,8 @@ def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: 
 @pytest.mark.parametrize(
     ("release", "cache", "message"),
     [
+        ("296c3b12", "trials", "IndexError: rare in a second seed"),
+        ("296c3b12", "real", "RuntimeError: rare in real time"),
         ("51d5a3f0", "trials", "IndexError: rare in a second seed"),
         ("51d5a3f0", "real", "RuntimeError: rare in real time"),
         ("f1393c3", "trials", "KeyError: 'rare in tests'"),

@@ -26,6 +26,15 @@ by hand. A second download then raised the lab's scores of Ben, Cy, Dan and Fay 
     Eve    the loose file mail/105.py corrects her upload, which both downloads have
     Fay    the class list has the 0 of the first upload
 
+`released/296c3b12.tar.xz` has the same term, in which the staff has answered with `keep` for Ada and Ben. It also has
+further answers, in `answers/`. There the lab's score of each student is 80:
+
+    Gus    95 by hand; a class list after `accept` still had the 95, so the question is open again
+    Hal    the staff has kept a 90 and then an 85; the class list has gone back to 90, so the question is open
+    Ivy    95 by hand; the last command was `accept`
+    Jo     70 by hand; the staff has kept this grade
+    Kit    in Jo's group; the class list has no grade
+
 `released/odd-courses.tar.xz` has three courses that the first four releases have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
 them.
@@ -364,7 +373,7 @@ def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> No
     assert failed_in_check(Path("student")) == ["TestMethod2A"]
 
 
-@pytest.mark.parametrize("released", ["f1393c3", "25cf341", "c632e59", "51d5a3f0"], indirect=True)
+@pytest.mark.parametrize("released", ["f1393c3", "25cf341", "c632e59", "51d5a3f0", "296c3b12"], indirect=True)
 def test_journal_of_an_exception_gives_a_picture(released: Path) -> None:
     report = released / "student/report"
     records = map(from_line, (report / "records.jsonl").read_bytes().splitlines())
@@ -409,11 +418,13 @@ def test_cache_of_check_keeps_its_failure(released: Path) -> None:
     assert "TestInitialElection2A" in failed_in_check(released / "student")
 
 
-@pytest.fixture
-def canvas_term(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> SmallCourse:
+@pytest.fixture(params=["51d5a3f0", "296c3b12"])
+def canvas_term(
+    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> SmallCourse:
     course = SmallCourse(tmp_path, monkeypatch, capsys)
     monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
-    unpack("51d5a3f0", tmp_path, "canvas")
+    unpack(request.param, tmp_path, "canvas")
     monkeypatch.chdir("canvas")
     return course
 
@@ -462,3 +473,43 @@ def test_edits_of_the_stored_sources_are_noticed(canvas_term: SmallCourse) -> No
     printed = canvas_term.run("status", "out")
     assert "policy.toml has changed (late_penalty)" in printed
     assert "class.csv has changed" in printed
+
+
+@pytest.fixture
+def answered_term(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> SmallCourse:
+    course = SmallCourse(tmp_path, monkeypatch, capsys)
+    unpack("296c3b12", tmp_path, "answers")
+    monkeypatch.chdir("answers")
+    return course
+
+
+@pytest.mark.parametrize("command", ["status", "return"])
+def test_stored_answers_and_questions_stay(answered_term: SmallCourse, command: str) -> None:
+    printed = answered_term.run(command, "out")
+    assert students_in_question(printed) == ["Gus", "Hal"]
+    assert "Somebody may have restored a grade" in printed
+    assert "another download had 85" in printed
+    assert "Cox, Ivy: 95 by 80" in printed
+    assert answered_term.upload() == {"Cox, Ivy": "80", "Elm, Kit": "80"}
+
+
+def test_stored_answer_that_lowers_a_grade_ends_if_a_new_list_has_the_grade(answered_term: SmallCourse) -> None:
+    assert students_in_question(answered_term.run("return", "out", "--roster", "class.csv")) == ["Gus", "Hal", "Ivy"]
+    assert answered_term.upload() == {"Elm, Kit": "80"}
+
+
+def test_stored_answer_for_the_newest_grade_outlasts_an_old_list(answered_term: SmallCourse) -> None:
+    answered_term.write("class.csv", Path("class.csv").read_text().replace("90.00", "85.00"))
+    assert "Hal" not in students_in_question(answered_term.run("return", "out", "--roster", "class.csv"))
+    assert "Bay, Hal" not in answered_term.upload()
+
+
+def test_stored_questions_are_answered_together(answered_term: SmallCourse) -> None:
+    assert students_in_question(answered_term.run("accept", "out", "--listed")) == []
+    assert answered_term.upload() == dict.fromkeys(["Ash, Gus", "Bay, Hal", "Cox, Ivy", "Elm, Kit"], "80")
+
+
+def test_kept_grade_of_a_member_of_a_group_is_undone(answered_term: SmallCourse) -> None:
+    answered_term.run("return", "out")
+    answered_term.undo("Day, Jo")
+    assert answered_term.upload() == dict.fromkeys(["Cox, Ivy", "Day, Jo", "Elm, Kit"], "80")

@@ -44,6 +44,7 @@ RELEASES = [
     "25cf341",
     "c632e59",
     "51d5a3f0",
+    "296c3b12",
 ]
 LISTS = Path(__file__).parents[1] / "test_project" / "released" / "names"
 PACKAGES = ("labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade")
