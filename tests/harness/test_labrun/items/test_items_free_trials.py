@@ -28,13 +28,19 @@ def TestShort{part}(make_config):
         assert {passes}
 """
 
+SIZES_OF_OUTPUT = """
+def pytest_sessionfinish(session):
+    size = sum(len(text) for item in session.items for _, _, text in item._report_sections)
+    print(f"the items keep {size} characters")
+"""
+
 
 @pytest.fixture
 def survivors(lab, monkeypatch):
     """Return a function that checks what the plugin `surviving_trials` has counted."""
     file = lab.pytester.path / "survivors.txt"
     monkeypatch.setenv("SURVIVORS", str(file))
-    monkeypatch.setenv("PYTEST_PLUGINS", "tests.harness.support.surviving_trials")
+    monkeypatch.setenv("PYTEST_PLUGINS", "tests.harness.surviving_trials")
 
     def check():
         counts = defaultdict(list)
@@ -94,6 +100,14 @@ def test_annotations_of_a_solution_keep_no_world(lab, survivors):
 def test_scenarios_of_a_hunt_are_freed(lab, survivors, options):
     lab.run_as_given("-m2A", f"--hunt={TRIALS}x", "--seed=1", *options.split())
     survivors()
+
+
+def test_output_of_a_finished_trial_is_freed(lab):
+    lab.pytester.makepyfile(sizes=SIZES_OF_OUTPUT)
+    raft = lab.solution(changed(PLAIN, {"\ndef Make(": "\nprint('x' * 100_000)\n\ndef Make("}), "myraft.py")
+    result = lab.run_as_given(write_test(lab), f"--raft={raft}", "--sim", "--trials=3", "-psizes")
+    result.assert_outcomes(passed=3)
+    result.stdout.fnmatch_lines(["*the items keep 0 characters"])
 
 
 def job(lab, name, trials, *options):
