@@ -77,6 +77,11 @@ class ClerkTrial(raft.config.Trial):
     ) -> Self:
         return cls(makers, seed, out, observer, virtual, host)
 
+    def note_hang(self, operation: OpenOperation, since: float) -> None:
+        """Keep the operation that fails the test, because it has not returned since the servers had to answer (s)."""
+        if self.hanging is None:
+            self.hanging, self.stuck_since = operation, since
+
     def evidence(self) -> dict[str, Any]:
         return {"history": describe(self.history, self.judgement)}
 
@@ -210,11 +215,13 @@ class ClerkConfig(Cluster):
     def check_answers(self) -> None:
         """Fail the test if an open operation does not return. A majority of each group must be up and connected."""
         operations = [(user, user.call) for user in self._clerk_users]
-        deadline = self.seconds() + MAX_DELAY
+        began = self.seconds()
+        deadline = began + MAX_DELAY
         with self._checks.begin("the clerks get their answers from the majority"):
             for user, call in operations:
                 while user.call is call and call is not None:
                     if self.seconds() > deadline:
+                        self._trial.note_hang(call, began)
                         facts = f"client {user.number} has reached a connected majority for {MAX_DELAY:g} s"
                         self.fail(f"{call.as_call} has not returned", facts, kind="duty", cause="duty")
                     self.sleep(POLL)
@@ -301,6 +308,6 @@ class ClerkUser(Generic[OperationType]):
             and since is not None
             and self.cfg.seconds() - max(call.called, since) > self.cfg._patience()
         ):
-            self.cfg._trial.hanging = call
+            self.cfg._trial.note_hang(call, max(call.called, since))
             facts = f"client {self.number} called it at {call.called:.2f} s; {self.cfg._describe_hang(call)}"
             raise LabFailure(f"{call.as_call} has not returned", facts, cause="deadlock", kind="no return")

@@ -7,13 +7,15 @@ cfg.duties.check_clerks()         # clerks leave a leader that is cut off, and g
 from __future__ import annotations
 
 import itertools
+import math
 import threading
 from collections.abc import Callable, Collection
-from typing import Any
+from typing import Any, NoReturn
 
 from kvraft._harness.client import Client
+from kvraft._harness.operation import Operation
 from kvraft._harness.service_config import ServiceConfig
-from raft._harness.duties import Due, Duties, Looks
+from raft._harness.duties import MAX_DELAY, Due, Duties, Looks
 
 __tracebackhide__ = True
 
@@ -30,6 +32,7 @@ class ServiceDuties(Duties):
         self._cfg = cfg
         self._make_client = make_client
         self._client_numbers = itertools.count(FIRST_CLIENT)
+        self._awaited: Operation | None = None  # the operation that was due last
 
     def check_clerks(self) -> None:
         """Cut the leader off from the other servers. A Put and a Get whose clerks have used it must still return."""
@@ -47,6 +50,11 @@ class ServiceDuties(Duties):
         self._cfg.sleep(CATCH_UP_TIME)
         self._lead(server, command)
 
+    def _fail(self, server: int, message: str, facts: str) -> NoReturn:
+        if self._awaited and self._awaited.returned == math.inf:
+            self._cfg._trial.note_hang(self._awaited, self._cfg.seconds() - MAX_DELAY)
+        super()._fail(server, message, facts)
+
     def _has_whole_log(self, server: int) -> bool:
         """Return False: the harness does not read applyCh here, so it does not know."""
         return False
@@ -62,6 +70,7 @@ class ServiceDuties(Duties):
             call, newest = waiting[0].call, self._newest_leader()
             if call and newest and newest[1] in servers:
                 facts = f"client {call.client} reaches server {newest[1]}, which leads term {newest[0]} with a majority"
+                self._awaited = call
                 yield Due(newest[1], f"{call.as_call} has not returned", facts)
             else:
                 yield None

@@ -66,6 +66,14 @@ class Solutions:
         """Whether the user's pieces run on the lab's reference solution of the first piece."""
         return bool(self.own) and self.is_reference(self.base) and has_references()
 
+    def reference_files(self) -> frozenset[str]:
+        """Return the paths of the reference solutions that run beside the user's pieces. No report accuses them."""
+        if not self.own or not has_references():
+            return frozenset()
+        of_references = {file for solution in self if self.is_reference(solution) for file in solution.modules()}
+        of_user = {file for solution in self if not self.is_reference(solution) for file in solution.modules()}
+        return frozenset(map(str, of_references - of_user))
+
     def with_references(self, *, but: Piece) -> Solutions:
         """Replace all solutions but one by the lab's own. Raises SolutionError if one is missing."""
         pieces = [s if s.piece == but else find(s.piece.default, self.lab.home, s.piece) for s in self]

@@ -38,6 +38,8 @@ def gather_evidence(run: TrialRun, error: BaseException | None, warnings: Iterab
     source = run.source(error)
     rules = run.check_rules()
     watched = run.findings
+    references = run.solutions.reference_files()
+    threads = run.trial.threads if run.trial else ()
     return Evidence(
         journal,
         source,
@@ -45,7 +47,7 @@ def gather_evidence(run: TrialRun, error: BaseException | None, warnings: Iterab
         of_rules=rules.findings if rules else (),
         error=None if error is None else _describe_error(error, source),
         failure=kind_of(error),
-        threads=run.trial.threads if run.trial else (),
+        threads=[thread.outside(references) for thread in threads],
         locked_call=_locked_call(run, source),
         self_deadlocks=_self_deadlocks(run, source),
         complaints=_complaints_of_labgob(warnings, source),
@@ -57,6 +59,7 @@ def gather_evidence(run: TrialRun, error: BaseException | None, warnings: Iterab
         has_stalls=watched.has_stalls,
         needs_stalls=watched.needs_stalls,
         trusts_base=run.solutions.trusts_base,
+        references=references,
         harness=run.trial,
     )
 

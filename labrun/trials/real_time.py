@@ -39,9 +39,9 @@ class RealTimeRun(TrialRun):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self._watchdog = Watchdog(self.file)
+        self._watchdog = Watchdog(self.file, self.solutions.reference_files)
         self._sampler: BusyLoopSampler | None = None
-        self._calls = LockedCalls()
+        self._calls = LockedCalls(self.solutions.reference_files)
 
     def execute(self, test: LabTest) -> None:
         """Call the test's function with a `make_config`. Raises what the function raises, or TooBusy."""

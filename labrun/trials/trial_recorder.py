@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Container, Mapping
 from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any, cast
@@ -26,15 +26,26 @@ from labwatch.state.recording import Part
 
 
 class TrialRecorder(Recorder):
-    """`is_solution` tells from the path of a file whether to instrument it."""
+    """`is_solution` tells from the path of a file whether to instrument it.
+
+    A thread that waits inside one of the `references`, which are paths, waits at the line that has called it.
+    """
 
     def __init__(
-        self, source: Source, is_solution: Callable[[str], bool], since: float, until: float | None, only_changes: bool
+        self,
+        source: Source,
+        is_solution: Callable[[str], bool],
+        references: Container[str],
+        since: float,
+        until: float | None,
+        only_changes: bool,
     ) -> None:
         super().__init__(source, since, until)
         self._is_solution = is_solution
         self.only_changes = only_changes
-        self._waits = WaitRecorder(self.recording, source, is_solution, self.owner_of)
+        self._waits = WaitRecorder(
+            self.recording, source, lambda path: is_solution(path) and path not in references, self.owner_of
+        )
 
     def begin(self, world: World) -> Journal:
         """Return the journal that must observe the trial in this world."""

@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import threading
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from functools import lru_cache
 from pathlib import Path
 from types import FrameType
@@ -79,10 +79,14 @@ def _is_debugging() -> bool:
 
 
 class Watchdog:
-    """Runs a test of the file `test` on real threads, and watches the calls of its trials."""
+    """Runs a test of the file `test` on real threads, and watches the calls of its trials.
 
-    def __init__(self, test: Path) -> None:
+    `references` returns the paths of reference solutions. A thread inside one of them hangs at the user's call.
+    """
+
+    def __init__(self, test: Path, references: Callable[[], Container[str]] = frozenset) -> None:
         self._test = str(test)
+        self._references = references
         self._trials: list[BaseTrial] = []
         self._failure: LabFailure | None = None
 
@@ -132,7 +136,9 @@ class Watchdog:
         """Fail the test, once. The threads in `others` do not belong to it."""
         if self._failure is None:
             threads = [t for t in threading.enumerate() if t.ident == call.thread or t not in others]
-            self._fail_with(hanging_call(call.function, describe_hang(call.thread, Stacks(threads).busy())))
+            references = self._references()
+            facts = [thread.outside(references) for thread in Stacks(threads).busy()]
+            self._fail_with(hanging_call(call.function, describe_hang(call.thread, facts)))
 
     def _is_out_of_time(self) -> bool:
         """The harness's own waits fail sooner, and know more."""

@@ -1,6 +1,6 @@
 """Find a Call that a solution makes while it holds a lock.
 
-calls = LockedCalls()
+calls = LockedCalls(solutions.reference_files)
 journal.calls = calls.examine
 calls.found    # the first such Call, or None
 """
@@ -8,10 +8,11 @@ calls.found    # the first such Call, or None
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable, Container
 from types import FrameType
 
 from labrpc import Request
-from labrpc.harness.stacks.threads import held_at
+from labrpc.harness.stacks.threads import held_at, is_of_program
 from labrun.watchers.frame_copies import drop_copies
 from labwatch.source.lines import CallSite, Line
 
@@ -21,9 +22,12 @@ class LockedCalls:
 
     Examining a stack takes time, and on real threads every trial pays for it. So of the Calls from one place, only the
     first, second, fourth, eighth and so on are examined.
+
+    `references` returns the paths of reference solutions. A Call in one of them counts for the line that has called it.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, references: Callable[[], Container[str]] = frozenset) -> None:
+        self._references = references
         self.found: CallSite | None = None
         self._calls: dict[tuple[int, int], int] = {}  # by place; without a lock, so a Call may be missed
 
@@ -39,8 +43,13 @@ class LockedCalls:
         held = held_at(frame)
         drop_copies(frame)
         if held:
-            line = Line(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname)
-            self.found = CallSite(request.method, line, server, held)
+            self.found = CallSite(request.method, self._own_line(frame), server, held)
+
+    def _own_line(self, frame: FrameType) -> Line:
+        references = self._references()
+        while frame.f_code.co_filename in references and frame.f_back and is_of_program(frame.f_back):
+            frame = frame.f_back
+        return Line(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname)
 
 
 def _caller(frame: FrameType | None) -> FrameType | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import linecache
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -48,6 +49,7 @@ def call_with_lock_held(trial: AnyModel) -> Iterator[Finding]:
         at_line = [
             blockage for blockage in blockages if blockage.lock and blockage.holder.line.location == call.line.location
         ]
+        is_awaited = bool(at_line) or trial.state is None  # only a recording shows that no thread has waited
         yield Finding(
             f"server {call.server} calls {call.method} at {call.line}, in {call.line.function}, while it holds "
             f"{' and '.join(call.held)}: a Call can take seconds, and every thread that needs the lock waits as long",
@@ -55,7 +57,7 @@ def call_with_lock_held(trial: AnyModel) -> Iterator[Finding]:
             facts=list(_facts_of(_longest(at_line))) if at_line else (),
             servers=[call.server],
             lines=[call.line],
-            is_linked=False if trial.evidence.failure == "wrong result" else None,
+            is_linked=None if is_awaited and trial.evidence.failure != "wrong result" else False,
         )
 
 
@@ -181,7 +183,7 @@ def _held_lock(blockage: Blockage, state: StateIndex[Any]) -> Finding:
     )
     question = "can it release the lock while it waits?"
     facts = list(_facts_of(blockage))
-    lines = []
+    lines = _holding_caller(holder, state)
     kind = ""
     if awaited := _behind(holder, state):
         other = awaited.holder
@@ -201,6 +203,15 @@ def _held_lock(blockage: Blockage, state: StateIndex[Any]) -> Finding:
         times=[blockage.since, min(blockage.until, state.end)],
         lines=lines,
     )
+
+
+def _holding_caller(holder: Wait, state: StateIndex[Any]) -> list[Line]:
+    """If a thread waits in a helper that takes no lock, return the caller's line inside the `with`."""
+    for line in holder.stack:
+        statement = state.source.statement(line)
+        if statement and any(isinstance(node, ast.With) for node in state.source.around(statement)):
+            return [] if line == holder.line else [line]
+    return []
 
 
 def _facts_of(blockage: Blockage) -> Iterator[Fact]:
@@ -224,17 +235,15 @@ def _locks_held_at_failure(trial: AnyModel) -> Iterator[Finding]:
 
     threads = trial.evidence.threads
     for holder in threads:
-        if holder.holds and holder.awaits is None and _is_blocked(holder):
-            observation = f"{describe_wait(wait_of(holder))} while it holds {holder.holds[0]}"
-            waiters = [thread for thread in threads if thread.awaits and thread.awaits.holder == holder.ident]
-            if waiters:
-                waiter = wait_of(waiters[0])
-                observation += f", and {waiter.name} needs that lock at {waiter.line}"
+        waiters = [thread for thread in threads if thread.awaits and thread.awaits.holder == holder.ident]
+        if waiters and holder.holds and holder.awaits is None and _is_blocked(holder):
+            holding, waiter = wait_of(holder), wait_of(waiters[0])
             yield Finding(
-                observation,
+                f"{describe_wait(holding)} while it holds {holder.holds[0]}, and {waiter.name} needs that lock at "
+                f"{waiter.line}",
                 "can it release the lock while it waits?",
-                blamed=wait_of(holder).line,
-                lines=[line_of(trial, waiter) for waiter in waiters[:1]],
+                blamed=holding.line,
+                lines=[line_of(trial, waiters[0])],
             )
 
 

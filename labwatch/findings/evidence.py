@@ -37,6 +37,7 @@ class Evidence:
     has_stalls: bool = False  # whether the test has stalled a thread
     needs_stalls: bool | None = None  # whether the failure vanishes without them; None if that was not tried
     trusts_base: bool = False  # whether the first piece is the lab's reference solution, below a user's piece
+    references: frozenset[str] = frozenset()  # the paths of all such pieces' files, which no report accuses
     harness: Any = None  # the Trial of the lab's harness, whose records only that lab's detectors know
     group: range | None = None  # the servers to which the evidence is restricted (labwatch.groups)
     events_of_group: Sequence[Event] = ()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from labrpc.harness.wording import one_line
@@ -85,6 +85,16 @@ def first_facts(facts: Iterable[Fact]) -> list[Fact]:
         else:
             break
     return list(chosen.values())
+
+
+def own_facts(facts: Iterable[Fact], references: Container[str]) -> Iterator[Fact]:
+    """Move each fact inside a reference solution to the user's line that has called it, or else leave it out."""
+    for fact in facts:
+        stack = tuple(line for line in fact.stack if line.file not in references)
+        if stack == fact.stack:
+            yield fact
+        elif stack:
+            yield replace(fact, stack=stack, has_code=fact.has_code and stack[0] == fact.stack[0])
 
 
 def _without_repetitions(facts: Iterable[Fact]) -> Iterator[Fact]:

@@ -12,7 +12,7 @@ from labwatch import journal as j
 from labwatch.findings.busy_senders import busiest_senders
 from labwatch.findings.contradiction import Contradiction, actions_in
 from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.fact import Fact
+from labwatch.findings.fact import Fact, own_facts
 from labwatch.findings.finding import Family, Finding
 from labwatch.findings.handlers import changes_in_handler
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
@@ -23,6 +23,10 @@ from labwatch.state.recording import Change, Decision
 
 def locate(finding: Finding, trial: AnyModel) -> Iterator[Fact]:
     """Yield the facts behind a finding; none without a recording."""
+    return own_facts(_all_facts(finding, trial), trial.evidence.references)
+
+
+def _all_facts(finding: Finding, trial: AnyModel) -> Iterator[Fact]:
     state = trial.state
     if state is None:
         return

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
 from typing import TypeVar
 
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
-from labwatch.findings.fact import Fact, first_facts, in_order_of_time
+from labwatch.findings.fact import Fact, first_facts, in_order_of_time, own_facts
 from labwatch.findings.finding import EXCEPTION, Detector, Family, Finding
 from labwatch.findings.highlights import Highlight, find_highlights
 from labwatch.findings.links import are_linked
@@ -92,9 +92,26 @@ def without_consequences(trial: Model, detectors: Iterable[Detector[Model]]) -> 
 def _run(detector: Detector[Model], trial: Model) -> Iterator[Finding]:
     """Yield a detector's findings. An internal error becomes a finding, too."""
     try:
-        yield from detector(trial)
+        for finding in detector(trial):
+            yield _without_references(finding, trial.evidence.references)
     except Exception as e:
         yield Finding(no_cause(e), kind="internal error", family=Family.CONTEXT)
+
+
+def _without_references(finding: Finding, references: Container[str]) -> Finding:
+    """Leave out the lines in the reference solutions' files. The user can only change the line that has called them."""
+
+    def own(line: Line | None) -> Line | None:
+        return None if line is None or line.file in references else line
+
+    return replace(
+        finding,
+        places=list(map(own, finding.places)),
+        lines=list(map(own, finding.lines)),
+        blamed=own(finding.blamed),
+        quoted=own(finding.quoted),
+        facts=list(own_facts(finding.facts, references)),
+    )
 
 
 def _is_exception(finding: Finding) -> bool:

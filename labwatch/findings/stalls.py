@@ -117,7 +117,8 @@ def _stalls_in(state: StateIndex[Any]) -> Iterator[_Stall]:
     """Yield the recorded stalls that began before the failure."""
     decisions: dict[int, list[Decision]] = defaultdict(list)  # by thread
     for decision in state.recording.decisions:
-        decisions[decision.ident].append(decision)
+        if decision.line.file not in state.references:  # a reference solution checks its own fields
+            decisions[decision.ident].append(decision)
 
     for number, origin in state.recording.origins.items():
         event = state.events.get(number)
@@ -200,7 +201,8 @@ class _Stall:
         for change in state.recording.changes[state.position_at(self.begin) : state.position_at(self.end)]:
             is_on_server = change.owner.server == self._server and not change.owner.is_client
             is_timer = type(change.new) is float  # a timer changes during almost every stall
-            if is_on_server and not change.is_initial and not is_timer:
+            is_of_reference = change.origin.line is not None and change.origin.line.file in state.references
+            if is_on_server and not (change.is_initial or is_timer or is_of_reference):
                 changes[change.variable].append(change)
         return changes
 

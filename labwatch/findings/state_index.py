@@ -69,12 +69,15 @@ class StateIndex(Generic[CallType]):
         self.recording = recording
         self.trial = trial
         self.source = evidence.source
+        self.references = evidence.references
         self._group = evidence.group
 
         self.events = {event.number: event for event in evidence.journal.events}
         failures = [event for event in self.events.values() if isinstance(event, j.Failed)]
         self.failure = failures[0] if failures else None
         self.end = self.failure.time if self.failure else trial.end  # s; the servers may run on after a failure
+        if recording.until is not None:
+            self.end = min(self.end, recording.until)
 
         self.position = {change: n for n, change in enumerate(recording.changes)}
         self.in_order = [change for change in recording.changes if self.has(change.owner)]
@@ -302,7 +305,7 @@ class StateIndex(Generic[CallType]):
         first_line = change.origin.line
         if not is_constant(change) or first_line is None or is_opaque(change.new):
             return None
-        until = min(until, self.end, self.recording.until or math.inf)
+        until = min(until, self.end)
         if self.last_changes(change.owner, [change.variable], until) != [change]:
             return None  # the field is an object, and another part of it has changed
 

@@ -90,6 +90,9 @@ class Recorder:
         self._is_copying = False  # whether the changes being reported only give an object's fields as they are
         self._is_refreshing = False  # whether they were made earlier, by an unknown line
         self._aliases: dict[tuple[Place, Place], Alias] = {}
+        self._reply_types: dict[int, type] = {}  # by the number of a Call that has not reached its handler
+        # By thread: the class of its handler's reply, and the number of the event with which the handler began.
+        self._handlers: dict[int, tuple[type | None, int]] = {}
 
     def start(self, clock: Callable[[], float], thread: Callable[[], tuple[str, int]]) -> j.Journal:
         """Return the journal that must observe the trial. `thread` returns the running thread's name and number."""
@@ -218,6 +221,7 @@ class Recorder:
             self._starts[self._thread()[1]] = event
         elif self._is_on and isinstance(event, j.OfCall):
             self.sections.see(event, self._journal.count, self._thread()[1])
+            self._follow_handler(event)
         if event.time >= self._next_switch and not self._is_on:
             self._is_on, self._next_switch = True, self.recording.until or math.inf
             for owner, made in list(self._running.items()):
@@ -233,6 +237,20 @@ class Recorder:
         elif self._is_on and isinstance(event, _EVENTS_WITH_ORIGIN):
             self.recording.origins[self._journal.count] = self._origin()
 
+    def _follow_handler(self, event: j.OfCall) -> None:
+        if isinstance(event, j.Sent):
+            self._reply_types[event.call] = event.request.reply_type
+        elif isinstance(event, j.Began):
+            self._handlers[self._thread()[1]] = self._reply_types.pop(event.call, None), self._journal.count
+        elif isinstance(event, j.Ended):
+            self._handlers.pop(self._thread()[1], None)
+
+    @_guarded
+    def _note_reply_write(self, target: object) -> None:
+        reply_type, began = self._handlers.get(self._thread()[1], (None, 0))
+        if type(target) is reply_type:
+            self.recording.reply_writes[began] = self._origin()
+
     # --- the hooks. Most calls concern objects that are not tracked, and return at once ---
 
     def _wrote(self, target: object, name: str) -> None:
@@ -241,6 +259,8 @@ class Recorder:
             self._compare(node, name)
         elif self._making and self._is_on:
             self._follow_if_made(target, name)
+        elif self._handlers and self._is_on:
+            self._note_reply_write(target)
 
     def _changed(self, target: object, parts_too: bool = False) -> None:
         node = self._nodes.get(id(target))

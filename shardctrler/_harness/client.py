@@ -35,6 +35,12 @@ class ControllerOperation:
     def as_call(self) -> str:
         return _describe_call(self.kind, self.args)
 
+    def __str__(self) -> str:
+        name = f"client {self.client}'s {self.as_call}"
+        if self.returned == math.inf:
+            return f"{name} (called at {self.called:.3f} s)"
+        return f"{name} ({self.called:.3f} to {self.returned:.3f} s)"
+
 
 def _describe_call(kind: Kind, args: tuple[Any, ...]) -> str:
     return f"{kind}({', '.join(map(short_repr, args))})"

@@ -21,6 +21,7 @@ class Violation(NamedTuple):
     facts: str
     subject: Subject  # for the diagnosis
     number: int  # of the wrong configuration
+    query: ControllerOperation | None = None  # if its result has a wrong number
 
 
 class _Answer(NamedTuple):
@@ -94,19 +95,19 @@ def _wrong_numbers(answers: Sequence[_Answer], changes: _Changes) -> Iterator[Vi
     for query, config in answers:
         (asked,), told = query.args, f"{_describe(query)} returned configuration {config.Num}"
         if 0 <= asked < config.Num:
-            yield Violation("Query has returned another configuration", told, "number", config.Num)
+            yield Violation("Query has returned another configuration", told, "number", config.Num, query)
         if config.Num > (most := changes.most(query)):
             facts = f"{told}, but the number of Joins, Leaves and Moves until then is {most}"
-            yield Violation("there are more configurations than changes", facts, "surplus", config.Num)
+            yield Violation("there are more configurations than changes", facts, "surplus", config.Num, query)
         if config.Num == asked:
             continue
         earlier = bisect.bisect_left(returns, query.called)
         if earlier and (known := newest[earlier - 1]).config.Num > config.Num:
             facts = f"{told}, although {_describe(known.query)} had returned configuration {known.config.Num}"
-            yield Violation("Query has gone back to an older configuration", facts, "stale", config.Num)
+            yield Violation("Query has gone back to an older configuration", facts, "stale", config.Num, query)
         if config.Num < (least := changes.least(query)):
             facts = f"{told}, but the number of Joins, Leaves and Moves that had returned before is {least}"
-            yield Violation("Query lacks a change that had returned", facts, "stale", config.Num)
+            yield Violation("Query lacks a change that had returned", facts, "stale", config.Num, query)
 
 
 def _newer(one: _Answer, other: _Answer) -> _Answer:

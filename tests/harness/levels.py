@@ -63,6 +63,7 @@ QUICK_FILES = (
     "test_labrun/labs/lab2/test_rules_warnings.py",
     "test_labrun/labs/lab4/test_ownership.py",
     "test_labrun/trials/test_busy_machine.py",
+    "test_labrun/trials/test_floods.py",
     "test_labrun/trials/test_virtual_time_races.py",
     "test_labrun/watchers",
     # scores

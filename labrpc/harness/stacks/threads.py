@@ -23,8 +23,8 @@ import re
 import sys
 import threading
 import traceback
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Container, Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
 from itertools import chain
 from types import FrameType, FunctionType, MemberDescriptorType, TracebackType
 from typing import Any, Protocol
@@ -80,6 +80,13 @@ class ThreadFacts:
     call: str  # the function of a library or of the harness that the innermost line has called, or ""
     holds: tuple[str, ...]  # the names of locks
     awaits: AwaitedLock | None
+
+    def outside(self, files: Container[str]) -> ThreadFacts:
+        """Treat some files as a library: if the thread has entered them from other code, place it at that call."""
+        depth = next((n for n, place in enumerate(self.stack) if place.file not in files), 0)
+        if not depth:
+            return self
+        return replace(self, place=self.stack[depth], stack=self.stack[depth:], call=self.stack[depth - 1].function)
 
 
 class Thread(Protocol):

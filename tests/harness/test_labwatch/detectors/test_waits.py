@@ -337,6 +337,12 @@ def test_holder_of_a_lock_is_named_without_a_recording(tmp_path):
     )
 
 
+@pytest.mark.parametrize("recorded", [True, False])
+def test_lock_for_which_nobody_waits_is_no_cause(tmp_path, recorded):
+    jobs = Jobs(tmp_path, "def work(self):\n    with self.other:\n        self.box.get()\n")
+    assert not [cause for cause in jobs.explanation(recorded=recorded).causes if "holds other" in cause]
+
+
 def test_call_with_a_lock_held_has_the_waiting_threads_as_facts(tmp_path):
     handler = "def Ping(self, args, reply):\n    time.sleep(2)\n"
     jobs = Jobs(tmp_path, HOLDER.format("self.ping()"), handler)

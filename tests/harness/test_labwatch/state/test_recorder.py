@@ -69,7 +69,7 @@ class Program:
         file = folder / "program.py"
         file.write_text(PROGRAM.format(top=top, body=textwrap.indent(body, " " * 8)))
         self.source = Source([file])
-        self.recorder = TrialRecorder(self.source, lambda path: True, 0.0, None, only_changes=False)
+        self.recorder = TrialRecorder(self.source, lambda path: True, (), 0.0, None, only_changes=False)
         self.journal = self.recorder.start(lambda: 0.0, lambda: ("thread", 1))
         self.module = ModuleType(__name__)  # dataclasses looks for the module of a class
         exec(self.recorder.compile(self.module, str(file), False), vars(self.module))

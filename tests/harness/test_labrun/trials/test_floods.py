@@ -6,7 +6,7 @@ import pytest
 
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.steps import Scenario, Step
-from labrun.watchers.floods import MAX_REPETITIONS, PERIOD, FloodWatch
+from labrun.trials.floods import MAX_REPETITIONS, PERIOD, FloodWatch
 from support.paths import BROKEN
 from support.solutions import solutions
 
