@@ -71,7 +71,7 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labwatch.causes.request_numbers": "labrun.labs.lab3.diagnoses.request_numbers",
     "labwatch.causes.rules": "labrun.labs.lab2.diagnoses.rules",
     "labwatch.causes.service_progress": "labrun.labs.lab3.diagnoses.service_progress",
-    "labwatch.causes.service_results": "labrun.labs.lab3.diagnoses.service_results",
+    "labwatch.causes.service_results": "labrun.labs.lab3.diagnoses.wrong_effects",
     "labwatch.causes.threads": "labrun.labs.lab2.diagnoses.threads",
     "labwatch.code_patterns": "labwatch.source.code_patterns",
     "labwatch.code_places": "labrun.labs.lab2.places",

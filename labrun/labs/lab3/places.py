@@ -32,9 +32,9 @@ class ServicePlaces(CallGraph):
         """The handler of a method such as "KVServer.Get", and the functions that pass operations to Start."""
         functions = self.source.functions(method.rpartition(".")[2])
         heads = [head for function, head in functions if function not in self._of_clerk][:1]
-        starts = sorted(self.readers("Start"), key=lambda line: not any(self.way_from(head, line) for head in heads))
-        is_in_handler = any(start.function == head.function for start in starts for head in heads)
-        return heads if is_in_handler else heads + starts[:1]
+        ways = [self.way_from(head, start) for head in heads for start in self.readers("Start")]
+        shortest = min(filter(None, ways), key=len, default=self.readers("Start")[:1])
+        return distinct([*heads, *shortest[-1:]])
 
     def applying(self) -> list[Line]:
         """The function that receives commands from applyCh, and those to which it passes them."""
@@ -58,8 +58,11 @@ class ServicePlaces(CallGraph):
         return self._read_by_server("Query")[:1]
 
     def calls_of_server(self) -> list[Line]:
-        """The lines at which a server of a sharded service makes an end, to call another group."""
-        return self._read_by_server("make_end")
+        """The lines at which a server of a sharded service makes an end, to call another group.
+
+        Those in functions that have run come first.
+        """
+        return sorted(self._read_by_server("make_end"), key=lambda line: not self.source.function_has_run(line))
 
     def _read_by_server(self, attribute: str) -> list[Line]:
         """The lines outside the clerk that read an attribute, also those that have not run."""

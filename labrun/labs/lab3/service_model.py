@@ -1,4 +1,4 @@
-"""An index of a trial of lab 3: the Calls and the log entries that belong to each operation of a clerk.
+"""An index of a service's trial: the Calls and the log entries that belong to each operation of a clerk.
 
     service = ServiceModel(evidence).service
     service.calls(operation)      # to servers, in order
@@ -7,6 +7,9 @@
 A service makes its own commands, so a command is recognised by its words. It belongs to a recent Put or Append whose
 value it contains; otherwise to the waiting request with which it shares most. Clients write the same values again in
 each phase of a test, so only the last operations of each clerk count.
+
+The index knows the operations of a key/value clerk. For other operations, a subclass overrides the methods under
+"what depends on the operations".
 """
 
 from __future__ import annotations
@@ -28,14 +31,20 @@ from labrun.labs.lab3.places import ServicePlaces
 from labwatch import journal as j
 from labwatch.source import Source
 from labwatch.source.lines import Line
+from labwatch.state.recording import Change, Part
+from labwatch.state.values import Key
+from labwatch.trial_model import Call, CallModel
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
-    from kvraft._harness.contradictions import Contradiction
-    from kvraft._harness.operation import Operation
     from kvraft.config import Trial
 
 CLOCK_SKEW = 0.001  # s by which the journal's clock may be behind the history's
+MIN_SIMILARITY = 0.5  # the share of a request's fields that its command must have
+REFUSAL = re.compile(r"wrong|not.?(ready|leader)|time.?out|retry|^err(?!.?no.?key)", re.IGNORECASE)
+
+AnyOperation = Any
+"""An operation of any clerk. All have `kind`, `client`, `called`, `returned` and `as_call`."""
 
 
 @dataclass(eq=False)
@@ -44,7 +53,7 @@ class Entry:
 
     took: j.Took
     index: int
-    operations: list[Operation]  # several in a batch; none if the command was not recognised
+    operations: list[AnyOperation]  # several in a batch; none if the command was not recognised
     applied: dict[int, j.Applied] = field(default_factory=dict)  # by server: when it first came out of its applyCh
 
     @property
@@ -59,81 +68,125 @@ class ServiceIndex:
     `source` is the service's, and `start` the name of its function that makes a server.
     """
 
+    read_kind = "Get"
+    write_kinds: tuple[str, ...] = ("Put", "Append")
+    part: Part = "service"  # the word for its servers in the recording
+
     def __init__(self, trial: RaftModel, source: Source, start: str) -> None:
         self.trial = trial
         self.harness: Trial = trial.evidence.harness
         self.source = source
         self.places = ServicePlaces(source, start)
-        judgement = self.harness.judgement
-        self._refutation = judgement if judgement and judgement.verdict == "illegal" else None
-        self.wrong_keys = {self.harness.unexpected_key, self._refutation and self._refutation.key}  # as the test says
+
         self._calls: dict[int, list[ClerkCall]] = defaultdict(list)  # by the id of an operation
-        self._of_clerks: dict[int, list[Operation]] = defaultdict(list)
-        for call in (call for call in self.harness.clerk_calls if call.operation.kind in ("Get", "Put", "Append")):
+        self._of_clerks: dict[int, list[AnyOperation]] = defaultdict(list)
+        for call in self.harness.clerk_calls:
+            if call.operation.kind not in (self.read_kind, *self.write_kinds):
+                continue  # part 4B has the operations of two services
             if id(call.operation) not in self._calls:
                 self._of_clerks[call.clerk].append(call.operation)
             self._calls[id(call.operation)].append(call)
-        self.operations = [calls[0].operation for calls in self._calls.values()]  # also those outside the history
-        self._values = {o.value: _words(o.value[:MAX_SHOWN]) for o in self.operations if o.kind != "Get" and o.value}
+        self.operations: list[AnyOperation] = [calls[0].operation for calls in self._calls.values()]  # with Calls
 
-        self._entries: dict[int, list[Entry]] = defaultdict(list)  # by the id of an operation
-        by_index: dict[int, list[Entry]] = defaultdict(list)
         self._all_entries = [Entry(took, took.index or 0, self._recognise(took)) for took in trial.accepted]
+        self._entries: dict[int, list[Entry]] = defaultdict(list)  # by the id of an operation
         for entry in self._all_entries:
-            by_index[entry.index].append(entry)
             for operation in entry.operations:
                 self._entries[id(operation)].append(entry)
-        self.log: dict[int, Entry] = {}  # the applied entries, by index
-        for index in sorted(trial.put.keys() & by_index.keys()):
-            command = _words(next(iter(trial.put[index].values())).command)
-            entry = max(by_index[index], key=lambda e: (_words(e.took.command) == command, e.took.term or 0))
-            entry.applied, self.log[index] = trial.put[index], entry
+        self.log = self._applied_entries_by_index()
 
-    def calls(self, operation: Operation) -> Sequence[ClerkCall]:
+    def _applied_entries_by_index(self) -> dict[int, Entry]:
+        """Choose for each index the entry whose command the servers have applied, and tell it who has."""
+        rivals: dict[int, list[Entry]] = defaultdict(list)
+        for entry in self._all_entries:
+            rivals[entry.index].append(entry)
+        log = {}
+        for index in sorted(self.trial.put.keys() & rivals.keys()):
+            applied = self.trial.put[index]
+            command = _words(next(iter(applied.values())).command)
+            entry = max(rivals[index], key=lambda rival: (_words(rival.took.command) == command, rival.took.term or 0))
+            entry.applied = applied
+            log[index] = entry
+        return log
+
+    # --- what depends on the operations ---
+
+    def written_value(self, operation: AnyOperation) -> str:
+        """Return the text by which a write is recognised in commands, messages and fields, or ""."""
+        return "" if self.is_read(operation) else operation.value
+
+    def is_argument(self, operation: AnyOperation, name: str, value: object) -> bool:
+        """Whether a field of a request or a reply has the operation's own argument or result."""
+        return value in (operation.key, operation.value)
+
+    def has_empty_result(self, read: AnyOperation) -> bool:
+        """Whether a read has returned what a reply has if its handler leaves the result out."""
+        return not read.value
+
+    def is_store(self, change: Change) -> bool:
+        """Whether a change looks like the execution of a write: it stores a string under a key."""
+        return isinstance(change.new, str) and any(isinstance(step, Key) for step in change.path)
+
+    # --- Calls ---
+
+    def is_read(self, operation: AnyOperation) -> bool:
+        return bool(operation.kind == self.read_kind)
+
+    def calls(self, operation: AnyOperation) -> Sequence[ClerkCall]:
         return self._calls.get(id(operation), ())
 
-    def answer(self, operation: Operation) -> ClerkCall | None:
-        """The last Call that ended before the operation returned."""
+    def answer(self, operation: AnyOperation) -> ClerkCall | None:
+        """Return the last Call that ended before the operation returned."""
         ended = (call for call in self.calls(operation) if call.ended <= operation.returned and call.ended < math.inf)
         return max(ended, key=lambda call: call.ended, default=None)
 
-    def handler(self, operation: Operation) -> list[Line]:
-        """The functions of the server that handle the requests for an operation."""
-        return self.places.handler(calls[0].method) if (calls := self.calls(operation)) else []
+    def in_journal(self, call: ClerkCall) -> Call | None:
+        """Return the journal's events of a clerk's Call, unless the journal has dropped them."""
+        for candidate in self._calls_in_journal[-1 - call.clerk, call.server]:
+            if abs(candidate.sent.time - call.sent) <= CLOCK_SKEW and candidate.sent.request.args == call.args:
+                return candidate
+        return None
 
-    def clerk(self, operation: Operation) -> list[Line]:
-        """The functions of the clerk that send the requests for an operation."""
+    @functools.cached_property
+    def _calls_in_journal(self) -> dict[tuple[int, int], list[Call]]:
+        """The Calls by sender and receiver. The model of the Rafts leaves out those of clerks."""
+        by_link = defaultdict(list)
+        for call in CallModel(self.trial.evidence.journal.events).calls.values():
+            by_link[call.sent.server, call.sent.to].append(call)
+        return by_link
+
+    def handler(self, operation: AnyOperation) -> list[Line]:
+        """Return the functions of the server that handle the requests for an operation."""
+        calls = self.calls(operation)
+        return self.places.handler(calls[0].method) if calls else []
+
+    def clerk(self, operation: AnyOperation) -> list[Line]:
+        """Return the functions of the clerk that send the requests for an operation."""
         return self.places.clerk(operation.kind)
 
-    def entries(self, operation: Operation) -> Sequence[Entry]:
+    # --- entries ---
+
+    def entries(self, operation: AnyOperation) -> Sequence[Entry]:
         return self._entries.get(id(operation), ())
 
-    def unrecognised(self, operation: Operation) -> list[Entry]:
-        """The commands of no known operation that a server passed to Start while it had a request for this one."""
-        calls = self.calls(operation)
-        unknown = (e for e in self._all_entries if not e.operations)
-        return [entry for entry in unknown if any(_waits_during(call, entry.took) for call in calls)]
-
-    def has_started_during(self, call: ClerkCall) -> bool:
-        """Whether Start accepted a command during a Call that may be for its operation: its own, or an unknown one."""
-        during = (entry for entry in self._all_entries if _waits_during(call, entry.took))
-        return any(not e.operations or call.operation in e.operations or call.operation.kind == "Get" for e in during)
-
-    def applied_entries(self, operation: Operation) -> list[Entry]:
+    def applied_entries(self, operation: AnyOperation) -> list[Entry]:
         return sorted((entry for entry in self.entries(operation) if entry.applied), key=lambda entry: entry.index)
 
-    def lost_write(self, contradiction: Contradiction) -> Operation | None:
-        """The write whose effect the Get lacks: it added a missing value, or should have replaced a value."""
-        get, write, kind = contradiction
-        if kind == "missing":
-            return write
-        puts = (o for o in self.harness.history if (o.kind, o.key) == ("Put", get.key))
-        between = [put for put in puts if write.returned < put.called and put.returned < get.called]
-        return between[-1] if between and kind == "replaced" else None
+    def was_committed_in_time(self, operation: AnyOperation) -> bool:
+        """Whether a server had applied the operation when it returned."""
+        return any(entry.committed <= operation.returned for entry in self.entries(operation))
 
-    def has_failed_with(self, contradiction: Contradiction) -> bool:
-        """Whether the message of the failure already shows a contradiction."""
-        return self._refutation is not None and str(contradiction) in self._refutation.explanation
+    def started_during(self, call: ClerkCall) -> list[Entry]:
+        """Return the commands that a server passed to Start while it had a request, for whichever operation."""
+        return [entry for entry in self._all_entries if _waits_during(call, entry.took)]
+
+    def last_applied(self, server: int, time: float) -> int:
+        """Return the last index that the instance of a server which ran at this time (s) had applied; 0 if none."""
+        known = self.trial.servers[server]
+        incarnation = sum(start.time <= time for start in known.starts)
+        indices = [put.index for put in known.applied_in(incarnation) if put.time <= time]
+        indices += [e.index for e in known.applied_snapshots if e.incarnation == incarnation and e.time <= time]
+        return max(indices, default=0)
 
     def shows_operations(self) -> bool:
         """Whether the log shows which operations it contains, so that an operation which is not found is not there.
@@ -143,31 +196,43 @@ class ServiceIndex:
         if not self._all_entries:  # then no leader can have sent an entry, unless Start was not observed
             sent = (call.entries for call in self.trial.calls_of("append"))
             return self.trial.has_field("append", "entries") and not any(sent)
-        counts = [len(entry.operations) for entry in self._all_entries]
-        return max(counts) == 1 and 2 * sum(counts) > len(counts)
+        recognised = [entry for entry in self._all_entries if entry.operations]
+        if any(len(entry.operations) > 1 for entry in recognised):
+            return False
+        # A sharded service has many commands of its own. One write proves that the lab can read the clerks' commands.
+        has_write = any(not self.is_read(entry.operations[0]) for entry in recognised)
+        return has_write or 2 * len(recognised) > len(self._all_entries)
 
-    def _recognise(self, took: j.Took) -> list[Operation]:
-        """The operations for which a server passed a command to Start."""
+    def _recognise(self, took: j.Took) -> list[AnyOperation]:
+        """Return the operations for which a server passed a command to Start."""
         command = _words(took.command)
-        writes: dict[str, Operation] = {}  # by value
-        others: list[tuple[float, float, Operation]] = []  # with their similarity, and the time of their request
-        for operations in self._of_clerks.values():
-            end = bisect.bisect(operations, took.time + CLOCK_SKEW, key=lambda operation: operation.called)
-            for operation in operations[max(0, end - 2) : end]:
-                if operation.kind == "Get" or not operation.value:
-                    waiting = (call for call in self.calls(operation) if _waits_during(call, took))
-                    others += [(_similarity(call, command), call.sent, operation) for call in waiting]
-                elif self._values[operation.value] in command and _words(operation.key) in command:
-                    known = writes.get(operation.value, operation)
-                    writes[operation.value] = max(known, operation, key=lambda write: write.called)
+        writes: dict[str, AnyOperation] = {}  # by value
+        others: list[tuple[float, bool, float, AnyOperation]] = []  # each after its sort key
+        for operation in self._recent_operations(took.time):
+            value = self.written_value(operation)
+            if not value:
+                has_kind = _words(operation.kind) in command
+                for call in self.calls(operation):
+                    if _waits_during(call, took):
+                        others.append((_similarity(call, command), has_kind, call.sent, operation))
+            elif _has_value(took.command, command, value) and _is_about_key(took.command, command, operation.key):
+                writes[value] = max(writes.get(value, operation), operation, key=lambda write: write.called)
         if writes:
             return list(writes.values())
-        best = max(others, key=lambda other: other[:2], default=None)
-        return [best[2]] if best and best[0] >= 0.5 else []
+        if not others:
+            return []
+        similarity, _, _, operation = max(others, key=lambda other: other[:3])
+        return [operation] if similarity >= MIN_SIMILARITY else []
+
+    def _recent_operations(self, time: float) -> Iterator[AnyOperation]:
+        """Yield the last two operations that each clerk had begun at a time (s). A request may arrive late."""
+        for operations in self._of_clerks.values():
+            end = bisect.bisect(operations, time + CLOCK_SKEW, key=lambda operation: operation.called)
+            yield from operations[max(0, end - 2) : end]
 
 
 class ServiceModel(RaftModel):
-    """The model that the detectors of lab 3 get: a trial of Rafts, with the operations of their service."""
+    """A group of Rafts, with the operations of their service."""
 
     serves_the_test = False
 
@@ -191,6 +256,17 @@ def fields_of(message: bytes | None) -> dict[str, Any]:
     return {}
 
 
+def looks_refused(reply: bytes | None) -> bool:
+    """Whether a Call got no reply, or one with an error in the words of the skeletons or in similar ones."""
+    if reply is None:
+        return True
+    for name, value in fields_of(reply).items():
+        text = name if value is True else value  # such as WrongLeader=True, or Err="ErrWrongLeader"
+        if "." not in name and isinstance(text, str) and REFUSAL.search(text):
+            return True
+    return False
+
+
 def _flatten(name: str, value: Any) -> Iterator[tuple[str, Any]]:
     if not isinstance(value, dict):
         yield name, value
@@ -208,8 +284,27 @@ def _waits_during(call: ClerkCall, took: j.Took) -> bool:
     return call.server == took.server and call.sent - CLOCK_SKEW <= took.time <= call.ended + CLOCK_SKEW
 
 
+def _has_value(command: object, words: str, value: str) -> bool:
+    """Whether a command has a written value. A value of digits must not be taken for one of the command's numbers."""
+    fields = getattr(command, "fields", {})
+    if value.isdigit() and fields:
+        return value in fields.values()
+    return _words(value[:MAX_SHOWN]) in words
+
+
+def _is_about_key(command: object, words: str, key: str) -> bool:
+    """Whether a command has a key among its fields. A command with a whole shard has it as the name of a field."""
+    is_in_table = any(name.endswith(f".{key}") for name in getattr(command, "fields", ()))
+    return _words(key) in words and not is_in_table
+
+
 def _similarity(call: ClerkCall, command: str) -> float:
-    """The share of a request's fields that occur in a command. The journal keeps only the beginning of long fields."""
-    values = [_words(value) for value in fields_of(call.args).values()]
+    """Return the share of a request's strings and numbers that occur in a command.
+
+    The journal keeps only the beginning of a command's long fields, and none of its lists.
+    """
+    values = [_words(value) for value in fields_of(call.args).values() if not isinstance(value, list | tuple)]
+    if not values:
+        return MIN_SIMILARITY if _words(call.operation.kind) in command else 0.0
     found = sum(value in command or (len(value) > 20 and value[:20] in command) for value in values)
-    return found / len(values) if values else 0.0
+    return found / len(values)

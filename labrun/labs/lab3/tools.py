@@ -15,10 +15,9 @@ if TYPE_CHECKING:
 
 class ServiceTools(RaftTools):
     def diagnostics(self) -> Diagnostics[Any]:
-        from labrun.labs.lab3.diagnoses import DETECTORS, INSPECTIONS
-        from labrun.labs.lab3.service_model import ServiceModel
+        from labrun.labs.lab3.diagnoses import DETECTORS, INSPECTIONS, KeyValueModel
 
-        return Diagnostics[ServiceModel](ServiceModel, DETECTORS, INSPECTIONS)
+        return Diagnostics[KeyValueModel](KeyValueModel, DETECTORS, INSPECTIONS)
 
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab3.hunt import PLANS

@@ -1,36 +1,53 @@
-"""The detectors of lab 3, with causes before their effects (labwatch.findings).
+"""The detectors of lab 3, with causes before their effects (labwatch.findings). Lab 4 uses most of them, too.
 
-No service can work on a faulty Raft. So a wrong step of the Raft comes first, and the service is not blamed for it.
+No service can work on a faulty Raft. So a wrong step of the Raft comes first, unless the Rafts have served their
+service well in this trial.
 """
 
 from __future__ import annotations
 
 import functools
 from collections.abc import Iterator
+from dataclasses import replace
+from typing import Protocol
 
 from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
 from labrun.labs.lab3.diagnoses import (
     commands,
-    operations,
     replicated_state,
     service_progress,
-    service_results,
     stages,
+    trail,
     unwritten,
+    wrong_answers,
+    wrong_effects,
 )
+from labrun.labs.lab3.diagnoses.raft_below import delivers_one_log, has_served_well
+from labrun.labs.lab3.diagnoses.wrong_result import WrongResult, wrong_get
 from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
-from labwatch.findings.finding import Detector, Finding, only_if
+from labwatch.findings.examined_model import AnyModel
+from labwatch.findings.finding import WRONG_STEP, Detector, Finding, only_if
+
+
+class HasWrongResult(Protocol):
+    @property
+    def wrong_result(self) -> WrongResult | None: ...
 
 
 def of_raft(*detectors: Detector[RaftModel]) -> list[Detector[ServiceModel]]:
     """Return detectors whose findings say that they are about the Raft. They do not search the reference Raft."""
 
     def label(detector: Detector[RaftModel], trial: ServiceModel) -> Iterator[Finding]:
-        return map(stages.in_the_raft, () if trial.evidence.trusts_base else detector.find(trial))
+        if trial.evidence.trusts_base:
+            return
+        for finding in detector.find(trial):
+            if detector.family is WRONG_STEP and has_served_well(trial.service):
+                finding = replace(finding, is_linked=False)
+            yield stages.in_the_raft(finding)
 
     return [Detector(functools.partial(label, d), d.kind, d.family, d.explains) for d in detectors]
 
@@ -44,7 +61,52 @@ def of_service(*detectors: Detector[ServiceIndex]) -> list[Detector[ServiceModel
     return [Detector(functools.partial(look, d), d.kind, d.family, d.explains) for d in detectors]
 
 
-DETECTORS: list[Detector[ServiceModel]] = [
+def of_wrong_result(*detectors: Detector[WrongResult]) -> list[Detector[HasWrongResult]]:
+    """Return detectors that explain the wrong result of a trial, if it has one."""
+
+    def explain(detector: Detector[WrongResult], trial: HasWrongResult) -> Iterator[Finding]:
+        result = trial.wrong_result
+        if result is None:
+            return
+        for finding in detector(result):
+            yield finding if finding.times else replace(finding, times=result.period)
+
+    return [Detector(functools.partial(explain, d), d.kind, d.family, d.explains) for d in detectors]
+
+
+def _has_sound_logs(result: WrongResult) -> bool:
+    is_wrong_result = result.services[0].trial.evidence.failure == "wrong result"
+    return is_wrong_result and all(map(delivers_one_log, result.services))
+
+
+PROVED_BY_THE_LOG = of_wrong_result(*only_if(_has_sound_logs, wrong_answers.wrong_answer))
+"""A wrong answer that the logs prove. It precedes the findings that may have nothing to do with the failure."""
+
+DISTORTIONS: list[Detector[AnyModel]] = [
+    circumstances.endless_loop,
+    circumstances.busy_loop,
+    circumstances.standstill,
+    *only_if(lambda trial: not trial.evidence.is_hang, circumstances.stalls),  # a hang outlasts them by far
+]
+
+WRONG_EFFECTS: list[Detector[WrongResult]] = [
+    wrong_effects.executed_twice,
+    wrong_effects.not_executed,
+    wrong_effects.repeated_read_has_no_result,
+    wrong_effects.snapshot_before_read,
+]
+"""The mistakes of the thread that executes the log, inside one group."""
+
+
+class KeyValueModel(ServiceModel):
+    """The model that the detectors of lab 3 get."""
+
+    @functools.cached_property
+    def wrong_result(self) -> WrongResult | None:
+        return wrong_get([self.service])
+
+
+DETECTORS: list[Detector[KeyValueModel]] = [
     *general.WITHOUT_JOURNAL,
     *only_if(lambda trial: trial.evidence.journal.dropped, *of_raft(raft.traffic.flood)),
     circumstances.incomplete_journal,
@@ -52,23 +114,21 @@ DETECTORS: list[Detector[ServiceModel]] = [
     *of_service(unwritten.unwritten_part),
     *general.DEFECTS,
     locks.call_with_lock_held,
+    *PROVED_BY_THE_LOG,
     *of_service(commands.changed_command),
     commands.changed_in_log,
     *of_raft(*raft.MISTAKES),
     *of_service(replicated_state.changed_by_another_thread),
-    *of_service(service_results.answered_in_minority, service_progress.saved_data_grows),
+    *of_service(wrong_answers.answered_in_minority, service_progress.saved_data_grows),
     *general.WAITS,
-    *of_service(
-        service_progress.slow_step,
-        service_results.clerk_sent_nothing,
-        service_results.contradicted_get,
-        service_results.write_returned_early,
-    ),
-    *general.DISTORTIONS,
+    *of_service(service_progress.slow_step),
+    *of_wrong_result(wrong_answers.wrong_answer, wrong_effects.field_lost_in_snapshot),
+    *of_wrong_result(*WRONG_EFFECTS, trail.lost_in_one_group, trail.unexplained_result),
+    *DISTORTIONS,
     *only_if(lambda trial: trial.evidence.is_hang, *of_raft(*raft.SYMPTOMS)),
     *general.WAITING_LOOPS,
     untrimmed_log,
-    *of_service(stages.stalled_operation, operations.failed_operation),
+    *of_service(stages.stalled_operation),
 ]
 
 INSPECTIONS: list[Detector[ServiceModel]] = [

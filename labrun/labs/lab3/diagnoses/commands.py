@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import islice
+from typing import Any
 
 from labrpc.harness.wording import short_repr
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab3.service_model import ServiceIndex
+from labwatch.findings.fact import Fact
 from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
-from labwatch.findings.state_index import concerns
+from labwatch.findings.state_index import StateIndex, concerns
 from labwatch.state.recording import Change
 from labwatch.state.values import path_text
 
@@ -54,16 +56,30 @@ def changed_in_log(trial: RaftModel) -> Iterator[Finding]:
     for change in (change for change in first.values() if concerns(change, trial.field("log"))):
         owner, line = change.owner, change.origin.stack[0]
         same = (c for c in state.in_order if c.origin == change.origin and c.owner.part != "server")
+        sharing = _sharing(state, change)
         yield Finding(
             f"at {change.time:.3f} s, {line.function} ({line}) changed a command in the log of server {owner.server}: "
             f"{path_text(change.path)}, so a server that gets this entry later, or restarts, applies another command",
             "is a dict, list or object copied on its way into a command, and out of one?",
             certainty="warning",
             blamed=line,
-            facts=list(state.facts([change, *islice(same, 1)])),
+            facts=[*state.facts([change, *islice(same, 1)]), *sharing],
+            lines=[fact.stack[0] for fact in sharing],
             servers=[owner.server],
             times=[change.time],
         )
+
+
+def _sharing(state: StateIndex[Any], change: Change) -> list[Fact]:
+    """Describe the line that has made a changed part of the log a part of the service's own fields, or the reverse."""
+    for alias in state.recording.aliases:
+        paths = {owner.part == "server": path for owner, path in (alias.first, alias.second)}
+        in_log = paths.get(True)
+        is_on_server = alias.first[0].server == change.owner.server and len(paths) == 2
+        if is_on_server and in_log == change.path[:-1] and alias.origin.stack:
+            text = f"{path_text(paths[False])} and {path_text(paths[True])} are one object from here on"
+            return [Fact.at(alias.origin, change.owner._replace(part="service"), text)]
+    return []
 
 
 def _is_sent(change: Change) -> bool:

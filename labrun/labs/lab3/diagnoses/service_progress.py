@@ -6,11 +6,15 @@ import bisect
 import statistics
 from collections import defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 
-from labrpc.harness.wording import time_of
+from labrpc.harness.wording import counted, time_of
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab3.service_model import ServiceIndex
+from labwatch.findings.fact import Fact
 from labwatch.findings.finding import SYMPTOM, Finding, detects
+from labwatch.state.recording import Owner
+from labwatch.state.values import Object, parts_of, values_at
 
 SLOW_STEP = 0.015  # s; almost half of the time that the speed test allows for an operation
 
@@ -66,7 +70,7 @@ def _describe_step(service: ServiceIndex, step: int, delay: str) -> Finding | No
             places=[*trial.places.committing(), *trial.places.puts()],
         ),
         5: Finding(
-            f"a handler usually answers only {delay} after its entry has come out of applyCh",
+            f"a handler usually answers only {delay} after Raft has delivered its entry",
             "does the thread that applies notify the handler, or does the handler wait for a timeout or sleep?",
             places=[*service.places.first_readers("Start"), *service.places.applying()],
         ),
@@ -106,11 +110,29 @@ def saved_data_grows(service: ServiceIndex) -> Iterator[Finding]:
                 times=[made[0].time],
             )
         elif made and made[-1].size > 2 * made[0].size:
+            growth = _largest_table(service, server)
             yield Finding(
                 f"the snapshots of server {server} grew from {made[0].size} to {made[-1].size} bytes",
                 "does the service keep something for each operation, and not only for the last one of each clerk?",
+                facts=growth,
                 servers=[server],
             )
+
+
+def _largest_table(service: ServiceIndex, server: int) -> list[Fact]:
+    """Describe the last change of the list, dict or set that has most items in a server's service at the end."""
+    state = service.trial.state
+    if state is None:
+        return []
+    owner = Owner(service.part, server, len(service.trial.servers[server].starts))
+    last_changes = {change.variable: change for change in state.changes[owner] if change.origin.stack}
+    fields = Object("", state.fields(owner, state.position_at(state.end)))
+    sizes = {variable: len(parts_of(values_at(fields, variable))) for variable in last_changes}
+    if not sizes:
+        return []
+    largest = max(sizes, key=sizes.__getitem__)
+    text = f"{'.'.join(largest)} has grown to {counted(sizes[largest], 'item')}"
+    return [replace(state.fact(last_changes[largest]), text=text)]
 
 
 def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[Finding]:

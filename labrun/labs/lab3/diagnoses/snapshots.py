@@ -6,18 +6,22 @@ index should have the same replicated fields as a server that has executed the l
 
 from __future__ import annotations
 
+import ast
 import math
 from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from labrpc.harness.wording import counted
 from labrun.labs.lab2.apply_messages import Put, receipts_in
 from labrun.labs.lab3.service_model import ServiceIndex
+from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import MAX_TRANSITION_TIME, StateIndex
+from labwatch.source import Line
 from labwatch.source.code import Variable
-from labwatch.state.recording import Change, Owner, fields_after
+from labwatch.state.recording import Change, Origin, Owner, fields_after
 from labwatch.state.values import Key, Object, Path, Value, parts_of, path_text, value_text, values_at
 
 MAX_VALUE = 24  # characters
@@ -51,7 +55,7 @@ def lost_in_snapshot(service: ServiceIndex, until: float = math.inf) -> Finding 
             executed.setdefault(checkpoint.log_index, checkpoint)
         elif checkpoint.time <= until and (original := executed.get(checkpoint.log_index)):
             for variable, loss in _losses(original, checkpoint, variables):
-                return _describe_loss(service, state, checkpoint, variable, loss)
+                return _describe_loss(service, state, original, checkpoint, variable, loss)
     return None
 
 
@@ -124,17 +128,82 @@ def _is_empty(value: Value) -> bool:
 
 
 def _describe_loss(
-    service: ServiceIndex, state: StateIndex[Any], restored: _Checkpoint, variable: Variable, loss: str
+    service: ServiceIndex,
+    state: StateIndex[Any],
+    original: _Checkpoint,
+    restored: _Checkpoint,
+    variable: Variable,
+    loss: str,
 ) -> Finding:
+    """Describe a loss, and show first the side that has caused it: making the snapshot, or restoring it."""
+    index = restored.log_index
     changes = state.between(restored.owner, [variable], restored.time, restored.time + MAX_TRANSITION_TIME)
     assignments = [change for change in changes if len(change.path) <= len(variable)]
-    return Finding(
-        f"server {restored.owner.server} {restored.restored} the snapshot of index {restored.log_index} at "
-        f"{restored.time:.3f} s, and then {loss}",
-        "does the snapshot have this field as of that index, and does the server restore it, and then keep it?",
+    restoring = list(state.facts(assignments[-1:]))
+    finding = Finding(
+        f"server {restored.owner.server} {restored.restored} the snapshot of index {index} at {restored.time:.3f} s, "
+        f"and then {loss}",
+        "does the snapshot contain this field, and does the server restore it, and then keep it?",
         kind="lost in a snapshot",
         places=service.places.first_readers("Encode", "dumps", "Decode", "loads"),
-        facts=list(state.facts(assignments[-1:])),
+        facts=restoring,
         servers=[restored.owner.server],
         times=[restored.time],
     )
+
+    maker, origin = _making_of(service, state, index, restored.owner.server)
+    if maker and origin and origin.stack:
+        when_made = state.value(maker, variable[:1], state.position_at(origin.time))
+        when_made = values_at(when_made, variable[1:])
+        if when_made == values_at(restored.fields, variable) != values_at(original.fields, variable):
+            making = Fact.at(origin, maker, f"called Snapshot with index {index}")
+            return replace(
+                finding,
+                observation=f"{finding.observation}, as on server {maker.server} when it made that snapshot",
+                question="has the service executed exactly the entries up to the index that it passes to Snapshot?",
+                facts=[making, *restoring],
+                lines=origin.stack[:2],
+            )
+
+    encoding = service.places.first_readers("Encode", "dumps")
+    if encoding and not _is_mentioned(service, variable, encoding):
+        question = f"{encoding[0].function} does not mention this field: does the snapshot contain it?"
+        return replace(finding, question=question, lines=encoding[:1])
+    decoding = service.places.first_readers("Decode", "loads")
+    if decoding and not _is_mentioned(service, variable, decoding) and not _has_result(service, decoding[0]):
+        question = f"{decoding[0].function} does not mention this field: does the server restore it?"
+        return replace(finding, question=question, lines=decoding[:1])
+    return finding
+
+
+def _making_of(
+    service: ServiceIndex, state: StateIndex[Any], index: int, preferred: int
+) -> tuple[Owner | None, Origin | None]:
+    """Return the service that has made the snapshot of an index, and where. Several servers may have made one."""
+    for server in sorted(service.trial.servers, key=lambda server: server != preferred):
+        for made in service.trial.servers[server].made_snapshots:
+            if made.index == index:
+                return Owner("service", server, made.incarnation), state.recording.origins.get(made.number)
+    return None, None
+
+
+def _has_result(service: ServiceIndex, line: Line) -> bool:
+    """Whether a line's function returns a value, which its caller may store."""
+    nodes = (node for function in service.source.functions_at(line) for node in ast.walk(function))
+    return any(isinstance(node, ast.Return) and node.value is not None for node in nodes)
+
+
+def _is_mentioned(service: ServiceIndex, variable: Variable, lines: Sequence[Line]) -> bool:
+    """Whether the functions of some lines, or their helpers, use a field or a whole object around it."""
+    helpers = [helper for line in lines for helper in service.places.helpers(line)]
+    functions = [function for line in (*lines, *helpers) for function in service.source.functions_at(line)]
+    nodes = [node for function in functions for node in ast.walk(function)]
+    methods = {node.func for node in nodes if isinstance(node, ast.Call)}
+    # In `self.state.data`, neither `self` nor `state` is used as a whole. In `self.state.copy()`, `state` is.
+    inner = {node.value for node in nodes if isinstance(node, ast.Attribute) and node not in methods}
+    for node in nodes:
+        if isinstance(node, ast.Attribute) and node not in inner and node.attr in (*variable, "__dict__"):
+            return True
+        if isinstance(node, ast.Call) and any(getattr(argument, "id", "") == "self" for argument in node.args):
+            return True
+    return False

@@ -6,19 +6,22 @@ import ast
 import functools
 import math
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from itertools import islice
+from typing import TYPE_CHECKING, Any
 
 from labrpc.harness.wording import counted, describe_fields, named_servers, time_of
 from labrun.labs.lab2.diagnoses import stages as raft
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.log_stages import applies
-from labrun.labs.lab3.diagnoses.operations import follow, last_decisions
-from labrun.labs.lab3.service_model import CLOCK_SKEW, ServiceIndex, fields_of
+from labrun.labs.lab3.diagnoses.execution import Execution
+from labrun.labs.lab3.diagnoses.handling import Handler, last_decision_of_clerk, lines_of
+from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex, fields_of, looks_refused
 from labwatch import journal as j
 from labwatch.detectors.locks import line_of
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, Finding, detects, first_missing
-from labwatch.source import Line
+from labwatch.source import Line, Source
+from labwatch.source.lines import distinct
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
@@ -26,17 +29,31 @@ if TYPE_CHECKING:
 LONG = 3.0  # s that an operation does not need while all servers are connected
 
 
+def hanging_operation(harness: Any) -> AnyOperation | None:
+    """Return the operation that has failed a test by not returning.
+
+    If the test has reached its time limit, or has a wait of its own, this is the oldest open operation.
+    """
+    if harness.hanging:
+        return harness.hanging
+    operations = [*(call.operation for call in harness.clerk_calls), *harness.history]
+    still_open = [operation for operation in operations if operation.returned == math.inf]
+    return min(still_open, key=lambda operation: operation.called, default=None)
+
+
 class Hang:
     """The operation that has not returned, and its recent Calls to the servers of one group."""
 
     def __init__(self, service: ServiceIndex) -> None:
-        self.service, self.trial, self.phase = service, service.trial, LastPhase(service.trial)
-        self.since, harness = self.phase.end - LONG, service.harness
-        known = [*(call.operation for call in harness.clerk_calls), *harness.history]
-        self.operation = harness.hanging or next((o for o in known if o.returned == math.inf), None)
-        own = (call for call in harness.clerk_calls if call.operation is self.operation)
-        self.calls = [call for call in own if call.server in self.trial.numbers and call.ended > self.since]
-        self.to_leader = [call for call in self.calls if self.phase.leader and call.server == self.phase.leader.server]
+        self.service = service
+        self.trial = service.trial
+        self.phase = LastPhase(service.trial)
+        self.since = self.phase.end - LONG
+        self.operation = hanging_operation(service.harness)
+        self._all_calls = [call for call in service.calls(self.operation) if call.server in self.trial.numbers]
+        self.calls = [call for call in self._all_calls if call.ended > self.since]
+        leader = self.phase.leader
+        self.to_leader = [call for call in self.calls if leader and call.server == leader.server]
 
     def __str__(self) -> str:
         return self.operation.as_call if self.operation else "the operation"
@@ -46,9 +63,10 @@ class Hang:
         return self.service.clerk(self.operation) if self.operation else []
 
     def started(self, call: ClerkCall) -> list[j.Took]:
-        """The commands that a server passed to Start while it had a request."""
-        accepted = (took for took in self.trial.accepted if took.server == call.server)
-        return [took for took in accepted if call.sent - CLOCK_SKEW <= took.time <= call.ended + CLOCK_SKEW]
+        """Return the commands that a server passed to Start while it had a request; if possible, only its own."""
+        entries = self.service.started_during(call)
+        own = [entry for entry in entries if any(each is self.operation for each in entry.operations)]
+        return [entry.took for entry in own or entries]
 
     @property
     def at_deposed_leader(self) -> ClerkCall | None:
@@ -58,16 +76,59 @@ class Hang:
         return next((call for call in reversed(self.calls) if call.reply is not None and self.started(call)), None)
 
     @functools.cached_property
-    def facts(self) -> list[Fact]:
-        state, operation = self.trial.state, self.operation
-        if state is None or operation is None:
+    def open_call(self) -> ClerkCall | None:
+        """The Call whose handler still waits. A clerk with a timeout of its own may have left many at the leader."""
+        at_leader = [call for call in self.to_leader if call.ended == math.inf]
+        if at_leader and all(call.reply is None for call in self.to_leader):
+            return at_leader[0]
+        return self.calls[-1] if self.calls and self.calls[-1].ended == math.inf else None
+
+    def waiting_lines(self) -> list[Line]:
+        """Return the line at which the operation's handler waits, and the caller whose loop repeats that wait."""
+        call = self.open_call
+        if call is None:
             return []
-        if self.service.calls(operation):  # a service rightly skips a repeated operation, so that decision comes last
-            places = self.service.places
-            applying = {helper.function for line in places.applying()[:1] for helper in places.helpers(line)}
-            facts = follow(state, self.service, operation)
-            return sorted(facts, key=lambda fact: any(line.function in applying for line in fact.stack[:1]))
-        return [fact for call in (self.to_leader or self.calls)[-1:] for fact in last_decisions(state, call)]
+        stack = Handler.of(self.service, call).waiting_lines(call.method.rpartition(".")[2], call.server)
+        loops = [line for line in stack if _is_in_while(self.service.source, line)]
+        return distinct([*stack[:1], *loops[:1]])
+
+    def recorded_like(self, call: ClerkCall) -> ClerkCall:
+        """Return a Call, or an earlier one with its server and reply if the recording has ended before it."""
+        state = self.trial.state
+        if state is None or call.sent <= state.end:
+            return call
+        for other in reversed(self._all_calls):
+            if (other.server, other.reply) == (call.server, call.reply) and other.ended <= state.end:
+                return other
+        return call
+
+    def facts_of_handler(self, call: ClerkCall) -> list[Fact]:
+        """Describe how a handler came to its reply, and how its server executed the operation."""
+        call = self.recorded_like(call)
+        handler = Handler.of(self.service, call)
+        facts = handler.last_decisions()
+        if call.reply is not None:
+            facts += handler.reply_line(f"answered {describe_fields(fields_of(call.reply))}")
+        started = self.started(call)
+        execution = Execution.at(self.service, call.server, started[0].index or 0) if started else None
+        if execution and not self.service.is_read(self.operation):
+            # A service rightly skips a repeated operation, so that decision comes last.
+            facts += [*islice(execution.why_not_remembered(), 1), *execution.why(self.operation)[:1]]
+        return facts
+
+    @functools.cached_property
+    def facts(self) -> list[Fact]:
+        """The facts about the last Call that matters, and the clerk's last decision."""
+        answered = [call for call in self.to_leader if call.reply is not None]
+        calls = answered or self.to_leader or self.calls
+        if not calls:
+            return []
+        return [*self.facts_of_handler(calls[-1]), *last_decision_of_clerk(self.service, calls[-1])]
+
+
+def _is_in_while(source: Source, line: Line) -> bool:
+    statement = source.statement(line)
+    return statement is not None and any(isinstance(node, ast.While) for node in source.around(statement))
 
 
 def in_the_raft(found: Finding) -> Finding:
@@ -121,7 +182,8 @@ def raft_works(hang: Hang) -> Iterator[Finding]:
         waiting = {thread.server for thread in hang.trial.evidence.threads if thread.call.endswith("Channel.put")}
         if found.kind == applies.kind and found.servers[0] in waiting:
             yield _slow_service(hang, found.servers[0])
-        yield in_the_raft(found)
+        if not hang.trial.evidence.trusts_base:
+            yield in_the_raft(found)
 
 
 def _slow_service(hang: Hang, server: int) -> Finding:
@@ -144,75 +206,82 @@ def _slow_service(hang: Hang, server: int) -> Finding:
 
 @detects("handler waits", STAGE)
 def handler_returns(hang: Hang) -> Iterator[Finding]:
-    for call in (call for call in hang.calls[-1:] if call.ended == math.inf and call.sent < hang.since):
-        line, started = _waiting_line(hang.service, call), hang.started(call)
-        said = f"a handler of server {call.server} has waited{f' at {line}' if line else ''} for {hang}"
-        said += f" since {call.sent:.3f} s"
-        if not started:
-            said, question = f"{said}, without passing it to Start", "does a follower refuse at once?"
-        elif started[0].term != hang.phase.term:
-            said += f", in term {started[0].term}, and {hang.phase.leader} leads term {hang.phase.term}"
-            question = "does the handler or the clerk give up after a timeout, in case the leader is deposed?"
-        else:
-            said += f", although entries up to {hang.phase.applied(call.server)} came out of applyCh"
-            question = "is the handler woken, also for a repeated operation, or before it begins to wait?"
-        places = [*hang.service.places.handler(call.method), *hang.service.places.applying()]
-        yield Finding(
-            said, question, servers=[call.server], times=[call.sent], lines=[line], places=places, facts=hang.facts
-        )
-
-
-def _waiting_line(service: ServiceIndex, call: ClerkCall) -> Line | None:
-    """The line at which the handler of a Call waits, if all such handlers of its server wait at the same one."""
-    method = call.method.rpartition(".")[2]
-    threads = (thread for thread in service.trial.evidence.threads if thread.server in (call.server, None))
-    handlers = (thread for thread in threads if thread.stack[-1].function.rpartition(".")[2] == method)
-    of_server = (thread for thread in handlers if not thread.call.endswith("Call"))  # a clerk has a Get, too
-    lines = {line_of(service.trial, thread) for thread in of_server}
-    return lines.pop() if len(lines) == 1 else None
+    call = hang.open_call
+    if call is None or call.sent >= hang.since:
+        return
+    lines, started = hang.waiting_lines(), hang.started(call)
+    where = f" at {lines[0]}" if lines else ""
+    observation = f"a handler of server {call.server} has waited{where} for {hang} since {call.sent:.3f} s"
+    places = hang.service.places.handler(call.method)
+    if not started:
+        observation += ", without passing it to Start"
+        question = "does a follower refuse at once?"
+    elif started[0].term != hang.phase.term:
+        observation += f", in term {started[0].term}, and {hang.phase.leader} leads term {hang.phase.term}"
+        question = "does the handler or the clerk give up after a timeout, in case the leader is deposed?"
+    else:
+        observation += f", although Raft has delivered the entries up to {hang.phase.applied(call.server)}"
+        question = "is the handler woken, also for a repeated operation, or before it begins to wait?"
+        places += hang.service.places.applying()
+    facts = hang.facts_of_handler(call)
+    yield Finding(
+        observation, question, servers=[call.server], times=[call.sent], lines=lines, places=places, facts=facts
+    )
 
 
 @detects("clerk misses the leader", STAGE)
 def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
-    if hang.operation and hang.phase.leader and not hang.to_leader:
-        asked = f" to {named_servers({call.server for call in hang.calls})}" if hang.calls else " to these servers"
-        observation = (
-            f"in the last {LONG:g} s, the clerk sent {counted(len(hang.calls), 'request')} for {hang}{asked}, while "
-            f"{hang.phase.leader} led"
-        )
-        question = "does it try every server, also after a timeout?"
-        places = [*hang.clerk, *(helper for line in hang.clerk for helper in hang.service.places.helpers(line))]
-        if call := hang.at_deposed_leader:
-            observation += f"; server {call.server}, a deposed leader, replied {describe_fields(fields_of(call.reply))}"
-            question = "is that reply right, and does the clerk then try the next server?"
-            places[1:1] = hang.service.places.handler(call.method)[-1:]
-        yield Finding(
-            observation,
-            question,
-            places=places,
-            facts=[fact for fact in hang.facts if fact.owner == f"client {hang.operation.client}"],
-        )
+    if not hang.operation or not hang.phase.leader or hang.to_leader:
+        return
+    receivers = named_servers({call.server for call in hang.calls}) if hang.calls else "these servers"
+    observation = (
+        f"in the last {LONG:g} s, the clerk sent {counted(len(hang.calls), 'request')} for {hang} to {receivers}, "
+        f"while {hang.phase.leader} led"
+    )
+    question = "does it try every server, also after a timeout?"
+    places = [*hang.clerk, *(helper for line in hang.clerk for helper in hang.service.places.helpers(line))]
+    if call := hang.at_deposed_leader:
+        observation += f"; server {call.server}, a deposed leader, replied {describe_fields(fields_of(call.reply))}"
+        question = "is that reply right, and does the clerk then try the next server?"
+        places[1:1] = hang.service.places.handler(call.method)[-1:]
+    if lines := hang.waiting_lines():
+        observation += f"; its handler waits at {lines[0]}"
+    all_calls = hang.service.calls(hang.operation)
+    facts = last_decision_of_clerk(hang.service, all_calls[-1]) if all_calls else []
+    yield Finding(observation, question, places=places, facts=facts)
 
 
 @detects("clerk retries in vain", STAGE)
 def clerk_accepts_the_reply(hang: Hang) -> Iterator[Finding]:
     """The leader's handler calls Start, and then gives a reply that the clerk accepts."""
-    for call in [call for call in hang.to_leader if call.reply is not None][-1:]:
-        said = (
-            f"the clerk still repeats {hang}, to which the leader, server {call.server}, last replied after "
-            f"{1000 * (call.ended - call.sent):.0f} ms with {describe_fields(fields_of(call.reply))}"
-        )
-        places = [*hang.service.places.handler(call.method), *hang.clerk]
-        question = "is that reply right, and does the clerk accept it?"
-        started = hang.started(call)
-        if not started:
-            said += ", without passing it to Start"
-        elif applied := hang.trial.put.get(started[0].index or 0, {}).get(call.server):
-            said += f"; its entry {applied.index} came out of its applyCh at {time_of(applied)}"
-            places += hang.service.places.applying()
-        yield Finding(
-            said, question, servers=[call.server], times=[call.sent, call.ended], places=places, facts=hang.facts
-        )
+    answered = [call for call in hang.to_leader if call.reply is not None]
+    if not answered:
+        return
+    call = answered[-1]
+    observation = (
+        f"the clerk still repeats {hang}, to which the leader, server {call.server}, last replied after "
+        f"{1000 * (call.ended - call.sent):.0f} ms with {describe_fields(fields_of(call.reply))}"
+    )
+    places = [*hang.service.places.handler(call.method), *hang.clerk]
+    started = hang.started(call)
+    if not started:
+        observation += ", without passing it to Start"
+    elif applied := hang.trial.put.get(started[0].index or 0, {}).get(call.server):
+        observation += f"; Raft delivered its entry {applied.index} at {time_of(applied)}"
+        places += hang.service.places.applying()
+    if lines := hang.waiting_lines():
+        observation += f"; its handler waits at {lines[0]}"
+    deciding = Handler.of(hang.service, hang.recorded_like(call)).deciding_lines()
+    of_clerk = lines_of(last_decision_of_clerk(hang.service, call)) or hang.clerk[:1]
+    yield Finding(
+        observation,
+        "is that reply right, and does the clerk accept it?",
+        servers=[call.server],
+        times=[call.sent, call.ended],
+        places=places,
+        lines=deciding if looks_refused(call.reply) or not fields_of(call.reply) else [*of_clerk, *deciding],
+        facts=hang.facts,
+    )
 
 
 OF_SERVERS = [service_reads, raft_works, handler_returns]

@@ -1,15 +1,29 @@
 """The detectors of lab 4, with causes before their effects (labwatch.findings).
 
-Most are those of labs 2 and 3, which look at each group by itself. Lab 3's detectors that take a refusal, or a write
-without an effect, for a mistake are left out: a group rightly does both for a key that it does not serve.
+The detectors of labs 2 and 3 explain a mistake inside one group. This package adds what concerns configurations and
+moves.
 """
 
 from __future__ import annotations
 
 from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
-from labrun.labs.lab3.diagnoses import commands, of_raft, of_service, replicated_state, service_progress, unwritten
-from labrun.labs.lab4.diagnoses import configurations, hangs, histories, results
+from labrun.labs.lab3.diagnoses import (
+    DISTORTIONS,
+    PROVED_BY_THE_LOG,
+    WRONG_EFFECTS,
+    commands,
+    of_raft,
+    of_service,
+    of_wrong_result,
+    replicated_state,
+    service_progress,
+    trail,
+    unwritten,
+    wrong_answers,
+    wrong_effects,
+)
+from labrun.labs.lab4.diagnoses import configurations, hangs, histories, results, shard_trail
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
@@ -26,18 +40,22 @@ DETECTORS: list[Detector[ShardedModel]] = [
     *in_each_group(*of_service(unwritten.unwritten_part)),
     *general.DEFECTS,
     locks.call_with_lock_held,
+    *PROVED_BY_THE_LOG,
     *in_each_group(commands.changed_in_log, *of_raft(*raft.MISTAKES)),
     *in_each_group(*of_service(replicated_state.changed_by_another_thread)),
     *in_each_group(*only_if(GroupModel.has_saved_too_much, *OF_SAVED_DATA)),
     *general.WAITS,
     *only_if(has_stalled, locks.call_blocks_handlers),
-    *in_each_group(*general.DISTORTIONS),
     results.saved_too_much,
+    *of_wrong_result(wrong_answers.wrong_answer, wrong_effects.field_lost_in_snapshot),
+    results.executed_in_two_groups,
+    *of_wrong_result(*WRONG_EFFECTS),
     configurations.wrong_configuration,
-    results.wrong_result,
+    shard_trail.lost_value,
+    *of_wrong_result(trail.unexplained_result),
+    *in_each_group(*DISTORTIONS),
     hangs.hanging_operation,
 ]
-
 
 INSPECTIONS: list[Detector[ShardedModel]] = [
     *in_each_group(*of_raft(raft.wrong_steps.every_wrong_step), commands.changed_in_log),

@@ -1,29 +1,35 @@
-"""Explain a wrong configuration of the controller: the request, the configurations around it, and their code."""
+"""Explain a wrong configuration of the controller: the request, the configurations around it, and their code.
+
+Lab 3's detectors come first, and explain a change that was lost or repeated.
+"""
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Any, cast
+from itertools import islice, pairwise
+from typing import Any
 
 from labrpc.harness.wording import listed
-from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel, configurations_in
-from labwatch.findings.finding import DEFECT, Finding, detects
+from labrun.labs.lab3.diagnoses.execution import stores_of
+from labrun.labs.lab3.service_model import ServiceIndex
+from labrun.labs.lab4.diagnoses.controller import configurations_in
+from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel
+from labwatch.findings.finding import SYMPTOM, Finding, detects
+from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
 from labwatch.source.code import Code
 from labwatch.state.recording import Change, Owner
-from labwatch.state.values import Path
+from labwatch.state.values import Object, Path
 from shardctrler._harness.invariants import Subject, Violation, describe_configs, violations, wrong_changes
 from shardctrler.api import Config
 
+WHICH_NUMBER = "does Query return the configuration of its number, or the newest one for -1 and for a larger number?"
+
 QUESTIONS: dict[Subject, str] = {
-    "number": "does Query return the configuration of its number, or the newest one for -1 and for a larger number?",
-    "surplus": "does the thread that applies recognise each repeated request, and make no configuration for it?",
-    "stale": (
-        "does each change append a configuration with the next Num, and does each handler, also for a Query or a "
-        "repeated request, answer with the result of its own entry in the log?"
-    ),
+    "number": WHICH_NUMBER,
+    "surplus": "does each Join, Leave and Move make one configuration with the next Num, and a Query none?",
+    "stale": WHICH_NUMBER,
     "disagreement": "does a configuration depend only on the log, and share no list or dict with another one?",
     "groups": "does the new configuration begin as a copy, and get or lose exactly the groups of the request?",
     "move": "does Move set this one owner, without balancing?",
@@ -32,105 +38,163 @@ QUESTIONS: dict[Subject, str] = {
 }
 
 
-@detects("wrong configuration", DEFECT)
+@detects("wrong configuration", SYMPTOM)
 def wrong_configuration(trial: ShardedModel) -> Iterator[Finding]:
-    """The results of the controller's clerks contradict its contract."""
-    error = trial.evidence.error
-    if error is None or trial.evidence.failure != "wrong result":
+    """The results of the controller's clerks, or its stored configurations, contradict its contract."""
+    if trial.evidence.failure != "wrong result" or (trial.shard_groups and not trial.violation):
         return
-    made = _MadeConfigurations(trial)
-    history = trial.evidence.harness.controller_history
-    found = [*violations(history), *wrong_changes(made.configs, history)]
-    reported = trial.evidence.harness.violation
-    if trial.shard_groups:  # a controller that moves too many shards gives no Get a wrong result
-        found = [violation for violation in found if violation == reported]
-    if not found:
+    stored = _StoredConfigurations(trial.state)
+    violation = trial.violation if trial.shard_groups else _most_telling_violation(trial, stored)
+    if violation is None:
         return
-    rejected = getattr(trial.evidence.harness, "rejected", ())
-    numbers = {config.Num for config in rejected}
-    violation = min(found, key=lambda each: each.subject == "moves" and each.number not in numbers)
+
+    harness = trial.evidence.harness
     finding = Finding(violation.message, QUESTIONS[violation.subject])
-    if violation != reported:  # otherwise the failure's message has the facts
-        finding = replace(finding, observation=_without_repetition(violation.facts, rejected)).after(violation.message)
-    yield _with_code(finding, violation, made, trial)
+    if violation != harness.violation:  # otherwise the failure's message has the facts
+        observation = _without_repetition(violation.facts, harness.rejected)
+        finding = replace(finding, observation=observation).after(violation.message)
+
+    service = trial.controller.service
+    if stored.has_equal_numbers():
+        yield _with_equal_numbers(finding, stored)
+    elif violation.subject == "disagreement" and violation.number in stored.overwritten:
+        yield _with_later_change(finding, stored, stored.overwritten[violation.number])
+    elif violation.subject == "surplus" and trial.state and violation.number in stored.first:
+        yield replace(finding, facts=list(islice(trial.state.with_reason(stored.first[violation.number]), 2)))
+    elif violation.query:
+        yield _with_query(finding, violation, service)
+    else:
+        yield replace(finding, places=_computing(violation, stored, service) or service.places.applying())
+
+
+def _most_telling_violation(trial: ShardedModel, stored: _StoredConfigurations) -> Violation | None:
+    """Return the first violation. Needless moves come last, unless the test has rejected their configuration."""
+    harness = trial.evidence.harness
+    history = harness.controller_history
+    rejected_numbers = {config.Num for config in harness.rejected}
+    found = [*violations(history), *wrong_changes(stored.configs, history)]
+    for violation in found:
+        if violation.subject != "moves" or violation.number in rejected_numbers:
+            return violation
+    return found[0] if found else None
 
 
 def _without_repetition(facts: str, rejected: Sequence[Config]) -> str:
     """Refer to the configurations that the failure's message shows."""
-    names = ["the first one above", "the second one above"] if len(rejected) == 2 else ["the one above"]
+    names = ["the first Config", "the second Config"] if len(rejected) == 2 else ["that Config"]
     for description, name in zip(describe_configs(*rejected), names, strict=False):
         facts = facts.replace(description, name)
     return facts
 
 
-class _MadeConfigurations:
+class _StoredConfigurations:
     """The configurations in the recorded fields of the controller. A test asks only for some of them."""
 
-    def __init__(self, trial: ShardedModel) -> None:
-        self.stored: dict[int, Change] = {}  # by number: the first change that stored each
+    def __init__(self, state: StateIndex[Any] | None) -> None:
+        self.state = state
+        self.first: dict[int, Change] = {}  # by number: the first change that stored each
         self.overwritten: dict[int, Change] = {}  # by number: its first change after a newer one was begun
-        self.configs: list[Config] = []
         self.storing: Line | None = None  # the line that adds a configuration
-        state = trial.state
+        self.configs: list[Config] = []  # at the end, on the server that has stored the newest one
+        self._by_place: dict[tuple[Owner, Path], tuple[int, Change]] = {}  # the number there, and who has stored it
         if state is None:
             return
-        places: dict[tuple[Owner, Path], tuple[int, Change]] = {}
-        for change in (c for c in state.recording.changes_until(state.end) if c.owner.part == "controller"):
-            for length in range(1, len(change.path)):
-                if known := places.get((change.owner, change.path[:length])):
-                    number, stored = known
-                    if change.origin.event > stored.origin.event:
-                        self.overwritten.setdefault(number, change)
-            for path, config in configurations_in(change.path, change.new, change.start or 0):
-                number = cast(int, config.fields["Num"])
-                places[change.owner, path] = number, change
-                self.stored.setdefault(number, change)
-                if change.start:
-                    self.storing = change.origin.line
-        if self.stored:
-            newest = self.stored[max(self.stored)]
+        for change in state.recording.changes_until(state.end):
+            if change.owner.part == "controller":
+                self._note_overwriting(change)
+                self._note_storing(change)
+        if self.first:
+            newest = self.first[max(self.first)]
             values = state.value(newest.owner, newest.variable, state.position_at(state.end))
-            self.configs = [_as_config(config.fields) for _, config in configurations_in((), values)]
+            self.configs = [_as_config(config) for _, config in configurations_in((), values)]
+
+    def _note_overwriting(self, change: Change) -> None:
+        for length in range(1, len(change.path)):
+            if known := self._by_place.get((change.owner, change.path[:length])):
+                number, storing = known
+                if change.origin.event > storing.origin.event:  # a later entry is being applied
+                    self.overwritten.setdefault(number, change)
+
+    def _note_storing(self, change: Change) -> None:
+        for path, config in configurations_in(change.path, change.new, change.start or 0):
+            number = _as_config(config).Num
+            self._by_place[change.owner, path] = number, change
+            self.first.setdefault(number, change)
+            if change.start:
+                self.storing = change.origin.line
+
+    def has_equal_numbers(self) -> bool:
+        numbers = {config.Num for config in self.configs}
+        return self.storing is not None and len(numbers) < len(self.configs)
 
 
-def _as_config(fields: dict[str, Any]) -> Config:
+def _as_config(recorded: Object) -> Config:
+    fields: dict[str, Any] = recorded.fields
     return Config(fields["Num"], fields["Shards"], fields["Groups"]).copy()
 
 
-def _with_code(finding: Finding, violation: Violation, made: _MadeConfigurations, trial: ShardedModel) -> Finding:
-    """Add the code that has made the wrong part of a configuration."""
-    service = next(iter(trial.of_groups.values())).service
-    state = trial.state
-    numbers = [config.Num for config in made.configs]
-    if made.storing and len(set(numbers)) < len(numbers):
-        observation = (
-            f"{finding.observation}; the stored configurations have the numbers {listed(list(map(str, numbers)))}"
-        )
-        question = "does each change make a copy with the next Num?"
-        return replace(finding, observation=observation, question=question, quoted=made.storing)
-    if violation.subject == "disagreement" and state and (change := made.overwritten.get(violation.number)):
-        question = f"{change.origin.line} changed it later; does each new configuration copy Shards and Groups?"
-        return replace(
-            finding, question=question, facts=[state.fact(change)], quoted=made.storing, lines=[change.origin.line]
-        )
-    if violation.subject == "surplus" and state and (change := made.stored.get(violation.number)):
-        return replace(finding, facts=list(itertools.islice(state.with_reason(change), 2)))
-    if violation.subject in ("number", "surplus", "stale"):
-        queries = (call.method for call in service.harness.clerk_calls if call.operation.as_call.startswith("Query"))
-        return replace(finding, places=[*service.places.handler(next(queries, "Query")), *service.places.applying()])
+# --- the code behind a violation ---
 
+
+def _with_equal_numbers(finding: Finding, stored: _StoredConfigurations) -> Finding:
+    numbers = listed([str(config.Num) for config in stored.configs])
+    return replace(
+        finding,
+        observation=f"{finding.observation}; the stored configurations have the numbers {numbers}",
+        question="does each change make a copy with the next Num?",
+        quoted=stored.storing,
+    )
+
+
+def _with_later_change(finding: Finding, stored: _StoredConfigurations, change: Change) -> Finding:
+    """Show the line that has changed an older configuration, because it shares a list or a dict with a new one."""
+    assert stored.state is not None
+    stack = change.origin.stack
+    # The function that the storing line has called is the one that makes the new configuration.
+    callees = [inner for inner, outer in pairwise(stack) if outer == stored.storing]
+    return replace(
+        finding,
+        question=f"{change.origin.line} changed it later; does each new configuration copy Shards and Groups?",
+        facts=[stored.state.fact(change)],
+        quoted=callees[0] if callees else stored.storing,
+        lines=[change.origin.line],
+    )
+
+
+def _with_query(finding: Finding, violation: Violation, service: ServiceIndex) -> Finding:
+    """Name the functions that read the stored configurations, apart from those that make a new one."""
+    stores = stores_of(service)
+    storing = {line.function for store in stores for line in store.origin.stack[:1]}
+    tables = dict.fromkeys(store.variable[-1] for store in stores)
+    readers = [line for table in tables for line in service.places.readers(table)]
+    for_query = [line for line in readers if line.function not in storing and not _makes_configuration(line, service)]
+    return replace(
+        finding, places=[*for_query, *service.handler(violation.query), *readers, *service.places.applying()]
+    )
+
+
+def _makes_configuration(line: Line, service: ServiceIndex) -> bool:
+    """Whether a line's function is a constructor, or assigns to a configuration's Num."""
+    return line.function in ("__init__", *(each.function for each in service.source.sets("Num")))
+
+
+def _computing(violation: Violation, stored: _StoredConfigurations, service: ServiceIndex) -> list[Line]:
+    """Return the functions that compute the wrong part of a configuration."""
     code = Code(service.source)
+    is_about_move = violation.subject == "move"
+    writers = {}  # by function
+    for line in code.writers(("Groups" if violation.subject == "groups" else "Shards",)):
+        if service.source.has_run(line) and _is_for_move(line, code) == is_about_move:
+            writers[line.function] = line
+    places = list(writers.values())
+    if stored.storing is None or is_about_move:
+        return places
+    # A helper that changes these fields comes first. A helper may also return them, for a constructor.
+    in_helpers = [line for line in places if line.function != stored.storing.function]
+    return [*(in_helpers or code.computing(stored.storing)), *places]
 
-    def is_for_move(line: Line) -> bool:
-        conditions = (code.condition(guard) for guard, outcome in code.guards(line) if outcome)
-        return any("move" in text.lower().replace("remove", "") for text in (line.function, *conditions))
 
-    writers = code.writers(("Groups" if violation.subject == "groups" else "Shards",))
-    writers = [line for line in writers if is_for_move(line) == (violation.subject == "move")]
-    writers = [line for line in writers if service.source.has_run(line)]
-    places = list({line.function: line for line in writers}.values())
-    if made.storing and violation.subject != "move":
-        # A helper that changes these fields comes first. A helper may also return them, for a constructor.
-        in_helpers = [line for line in places if line.function != made.storing.function]
-        places = [*(in_helpers or code.computing(made.storing)), *places]
-    return replace(finding, places=places or service.places.applying())
+def _is_for_move(line: Line, code: Code) -> bool:
+    """Whether the name of a line's function, or a condition that leads to the line, mentions a Move."""
+    conditions = [code.condition(guard) for guard, outcome in code.guards(line) if outcome]
+    return any("move" in text.lower().replace("remove", "") for text in (line.function, *conditions))

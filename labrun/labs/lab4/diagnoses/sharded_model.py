@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Iterator
+from typing import cast
 
 from labrun.labs.lab3.diagnoses.stages import LONG
+from labrun.labs.lab3.diagnoses.wrong_result import WrongResult, wrong_get
 from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
+from labrun.labs.lab4.diagnoses.controller import ControllerIndex, configurations_in, wrong_query
 from labwatch.findings.evidence import Evidence
 from labwatch.grouped_model import GroupedModel
 from labwatch.source import Line, Source
-from labwatch.state.values import Object, Path, Value, parts_of
+from labwatch.state.recording import Change
+from shardctrler._harness.invariants import Violation, violations
 
 
 class GroupModel(ServiceModel):
@@ -27,7 +30,14 @@ class GroupModel(ServiceModel):
     @functools.cached_property
     def service(self) -> ServiceIndex:
         _, controller, *service = self.evidence.source.pieces
-        return ServiceIndex(self, service[0] if self.serves_shards else controller, "StartServer")
+        if self.serves_shards:
+            return ServiceIndex(self, service[0], "StartServer")
+        return ControllerIndex(self, controller, "StartServer")
+
+    @property
+    def is_reference(self) -> bool:
+        """Whether the group's service is a reference solution beside the user's."""
+        return self.evidence.references.issuperset(self.service.source.paths)
 
     @functools.cached_property
     def leader(self) -> int | None:
@@ -36,12 +46,33 @@ class GroupModel(ServiceModel):
         newest = max(lately, key=lambda leadership: leadership.term, default=None)
         return newest.server if newest else None
 
+    @functools.cached_property
+    def _configuration_changes(self) -> list[tuple[int, Change]]:
+        """The changes that give a field of the service a configuration, each after its number."""
+        found = []
+        for change in self.state.in_order if self.state else ():
+            is_of_field = change.path == change.variable  # and not of a command in a list or a dict
+            if change.owner.part != "service" or change.is_initial or not is_of_field:
+                continue
+            if change.path[-1] == "Num" and type(change.new) is int:
+                found.append((change.new, change))
+            for path, config in configurations_in(change.path, change.new):
+                if path == change.path:
+                    found.append((cast(int, config.fields["Num"]), change))
+        return found
+
+    def taking_of(self, number: int, server: int | None = None) -> Change | None:
+        """Return the first change with which a server, or any, has stored a configuration or a later one."""
+        for stored_number, change in self._configuration_changes:
+            if stored_number >= number and server in (None, change.owner.server):
+                return change
+        return None
+
     def taking_configurations(self) -> list[Line]:
-        """The line at which the group has last stored a configuration, or else the one that asks for it."""
-        for change in reversed(self.state.in_order if self.state else ()):
-            is_configuration = change.path[-1] == "Num" or "Groups" in parts_of(change.new)
-            if change.owner.part == "service" and is_configuration and change.path == change.variable:
-                return list(change.origin.stack[:1])
+        """Return the line at which the group has last stored a configuration, or else the one that asks for it."""
+        if self._configuration_changes:
+            _, change = self._configuration_changes[-1]
+            return list(change.origin.stack[:1])
         return self.service.places.polling()
 
     def has_saved_too_much(self) -> bool:
@@ -63,14 +94,34 @@ class ShardedModel(GroupedModel[GroupModel]):
         return self.evidence.source
 
     @property
+    def controller(self) -> GroupModel:
+        return next(iter(self.of_groups.values()))
+
+    @property
     def shard_groups(self) -> list[GroupModel]:
         return [group for group in self.of_groups.values() if group.serves_shards]
 
+    def group_with(self, server: int) -> GroupModel:
+        return self.of_groups[self.group_of(server)]
 
-def configurations_in(path: Path, value: Value, start: int = 0) -> Iterator[tuple[Path, Object]]:
-    """Yield each configuration in the value at `path`, whatever its class, with its path. Lists count from `start`."""
-    if isinstance(value, Object) and type(value.fields.get("Num")) is int and "Groups" in value.fields:
-        yield path, value
-    else:
-        for step, part in parts_of(value, start).items():
-            yield from configurations_in((*path, step), part)
+    @functools.cached_property
+    def violation(self) -> Violation | None:
+        """The controller's first wrong answer, if the trial has failed with a wrong result."""
+        harness = self.evidence.harness
+        if self.evidence.failure != "wrong result":
+            return None
+        if self.shard_groups:  # a controller that moves too many shards gives no Get a wrong result
+            reported: Violation | None = harness.violation
+            return reported
+        return next(violations(harness.controller_history), None)
+
+    @functools.cached_property
+    def wrong_result(self) -> WrongResult | None:
+        """A Query with a wrong number, or else a Get that a write contradicts."""
+        if self.violation:
+            service = self.controller.service
+            assert isinstance(service, ControllerIndex)
+            return wrong_query(service, self.violation, self.evidence.harness.controller_history)
+        if self.shard_groups:
+            return wrong_get([group.service for group in self.shard_groups])
+        return None

@@ -207,7 +207,7 @@ def test_clerks_with_different_ids_of_bytes_are_not_called_equal(tmp_path):
 def test_handler_that_is_never_woken_is_named_without_a_recording(tmp_path: Path) -> None:
     changes, test, _ = MISTAKES["is never woken"]
     (cause,) = diagnose(write_service(tmp_path, "kvraft", changes), test, seed=1, recorded=False).causes
-    assert re.search(r"has waited at server.py:\d+ for .* although entries up to \d+ came out of applyCh", cause)
+    assert re.search(r"has waited at server.py:\d+ for .* although Raft has delivered the entries up to \d+", cause)
 
 
 def test_service_that_does_not_kill_its_raft_is_no_reason_to_blame_the_raft(tmp_path: Path) -> None:

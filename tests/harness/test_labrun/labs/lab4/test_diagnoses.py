@@ -15,6 +15,7 @@ from labrpc.harness.stacks.threads import AwaitedLock, Place, ThreadFacts, numbe
 from labrun.catalog.lab4 import CONTROLLER_LAB, SHARDED_LAB
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
+from labrun.trials import virtual_time
 from labrun.trials.examination import Examination
 from labrun.trials.inspection import inspect_trial
 from labrun.trials.trial_run import LabTest
@@ -173,6 +174,22 @@ def test_hang_behind_a_lock_names_its_holder_and_does_not_blame_the_raft(tmp_pat
     assert re.search(r"server ([345]) PutAppend: .* waiting for \w+ of server \1, held by server \1", failure.threads)
 
 
+def test_wait_inside_the_reference_clerk_is_shown_at_the_line_that_calls_it(tmp_path):
+    mine = service(tmp_path, LOCKED_QUERY.replace("self.dead.wait(0.5)", "pass"))
+    failure = failure_of(trial_of(tmp_path, "TestMove", shardkv=mine))
+    assert line_with("# the Call", mine) in failure.causes[0]
+    assert "shardctrler/client.py" not in " ".join([*failure.causes, failure.facts])
+
+
+def test_long_hang_is_recorded_from_before_its_operation_began(tmp_path, monkeypatch):
+    monkeypatch.setattr(virtual_time, "MAX_RECORDED_EVENTS", 20_000)
+    trial = trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, REFUSING))
+    failure = failure_of(trial)
+    recording = trial.recording
+    assert recording.since < trial.trial.hanging.called < recording.until < trial.journal.events[-1].time
+    assert "`gid == 101` was true" in failure.facts
+
+
 def test_report_lists_the_threads_of_the_owner_and_the_unusual_ones():
     def thread(server, function, awaits=None):
         place = Place(function, "a.py", 1)
@@ -219,7 +236,8 @@ def test_value_that_is_executed_twice_is_followed_through_both_groups(tmp_path):
     trials = (trial_of(tmp_path, "TestUnreliable2", seed, shardkv=broken) for seed in range(1, 10))
     failure = failure_of(next(trial for trial in trials if fails(trial)))
     assert failure.kinds == ("executed twice",)
-    assert re.search(r"service \d+  state.Shards\[\d\].Data\['\d'\] now contains '.{5}'  in apply", failure.facts)
+    assert "made the request of InstallShards  in send_shards (shard_travels_without_its_table.py:" in failure.facts
+    assert re.search(r"service \d+  state.Shards\[\d\].Data\['\d'\] now contains '.{5}' 2 times", failure.facts)
 
 
 def fails(trial: VirtualTimeRun) -> bool:

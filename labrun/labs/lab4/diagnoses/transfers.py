@@ -1,0 +1,60 @@
+"""The lines behind a message between two groups: where its sender has made it, and where its receiver has taken it."""
+
+from __future__ import annotations
+
+from labrun.labs.lab3.diagnoses.execution import Execution
+from labrun.labs.lab3.diagnoses.handling import Handler
+from labrun.labs.lab4.diagnoses.shard_way import Transfer
+from labwatch.findings.fact import Fact
+from labwatch.findings.state_index import MAX_TRANSITION_TIME
+from labwatch.state.recording import Owner
+
+MAX_START_TIME = 0.05  # s from the arrival of a transfer until its receiver passes it to Start
+
+
+def source_of(transfer: Transfer) -> list[Fact]:
+    """Describe the line that has made a message, and for a reply the handler's last decision."""
+    sender = transfer.sender
+    if transfer.is_reply:
+        handler = Handler(sender.service, transfer.call)
+        text = f"made the reply to {transfer.method}"
+        return [*(handler.last_built(text) or handler.reply_line(text)), *handler.last_decisions()[:1]]
+
+    state, sent = sender.state, transfer.call.sent
+    sending = state.recording.origins.get(sent.number) if state else None
+    if state is None or sending is None:
+        return []
+    facts = [Fact.at(sending, Owner("service", sent.server, sent.incarnation), f"called {transfer.method}")]
+    for built in reversed(state.recording.built):
+        is_of_class = getattr(built.value, "cls", "") == sent.request.args_type.__name__
+        is_earlier = built.owner.server == sent.server and built.origin.event < sent.number
+        is_for_call = built.origin.ident == sending.ident or built.origin.time >= sending.time - MAX_TRANSITION_TIME
+        if is_of_class and is_earlier and is_for_call:
+            return [Fact.at(built.origin, built.owner, f"made the request of {transfer.method}"), *facts]
+    return facts
+
+
+def acceptance_of(transfer: Transfer) -> list[Fact]:
+    """Describe how the receiver has treated a transfer: its decision about the entry, and its call of Start.
+
+    If it has passed nothing to Start, this is the last decision of its handler.
+    """
+    receiver, server = transfer.receiver, transfer.to_server
+    state = receiver.state
+    arrival = transfer.call.delivered if transfer.is_reply else transfer.call.began
+    receiving = state.recording.origins.get(arrival.number) if state and arrival else None
+    if state is None or arrival is None or receiving is None:
+        return []
+    for took in receiver.accepted:
+        origin = state.recording.origins.get(took.number)
+        is_soon = arrival.number < took.number and took.time <= arrival.time + MAX_START_TIME
+        if not (origin and is_soon and origin.ident == receiving.ident):
+            continue
+        owner = Owner("service", server, took.incarnation)
+        # The function that has made the Call, or the handler, has decided to log the transfer.
+        functions = {line.function for line in receiving.stack} or {transfer.method}
+        stack = tuple(line for line in origin.stack if line.function in functions) or origin.stack
+        starting = Fact(origin.time, owner, f"passed it on to Start, index {took.index}", stack)
+        execution = Execution.at(receiver.service, server, took.index or 0)
+        return [*(execution.decision_about_data() if execution else ()), starting]
+    return [] if transfer.is_reply else Handler(receiver.service, transfer.call).last_decisions()
