@@ -4,6 +4,7 @@ A *proof* decides first: a racing field, the line of an exception, a deadlock, a
 Findings with the same proof are one mistake, and findings with different proofs stay apart. A failure without a proof,
 such as a missed agreement, joins the failures that have its diagnosis. A broken rule may also join the wrong step
 that has led to it, or the rule that has its diagnosis. A warning may join a finding of which it looks like an effect.
+A wrong result and a hang are different facts, so only a proof joins them.
 
 The groups only choose what to show: verdicts and points count all trials.
 """
@@ -20,6 +21,9 @@ from labrun.record import Kind, Record, without_numbers
 from labrun.worded_finding import Excerpt, WordedFinding
 
 MAX_SYMPTOM = 60  # characters; the rest of a message has mostly values
+
+WRONG_RESULTS = ("wrong result", "served by a minority")  # values of Record.failure_kind
+HANGS = ("no return", "no progress", "no election", "no agreement", "duty", "flood")
 
 Level = Literal["failure", "wrong step", "warning"]
 
@@ -60,6 +64,15 @@ class Occurrence:
     def has_diagnosis(self) -> bool:
         """Whether more is known of a failure than its symptom, which `failure_in` uses in place of a missing kind."""
         return bool(self.finding.code) or self.finding.kind != self.symptom
+
+    def must_stay_apart_from(self, group: Iterable[Occurrence]) -> bool:
+        """Whether this failure has no proof, and is a wrong result where a group has a hang, or the other way round."""
+        if self.level != "failure" or self.proof is not None:
+            return False
+        kinds = {member.record.failure_kind for member in group if member.level == "failure"}
+        if self.record.failure_kind in WRONG_RESULTS:
+            return not kinds.isdisjoint(HANGS)
+        return self.record.failure_kind in HANGS and not kinds.isdisjoint(WRONG_RESULTS)
 
     @functools.cached_property
     def proof(self) -> Proof | None:
@@ -192,7 +205,7 @@ def by_mistake(occurrences: Iterable[AnyOccurrence]) -> list[list[AnyOccurrence]
     for position, occurrence in best_first:
         key = position  # of a new group
         for known, key_of_known in grouped:
-            if _joins(occurrence, known):
+            if _joins(occurrence, known) and not occurrence.must_stay_apart_from(groups[key_of_known]):
                 key = key_of_known
                 break
         groups.setdefault(key, []).append(occurrence)

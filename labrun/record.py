@@ -112,6 +112,7 @@ class Record:
     similar: Record | None = None  # after a failure on real threads: a trial in virtual time that fails in the same way
     situation: str = ""  # of the fixed scenario in which a hunt has found this
     cause_period: tuple[float, float] | None = None  # s; the times of the first and last event of the first cause
+    failure_kind: str = ""  # of a check that has failed, such as "wrong result"; the words may change in any release
     all_findings: tuple[WordedFinding, ...] = ()  # read them with `found_by`; the grader does not store them
 
     def __post_init__(self) -> None:

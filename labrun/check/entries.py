@@ -55,7 +55,9 @@ def group_entries(entries: Iterable[Entry]) -> list[list[Entry]]:
     groups = by_mistake(entries)
     for group in groups[::-1]:  # if two groups follow from each other, the earlier one stays
         for other in groups:
-            if other is not group and all(any(map(entry.follows_from, other)) for entry in group):
+            if other is group or any(entry.must_stay_apart_from(other) for entry in group):
+                continue
+            if all(any(map(entry.follows_from, other)) for entry in group):
                 groups.remove(group)
                 other += group
                 break

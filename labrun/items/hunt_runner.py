@@ -18,6 +18,7 @@ from dataclasses import replace
 
 import pytest
 
+from labrpc.harness.failures import kind_of
 from labrpc.harness.stacks.threads import Place
 from labrpc.harness.wording import counted, shown
 from labrun.catalog import PARTS, lab_of_part
@@ -293,7 +294,10 @@ class HuntRunner(ItemRunner):
         if found:
             command = self.command(self.save(found.outcome, found.number))
             return record.changed(
-                story=self._as_test(found.outcome), repeat=command, situation=self.situation(found.outcome)
+                story=self._as_test(found.outcome),
+                repeat=command,
+                situation=self.situation(found.outcome),
+                failure_kind=kind_of(self.error),
             )
         if self.hunt.scenarios or self.hunt.fixed:
             settings = replace(self.settings, hunt=Amount(scenarios=self.hunt.scenarios or 1))  # a time would vary

@@ -57,6 +57,9 @@ def blaming(line: int) -> dict[str, str]:
         (blaming(1), {"message": "another symptom"}, False),
         ({"mistake_kind": "no heartbeats"}, {"mistake_kind": "nothing applied"}, False),
         ({"message": "one(apple) failed"}, {"message": "one(7) failed"}, True),
+        (blaming(1) | {"failure_kind": "wrong result"}, blaming(1) | {"failure_kind": "no return"}, False),
+        (blaming(1) | {"failure_kind": "duty"}, blaming(1) | {"failure_kind": "wrong result"}, False),
+        (blaming(1) | {"failure_kind": "duty"}, blaming(1) | {"failure_kind": "no return"}, True),
     ],
 )
 def test_failures_of_two_tests(first: dict, second: dict, is_one: bool) -> None:
