@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 import levels
+from screens import assert_no_internal_error
 from support.fork_server import run_module
 
 REPOSITORY = Path(__file__).parents[2]
@@ -48,6 +49,7 @@ class Lab:
 
     def __init__(self, pytester: pytest.Pytester) -> None:
         self.pytester = pytester
+        self.allows_internal_errors = False
 
     def solution(self, source: str, name: str = "raft.py") -> Path:
         """Write a solution's file."""
@@ -75,6 +77,8 @@ class Lab:
         began = time.monotonic()
         done = run_module("pytest", *args)
         print(done.stdout, done.stderr)  # pytest shows it if the test fails
+        if not self.allows_internal_errors:
+            assert_no_internal_error(done.stdout)
         out, err = done.stdout.splitlines(), done.stderr.splitlines()
         return pytest.RunResult(done.returncode, out, err, time.monotonic() - began)
 

@@ -106,15 +106,22 @@ class Failure:
                 output = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False).stdout
             else:
                 output = run_module("pytest", *arguments, cwd=folder).stdout
+                assert_no_internal_error(output)
             kind = json.loads((folder / "kind.json").read_text()) if (folder / "kind.json").exists() else ""
-        return replace(self, screen="".join(_last_screen(output)), kind=kind)
+        return replace(self, screen="".join(last_screen(output)), kind=kind)
 
 
-def _last_screen(output: str) -> Iterator[str]:
-    """Yield the lines from the title of the first failure up to pytest's own last lines, which have a duration."""
+def assert_no_internal_error(output: str) -> None:
+    """Fail at an internal error of a diagnosis. The lab only prints it, so that a student gets the rest of the report."""
+    error = re.search(r"please report this internal error: .{0,200}", " ".join(output.split()))
+    assert error is None, error[0]
+
+
+def last_screen(output: str, title: str = "lab: first failure") -> Iterator[str]:
+    """Yield the lines from a title up to pytest's own last lines, which have a duration."""
     lines = output.splitlines(keepends=True)
-    title = next((n for n, line in enumerate(lines) if "lab: first failure" in line), len(lines))
-    for line in lines[title:]:
-        if line.startswith("!!!") or re.search(r"\d+ failed.* in \d+\.\d+s", line):
+    first = next((n for n, line in enumerate(lines) if title in line), len(lines))
+    for line in lines[first:]:
+        if line.startswith("!!!") or re.search(r"\d+ (failed|passed).* in \d+\.\d+s", line):
             return
         yield line

@@ -22,6 +22,7 @@ from labrun.solution.solutions import Solutions
 from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
+from screens import assert_no_internal_error
 from support.fork_server import run_module
 
 KEEP_RECORD = """
@@ -91,6 +92,7 @@ def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True, record
     if recorded and error is not None and cause_of(error) not in COSTLY:
         trial.record_changes(LabTest(), error)
     explanation = Examination(trial, error, seen).explain()
+    assert_no_internal_error(repr((explanation.causes, explanation.facts)))
     _assert_single_sentences(explanation.causes)
     return Diagnosed(message, explanation.causes, explanation.kinds)
 
@@ -104,6 +106,7 @@ def diagnose_as_student(path: Path, test: str, seed: int) -> Diagnosed:
         options = f"{piece.option}={path}", "--sim", f"--seed={seed}", "-o", f"cache_dir={folder}/cache"
         plugins = "-p", "keep_record", "-p", "no:hypothesispytest"
         output = run_module("pytest", f"{file}::{test}", *options, *plugins, cwd=Path(folder)).stdout
+        assert_no_internal_error(output)
         found = Diagnosed(*json.loads(Path(folder, "record.json").read_text()))
     for cause in found.causes:
         assert "".join(short_ids(cause).split())[:40] in "".join(output.split()), output

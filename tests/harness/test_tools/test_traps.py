@@ -1,4 +1,4 @@
-"""Tests of the planted traps: each trap of an assignment is planted, and the lab finds a sample of them."""
+"""Tests of the planted traps: each trap of an assignment is planted, and the lab finds and explains a sample of them."""
 
 import re
 
@@ -7,8 +7,9 @@ import pytest
 from conftest import REPOSITORY
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import write_raft
-from tools.traps import finding, lab2, lab3, lab4
+from tools.traps import finding, lab2, lab3, lab4, reports
 from tools.traps.__main__ import HARMLESS, PLANTED, measure
+from tools.traps.known_misses import KNOWN_MISSES
 
 CORRECT = lab2.CORRECT | lab3.CORRECT | lab4.CORRECT
 SAMPLE = {(p.part, p.found_by): p for p in PLANTED.values() if not p.found_by.startswith("Test")}
@@ -20,12 +21,80 @@ def test_each_trap_of_the_assignments_is_planted_or_named_as_harmless():
     assert traps == {record.trap for record in (*PLANTED.values(), *HARMLESS)} - {""}
 
 
+def test_each_known_miss_is_planted():
+    assert KNOWN_MISSES.keys() <= PLANTED.keys()
+
+
+def screen_of(name, design=None):
+    """Return the last screen of a mistake in one line, after checking that it leads to the mistake."""
+    measured = measure((name, design or next(iter(PLANTED[name].designs))), range(1, 2))
+    assert measured.is_acceptable, f"{measured}\n{measured.screen}"
+    return " ".join(measured.screen.split())
+
+
+@pytest.mark.parametrize(
+    ("screen", "fault"),
+    [
+        ("see replica.py:{changed}", ""),
+        ("see replica.py:1", "does not name the function"),
+        ("see replica.py:{changed} and raft.py:7", "accuses raft.py of a reference solution"),
+        ("replica.py:{changed}; please report this internal\n  error", "has an internal error"),
+    ],
+)
+def test_screen_is_judged(screen, fault, tmp_path):
+    planted = PLANTED["waits-only-for-index"]
+    solution = planted.designs["queues"](tmp_path)
+    lines = (solution / "replica.py").read_text().splitlines()
+    changed = next(number for number, line in enumerate(lines, 1) if "self.rf.Start(op)" in line)
+    assert reports.fault_of(screen.format(changed=changed), planted, "queues", solution) == fault
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [planted.name for planted in SAMPLE.values()])
 def test_each_scenario_finds_a_mistake(name):
-    design = list(PLANTED[name].designs)[1]
-    is_found, line = measure((name, design), range(1, 2))
-    assert is_found, line
+    screen_of(name, list(PLANTED[name].designs)[:2][-1])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("names", "cause"),
+    [
+        (
+            ("waits-only-for-index", "controller-waits-only-for-index", "group-waits-only-for-index"),
+            r"after another command had taken index \d+",
+        ),
+        (
+            ("waits-for-ever", "controller-waits-for-ever", "group-waits-for-ever"),
+            r"a handler of server \d has waited at replica.py:\d+",
+        ),
+        (
+            ("table-only-in-handler", "controller-table-only-in-handler", "group-table-only-in-handler"),
+            r"was executed twice: entries \d+ and \d+",
+        ),
+        (("clerks-share-an-id", "controller-clerks-share-an-id", "group-clerks-share-an-id"), "two clerks"),
+    ],
+    ids=["another operation at the index", "a hang", "a repeated operation", "the clerk's numbers"],
+)
+def test_mistake_inside_a_group_has_the_same_cause_in_each_service(names, cause):
+    for name in names:
+        assert re.search(cause, screen_of(name)), name
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "cause"),
+    [
+        (
+            "fetch-returns-served-shard",
+            r"confirmed Append.* \(\S+\); Fetch came from group 100 to group 101 without it",
+        ),
+        ("installs-shard-twice", r"confirmed Append.* \(\S+\); server \d removed the value at \S+ s \(\S+\)"),
+        ("new-leader-resumes-no-transfer", r"last, group 101 sent Fetch\(.*\) at .* gave no reply"),
+    ],
+    ids=["transfer without the value", "overwritten value", "stopped shard"],
+)
+def test_report_follows_the_shard(name, cause):
+    assert re.search(cause, screen_of(name))
 
 
 @pytest.mark.slow
@@ -39,8 +108,7 @@ def test_each_scenario_finds_a_mistake(name):
     ],
 )
 def test_scenario_with_several_situations_finds_a_further_mistake(name, design):
-    is_found, line = measure((name, design), range(1, 2))
-    assert is_found, line
+    screen_of(name, design)
 
 
 def test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes(tmp_path):

@@ -1,8 +1,9 @@
-"""See whether the lab finds each planted trap.
+"""See whether the lab finds each planted trap, and whether its last screen leads to the mistake.
 
     python -m tests.harness.tools.traps [PART or NAME ...]
 
-Each design of a mistake runs only the test or fixed scenario that should find it. Exits with 1 after a miss.
+Each design of a mistake runs only the test or fixed scenario that should find it. The first finding then runs again with
+the student's command, and reports.py judges its screen. Exits with 1 after a miss that known_misses.py does not have.
 """
 
 from __future__ import annotations
@@ -11,34 +12,80 @@ import argparse
 import multiprocessing
 import sys
 import tempfile
-import time
+from collections import Counter
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
-from . import finding, lab2, lab3, lab4
+from . import finding, lab2, lab3, lab4, reports
+from .known_misses import KNOWN_MISSES
 
 PLANTED = {planted.name: planted for lab in (lab2, lab3, lab4) for planted in lab.PLANTED}
 HARMLESS = [harmless for lab in (lab2, lab3, lab4) for harmless in lab.HARMLESS]
 
 
-def measure(case: tuple[str, str], seeds: range, among: str | None = None) -> tuple[bool, str]:
-    """Return whether each seed finds a design of a mistake, and a line about the first findings."""
+class Measured(NamedTuple):
+    """The result for one design of a mistake."""
+
+    name: str
+    design: str
+    missed_seeds: list[int]
+    first_finding: str  # with its test or scenario
+    screen: str  # of the first finding
+    fault: str  # of the screen; "" if it leads to the mistake
+
+    @property
+    def is_acceptable(self) -> bool:
+        is_known_miss = self.name in KNOWN_MISSES and "internal error" not in self.fault
+        return not self.missed_seeds and (not self.fault or is_known_miss)
+
+    def __str__(self) -> str:
+        case = f"{PLANTED[self.name].part} {self.name}, {self.design}"
+        if self.missed_seeds:
+            return f"MISSED      {case}: with the seeds {self.missed_seeds}"
+        if self.fault:
+            return f"{'known miss ' if self.is_acceptable else 'UNEXPLAINED'} {case}: the screen {self.fault}"
+        return f"explained   {case}: {self.first_finding}"
+
+
+def measure(case: tuple[str, str], seeds: range, among: str | None = None, python: str | None = None) -> Measured:
+    """Look for a design of a mistake with each seed, and read the screen of the first finding."""
     name, design = case
     planted = PLANTED[name]
-    began = time.process_time()
-    found = {}
+    missed_seeds = []
+    first_finding = screen = ""
     with tempfile.TemporaryDirectory() as folder:
-        target = finding.target_for(planted.part, planted.designs[design](Path(folder)))
+        solution = planted.designs[design](Path(folder))
+        target = finding.target_for(planted.part, solution)
         choices = {"tests": finding.tests_of(planted.part), "scenarios": finding.scenarios_of(target)}
         for seed in seeds:
             for finder in choices[among] if among else planted.found_by.split():
-                if text := finding.run(target, finder, seed).finding:
-                    found[seed] = f"{finder}: {' '.join(text.split())[:70]}"
+                sighting = finding.look(target, finder, seed)
+                if sighting.result.finding:
                     break
-    is_found = len(found) == len(seeds)
-    figures = f"{len(found)} of {len(seeds)} in {time.process_time() - began:.1f} s"
-    first = next(iter(found.values()), "")
-    return is_found, f"{'found ' if is_found else 'MISSED'} {planted.part} {name}, {design}: {figures}; {first}"
+            else:
+                missed_seeds.append(seed)
+                continue
+            if not first_finding:
+                first_finding = f"{finder}: {' '.join(sighting.result.finding.split())[:70]}"
+                screen = reports.screen_of(target, solution, finder, sighting, python)
+        fault = reports.fault_of(screen, planted, design, solution)
+    return Measured(name, design, missed_seeds, first_finding, screen, fault)
+
+
+def print_totals(results: list[Measured]) -> None:
+    """Print a line for lab 2, lab 3, and each part of lab 4."""
+    solutions, found, explained = Counter(), Counter(), Counter()
+    for result in results:
+        part = PLANTED[result.name].part
+        subject = f"part {part}" if part.startswith("4") else f"lab {part[0]}"
+        solutions[subject] += 1
+        found[subject] += not result.missed_seeds
+        explained[subject] += not result.fault
+    for subject, count in solutions.items():
+        print(
+            f"{subject}: {count} broken solutions, {found[subject]} found with each seed, {explained[subject]} explained"
+        )
 
 
 def main() -> int:
@@ -49,26 +96,33 @@ def main() -> int:
     parser.add_argument(
         "--among", choices=["tests", "scenarios"], help="try all of the part's, up to the first finding"
     )
+    parser.add_argument("--designs", type=int, help="of each mistake, how many (default: all)")
+    parser.add_argument("--python", help="read the screens of another version, with the Python of its environment")
+    parser.add_argument("--screens", type=Path, metavar="FOLDER", help="keep the screens there")
     parser.add_argument("--write", type=Path, metavar="FOLDER", help="only write the broken solutions")
     parser.add_argument("-n", type=int, default=2, help="processes (default: 2)")
     options = parser.parse_args()
     selected = [p for p in PLANTED.values() if not options.selected or {p.part, p.name} & set(options.selected)]
-    cases = [(planted.name, design) for planted in selected for design in planted.designs]
+    cases = [(planted.name, design) for planted in selected for design in list(planted.designs)[: options.designs]]
     if options.write:
         for name, design in cases:
             (options.write / name / design).mkdir(parents=True)
             print(PLANTED[name].part, PLANTED[name].designs[design](options.write / name / design))
         return 0
-    found = 0
+
+    results = []
     seeds = range(options.seed, options.seed + options.seeds)
     with multiprocessing.Pool(options.n, maxtasksperchild=20) as pool:
-        for is_found, line in pool.imap(partial(measure, seeds=seeds, among=options.among), cases):
-            found += is_found
-            print(line, flush=True)
+        for result in pool.imap(partial(measure, seeds=seeds, among=options.among, python=options.python), cases):
+            results.append(result)
+            print(result, flush=True)
+            if options.screens:
+                options.screens.mkdir(exist_ok=True)
+                (options.screens / f"{result.name}.{result.design}.txt").write_text(result.screen, "utf-8")
     for harmless in () if options.selected else HARMLESS:
         print(f"not planted: {harmless.part} {harmless.trap}: {harmless.reason}")
-    print(f"{found} of {len(cases)} solutions with {len(selected)} mistakes are found with each seed")
-    return found < len(cases)
+    print_totals(results)
+    return not all(result.is_acceptable for result in results)
 
 
 if __name__ == "__main__":

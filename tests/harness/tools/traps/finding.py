@@ -25,6 +25,14 @@ class Result(NamedTuple):
     is_reached: bool = True  # whether a scenario has reached its situation
 
 
+class Sighting(NamedTuple):
+    """A result, and how a student sees it again."""
+
+    result: Result
+    seed: int  # of the trial
+    has_failed: bool  # otherwise a finding is a wrong step or a warning
+
+
 def target_for(part: str, solution: Path) -> Target:
     """The lab's other pieces are references, unless the solution's folder has a raft.py."""
     lab = lab_of_part(part)
@@ -44,26 +52,30 @@ def scenarios_of(target: Target) -> list[str]:
 
 
 def run(target: Target, name: str, seed: int) -> Result:
+    return look(target, name, seed).result
+
+
+def look(target: Target, name: str, seed: int) -> Sighting:
     return _run_test(target, name, seed) if name.startswith("Test") else _run_scenario(target, name, seed)
 
 
 @paused_garbage_collector()
-def _run_test(target: Target, test: str, seed: int) -> Result:
+def _run_test(target: Target, test: str, seed: int) -> Sighting:
     trial = VirtualTimeRun(target.solutions, TESTS / PARTS[target.part].file, test, seed, lambda line: None, paper=True)
     failure = failure_of(trial, LabTest())
     if failure is not None:
-        return Result(message_of(failure))
-    return Result(next((f"warning: {kind}" for kind in trial.rules.warnings), ""))
+        return Sighting(Result(message_of(failure)), seed, has_failed=True)
+    return Sighting(Result(next((f"warning: {kind}" for kind in trial.rules.warnings), "")), seed, has_failed=False)
 
 
-def _run_scenario(target: Target, name: str, seed: int) -> Result:
+def _run_scenario(target: Target, name: str, seed: int) -> Sighting:
     symptoms = []
     hunt = Hunt(target, seed, Amount(scenarios=1), inspect=lambda outcome, number: symptoms.extend(outcome.symptoms))
     with no_output():
         hunt.try_fixed([function for function in target.plan.fixed if function.__name__ == name])
     if hunt.found:
-        return Result(hunt.found.outcome.message)
+        return Sighting(Result(hunt.found.outcome.message), hunt.found.outcome.seed, has_failed=True)
     (tries,) = hunt.fixed.values()
     warnings = [f"warning: {kind}" for kind in hunt.warnings]
     steps = [symptom for symptom in symptoms if symptom.startswith(("proved", "warning"))]
-    return Result(next(iter([*steps, *warnings]), ""), tries.is_reached)
+    return Sighting(Result(next(iter([*steps, *warnings]), ""), tries.is_reached), hunt.last.seed, has_failed=False)

@@ -32,11 +32,12 @@ DESIGNS = {
 CORRECT = {"2D": {design: partial(write_raft, variations=variations) for design, variations in DESIGNS.items()}}
 
 
-def plant(part, trap, name, found_by, edits, *, needs=(), **parts):
+def plant(part, trap, name, found_by, edits, *, needs=(), missing="", **parts):
     """`needs` has correct variations without which the edit is harmless, and `parts` are those of a Variation."""
     mistake = Variation(name, edits=edits, **parts)
     designs = {design: partial(write_raft, variations=[*DESIGNS[design], *needs, mistake]) for design in DESIGNS}
-    return Planted(part, trap, name, found_by, designs)
+    correct = {design: partial(write_raft, variations=[*DESIGNS[design], *needs]) for design in DESIGNS}
+    return Planted(part, trap, name, found_by, designs, correct, missing)
 
 
 ASKS = "self.spawn(self.ask_for_vote, peer, self.vote_request(self.currentTerm))"

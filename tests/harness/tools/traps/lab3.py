@@ -44,6 +44,24 @@ ONLY_INDEX_AND_OFFICE = {
     "return waiter.result": "return waiter.result or (OK, None)",
 }
 UNTIL_TERM_CHANGES = NO_TIMEOUTS | {"(WATCHES_TERM and ": "("}
+OVERWRITES_TABLE = {"    self.state.Done[op.Clerk] = op.Number": "self.state.Done[op.Clerk] = op.Number"}
+TAKES_LATE_REPLY = {"replies = queue.Queue()": 'replies = vars(end).setdefault("replies", queue.Queue())'}
+TABLE_TOO_SHORT = LIST_OF_OPERATIONS | {"*self.state.Done,": "*self.state.Done[-19:],"}
+SHARED_ID = {"random.getrandbits(62)": "7"}
+NEW_NUMBER_FOR_EACH_TRY = {
+    "replies.append(call_as": "args.Number = time.monotonic_ns()\n            replies.append(call_as"
+}
+WAITS_FOR_EVER = NO_TIMEOUTS | {"(WATCHES_TERM and ": "(False and "}
+STAYS_AFTER_TIMEOUT = {"self.leader = (": "if replies[-1].Err != ErrTimeout:\n                self.leader = ("}
+ONLY_FOR_A_HANDLER = {"self.execute(op)": "self.execute(op) if index in self.waiting else None"}
+TABLE_ONLY_ON_LEADER = {"self.state.Done[op.Clerk] =": "if self.leads():\n                self.state.Done[op.Clerk] ="}
+WAITS_WITH_LOCK = {"err = self.wait(waiter)": "    err = self.wait(waiter)"}
+SNAPSHOT_BEFORE_EXECUTING = {
+    "result = self.execute(op)\n        self.trim_log(index)": "self.trim_log(index)\n        result = self.execute(op)"
+}
+INDEX_OF_RAFT = {"self.rf.Snapshot(index,": "self.rf.Snapshot(self.rf.lastApplied,"}
+CONFIRMS_SKIPPED_INDEX = {"waiter.finish(None, (ErrWrongLeader, None))": "waiter.finish(waiter.op, (OK, None))"}
+PUTS_WITH_LOCK = {"self.applyCh.put(message)": "with self.mu:\n                    self.applyCh.put(message)"}
 KEEPS_ITS_OWN_TABLE = {"self.decode(snapshot)": "dataclasses.replace(self.decode(snapshot), Done=self.state.Done)"}
 
 
@@ -64,7 +82,7 @@ PLANTED = [
         "3A",
         "A lost reply",
         "late-request-overwrites-table",
-        {"    self.state.Done[op.Clerk] = op.Number": "self.state.Done[op.Clerk] = op.Number"},
+        OVERWRITES_TABLE,
         IMPATIENT,
         found_by="late_request",
     ),
@@ -73,7 +91,7 @@ PLANTED = [
         "3A",
         "",
         "clerk-takes-late-reply",
-        {"replies = queue.Queue()": 'replies = vars(end).setdefault("replies", queue.Queue())'},
+        TAKES_LATE_REPLY,
         IMPATIENT,
         found_by="late_request",
     ),
@@ -82,9 +100,12 @@ PLANTED = [
         "3A",
         "A lost reply",
         "table-too-short",
-        LIST_OF_OPERATIONS | {"*self.state.Done,": "*self.state.Done[-19:],"},
+        TABLE_TOO_SHORT,
         found_by="repeats_at_next_leader",
     ),
+    # A second clerk's first write has the number of the first clerk's.
+    plant("3A", "A lost reply", "clerks-share-an-id", SHARED_ID, ONE_DESIGN, found_by="old_data"),
+    plant("3A", "A lost reply", "new-number-for-each-try", NEW_NUMBER_FOR_EACH_TRY, found_by="repeats_at_same_leader"),
     # A leader that is cut off accepts a write, and gets its successor's entry at that index before the timeout.
     plant(
         "3A",
@@ -108,7 +129,7 @@ PLANTED = [
         "3A",
         "A different operation at the index",
         "waits-for-ever",
-        NO_TIMEOUTS | {"(WATCHES_TERM and ": "(False and "},
+        WAITS_FOR_EVER,
         found_by="cut_off_leader",
     ),
     # A leader commits an operation and is cut off. Its successor commits a write, and a Get reaches the old leader.
@@ -125,7 +146,7 @@ PLANTED = [
         "3A",
         "Staying with a leader that is cut off",
         "clerk-stays-after-timeout",
-        {"self.leader = (": "if replies[-1].Err != ErrTimeout:\n                self.leader = ("},
+        STAYS_AFTER_TIMEOUT,
         found_by="cut_off_leader",
     ),
     # A write completes, and another server leads and answers a Get.
@@ -133,7 +154,7 @@ PLANTED = [
         "3A",
         "Followers",
         "executes-only-for-a-handler",
-        {"self.execute(op)": "self.execute(op) if index in self.waiting else None"},
+        ONLY_FOR_A_HANDLER,
         ONE_DESIGN,
         found_by="TestPersistOneClient3A",
     ),
@@ -142,14 +163,14 @@ PLANTED = [
         "3A",
         "Followers",
         "followers-keep-no-table",
-        {"self.state.Done[op.Clerk] =": "if self.leads():\n                self.state.Done[op.Clerk] ="},
+        TABLE_ONLY_ON_LEADER,
         found_by="repeats_at_next_leader",
     ),
     plant(
         "3A",
         "Waiting with the lock",
         "handler-waits-with-lock",
-        {"err = self.wait(waiter)": "    err = self.wait(waiter)"},
+        WAITS_WITH_LOCK,
         ONE_DESIGN,
         found_by="TestSpeed3A",
     ),
@@ -192,9 +213,7 @@ PLANTED = [
         "3B",
         "The wrong index",
         "snapshot-before-executing",
-        {
-            "result = self.execute(op)\n        self.trim_log(index)": "self.trim_log(index)\n        result = self.execute(op)"
-        },
+        SNAPSHOT_BEFORE_EXECUTING,
         found_by="snapshot_within_a_batch",
     ),
     # Several Appends commit at once, and the first causes the last snapshot before a restart.
@@ -202,7 +221,7 @@ PLANTED = [
         "3B",
         "The wrong index",
         "snapshot-with-index-of-raft",
-        {"self.rf.Snapshot(index,": "self.rf.Snapshot(self.rf.lastApplied,"},
+        INDEX_OF_RAFT,
         found_by="snapshot_within_a_batch",
     ),
     # A leader that is cut off accepts a write, and gets a snapshot beyond that index before the timeout. A handler
@@ -211,7 +230,7 @@ PLANTED = [
         "3B",
         "Skipped indices",
         "snapshot-confirms-skipped-index",
-        {"waiter.finish(None, (ErrWrongLeader, None))": "waiter.finish(waiter.op, (OK, None))"},
+        CONFIRMS_SKIPPED_INDEX,
         found_by="skipped_index",
     ),
     # Raft holds its lock in `put`, while the service holds its own lock in Start or Snapshot.
@@ -221,7 +240,7 @@ PLANTED = [
         "service-and-raft-hold-locks",
         {},
         ONE_DESIGN,
-        raft_edit={"self.applyCh.put(message)": "with self.mu:\n                    self.applyCh.put(message)"},
+        raft_edit=PUTS_WITH_LOCK,
         found_by="TestSnapshotRecoverManyClients3B",
     ),
 ]

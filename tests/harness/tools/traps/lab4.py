@@ -3,34 +3,11 @@
 The comment above a mistake gives a sequence that shows its harm. A and B are groups.
 """
 
-from . import lab3
+from . import lab3_in_lab4
 from .lab3 import ONE_DESIGN, snapshot_without
-from .services import CLERK_TIMEOUT, QUEUES, SHORT_TIMEOUT, Design, plant, unchanged
+from .services import CLERK_TIMEOUT, QUEUES, SHORT_TIMEOUT, plant, unchanged
+from .services.sharded_designs import FETCHED, MIXED, OFFERED, ONE_TABLE, OVERLAPPING, PUSHED, designs
 from .trap import Harmless
-
-TRAITS = {
-    "queues": QUEUES,
-    "short-timeout": {**SHORT_TIMEOUT, "CHECKS_EARLY": True, "POLL": 0.05},
-    "clerk-timeout": {**CLERK_TIMEOUT, "CHECKS_EARLY": True, "POLL": 0.08},
-    "fetched": {"PUSHES": False},
-    "pushed": {"PUSHES": True},
-    "one-table": {"ONE_TABLE": True},
-    "overlapping": {"OVERLAPS": True},
-    "offered": {"WAITS_FOR_OFFER": True},
-}
-
-
-def designs(*names: str) -> dict[str, Design]:
-    """Return designs of part 4B. Each name lists its TRAITS."""
-    return {name: dict(item for trait in name.split("+") for item in TRAITS[trait].items()) for name in names}
-
-
-MIXED = designs("queues+fetched", "short-timeout+pushed+one-table", "clerk-timeout+fetched+one-table")
-PUSHED = designs("queues+pushed+one-table", "short-timeout+pushed+one-table", "clerk-timeout+pushed")
-FETCHED = designs("queues+fetched", "short-timeout+fetched", "clerk-timeout+fetched+one-table")
-ONE_TABLE = designs("queues+pushed+one-table", "short-timeout+pushed+one-table", "clerk-timeout+fetched+one-table")
-OVERLAPPING = designs("queues+fetched+overlapping", "short-timeout+fetched+overlapping")
-OFFERED = designs("queues+fetched+offered")
 
 CORRECT = {"4A": unchanged("4A"), "4B": unchanged("4B", MIXED | PUSHED | FETCHED | ONE_TABLE | OVERLAPPING | OFFERED)}
 
@@ -78,25 +55,6 @@ PLANTED = [
         {", key=lambda gid: (-config.Shards.count(gid), gid)": ""},
         found_by="many_changes",
     ),
-    # The reply to a Join is lost, and the repetition makes a surplus configuration.
-    plant("4A", "A repeated request", "controller-without-table", lab3.NO_TABLE, found_by="repeated_requests"),
-    # A leader cannot commit until the clerk has repeated its Join there. Then it commits both entries.
-    plant(
-        "4A",
-        "A repeated request",
-        "controller-table-only-in-handler",
-        lab3.TABLE_ONLY_IN_HANDLER,
-        found_by="twice_in_the_log",
-    ),
-    # A copy of a Join arrives after the same clerk's Leave.
-    plant(
-        "4A",
-        "A repeated request",
-        "late-join-undoes-leave",
-        lab3.ONLY_THE_LAST_NUMBER,
-        lab3.IMPATIENT,
-        found_by="late_request",
-    ),
     # The reply to a Query is lost, and the repetition gets configuration 0. Harmless if the handler reads.
     plant(
         "4A",
@@ -109,12 +67,6 @@ PLANTED = [
         {"queues": QUEUES, "short-timeout": SHORT_TIMEOUT, "clerk-timeout": CLERK_TIMEOUT},
         found_by="repeated_requests",
     ),
-    # A leader that is cut off accepts a Join, and gets its successor's entry at that index before the timeout.
-    plant("4A", "", "controller-waits-only-for-index", lab3.ONLY_THE_INDEX, found_by="replaced_operations"),
-    # A leader commits an operation and is cut off. Its successor commits a Join, and a Query reaches the old leader.
-    plant("4A", "", "query-without-the-log", lab3.READS_WITHOUT_THE_LOG, found_by="old_data"),
-    # The clerk's leader is cut off from its peers for good, and the clerk reaches all servers.
-    plant("4A", "", "controller-waits-until-term-changes", lab3.UNTIL_TERM_CHANGES, found_by="cut_off_leader"),
     # A write arrives while the configuration that takes its shard away is in the log, but not committed.
     plant(
         "4B",
@@ -129,7 +81,7 @@ PLANTED = [
         "4B",
         "A check only in the handler",
         "get-reads-after-shard-has-left",
-        {"READS_IN_HANDLER = False": "READS_IN_HANDLER = True"},
+        {"if READS_IN_HANDLER and ": "if "},
         MIXED,
         found_by="operations_around_configuration",
     ),
@@ -335,6 +287,7 @@ PLANTED = [
         {'self.rf.Start(Op("Nothing"))': ""},
         PUSHED,
         found_by="restart_without_clerks",
+        missing="does the service start an empty command",
     ),
     # One shard moves from A to B, and then one from B to A. Both leaders call before either request arrives. With
     # pushed shards, B must have got A's shard first, so A's Call is a repetition after a lost reply.
@@ -367,10 +320,7 @@ PLANTED = [
         MIXED,
         found_by="replayed_arrival",
     ),
-    # A leader that is cut off accepts a write, and gets its successor's entry at that index before the timeout.
-    plant("4B", "", "group-waits-only-for-index", lab3.ONLY_THE_INDEX, MIXED, found_by="replaced_operations"),
-    # The clerk's leader is cut off from its peers for good, and the clerk reaches all servers.
-    plant("4B", "", "group-waits-until-term-changes", lab3.UNTIL_TERM_CHANGES, MIXED, found_by="cut_off_leader"),
+    *lab3_in_lab4.PLANTED,
 ]
 
 HARMLESS = [

@@ -562,6 +562,7 @@ def diagnose(trial):
 
 DETECTORS.insert(0, diagnose)
 """
+    lab.allows_internal_errors = True
     result = run_with_plugin(lab, plugin, "--sim")
     error = "unknown, because a diagnosis failed; please report this internal error: KeyError('term 7') at *.py:*"
     result.stdout.fnmatch_lines(

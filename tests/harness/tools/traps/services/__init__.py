@@ -46,7 +46,7 @@ def write(part: str, design: Design, edit: Edit, raft_edit: Edit | None, folder:
     (folder / "replica.py").write_text(replica)
     (folder / "server.py").write_text(server)
     (folder / "client.py").write_text("from .server import Clerk\n\nMakeClerk = Clerk\n")
-    if raft_edit:
+    if raft_edit is not None:
         write_raft(folder, changed(REFERENCE, raft_edit), "raft.py")
     return folder
 
@@ -64,7 +64,10 @@ def plant(
     *,
     found_by: str,
     raft_edit: Edit | None = None,
+    missing: str = "",
 ) -> Planted:
     """Make the same edit in each design."""
     writers = {label: partial(write, part, design, edit, raft_edit) for label, design in designs.items()}
-    return Planted(part, trap, name, found_by, writers)
+    correct_raft = None if raft_edit is None else {}
+    correct = {label: partial(write, part, design, {}, correct_raft) for label, design in designs.items()}
+    return Planted(part, trap, name, found_by, writers, correct, missing)
