@@ -38,7 +38,7 @@ class FloodWatch:
         self._since = now()
 
     def see_reply(self, request: Request, reply: bytes, sender: int, receiver: int) -> None:
-        """Count a request that a peer has answered."""
+        """Count a request whose reply has arrived. A sender may repeat the others as often as it likes."""
         now = self._now()
         if now > self._since + PERIOD or self._stalls.is_stalling or self._cfg.delays.delays_a_service:
             self._exchanges.clear()

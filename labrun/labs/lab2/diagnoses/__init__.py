@@ -41,6 +41,7 @@ MISTAKES: list[Detector[RaftModel]] = [
         applying.applied_out_of_order,
         applying.rejected_message,
     ),
+    stages.repeated_exchange,
 ]
 """Mistakes that no service can cause."""
 

@@ -9,12 +9,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.diagnoses import election_stages, log_stages
+from labrun.labs.lab2.diagnoses import election_stages, log_stages, traffic
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
 from labwatch.detectors.waits import has_stalled
-from labwatch.findings.finding import HINT, STAGE, Finding, detects, first_missing
+from labwatch.findings.finding import FLOOD, HINT, STAGE, SYMPTOM, Finding, detects, first_missing
 
 UNWRITTEN = [election_stages.tells_its_state, election_stages.ever_sends_heartbeats]
 """The stages that have not happened once in the whole trial. They explain a wrong result, too."""
@@ -59,6 +59,17 @@ def stalled_stage(trial: RaftModel) -> Iterator[Finding]:
         yield replace(found, explains=(HINT,)) if is_cause else replace(found, observation="")
     elif leader:
         yield Finding(facts=recorded(phase, StageFacts.last_command, leader))
+
+
+@detects(FLOOD, SYMPTOM)
+def repeated_exchange(trial: RaftModel) -> Iterator[Finding]:
+    """A flood has ended a scenario. The last phase also has the scenario's own faults, so only one stage counts."""
+    error = trial.evidence.error
+    if trial.evidence.failure != "flood" or error is None or error.servers[0] not in trial.numbers:
+        return
+    behind = first_missing([log_stages.replicates], LastPhase(trial))
+    for finding in [behind] if behind and behind.observation else traffic.flood(trial):
+        yield replace(finding, explains=(STAGE, HINT))
 
 
 @detects("log not trimmed", STAGE)
