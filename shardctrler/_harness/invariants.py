@@ -22,6 +22,7 @@ class Violation(NamedTuple):
     subject: Subject  # for the diagnosis
     number: int  # of the wrong configuration
     query: ControllerOperation | None = None  # if its result has a wrong number
+    kind: str = ""  # of the request that has made the wrong configuration, if that is known
 
 
 class _Answer(NamedTuple):
@@ -125,12 +126,13 @@ def _wrong_change(old: Config, new: Config, changes: Sequence[ControllerOperatio
             _groups_after(old, c).keys() == new.Groups.keys() for c in changes
         ):
             after = str(new)  # with the names of the new servers, because the gids are right
-        yield Violation(
-            "a configuration has the wrong groups", f"{request} has turned {before} into {after}", "groups", new.Num
-        )
+        facts = f"{request} has turned {before} into {after}"
+        kind = changes[0].kind if len(changes) == 1 else ""
+        yield Violation("a configuration has the wrong groups", facts, "groups", new.Num, kind=kind)
     elif problems[0] and all(problems):
         subject, message = problems[0]
-        yield Violation(message, f"{fitting[0].as_call} has turned {before} into {after}", subject, new.Num)
+        facts = f"{fitting[0].as_call} has turned {before} into {after}"
+        yield Violation(message, facts, subject, new.Num, kind=fitting[0].kind)
 
 
 def _groups_after(old: Config, change: ControllerOperation) -> dict[int, list[str]]:

@@ -75,9 +75,11 @@ class Handler:
         return [decided, *inputs[:1]]
 
     def _is_clean_up(self, line: Line) -> bool:
-        """Whether a line lies in a `finally`, which has no say in the reply."""
+        """Whether a line has no say in the reply: it lies in a `finally`, or only guards the removal of an item."""
         source = self._service.trial.evidence.source
         statement = source.statement(line)
+        if isinstance(statement, ast.If) and all(map(_removes_item, [*statement.body, *statement.orelse])):
+            return True
         around = list(source.around(statement)) if statement else []
         return any(isinstance(node, ast.Try) and not set(node.finalbody).isdisjoint(around) for node in around)
 
@@ -160,6 +162,12 @@ class Handler:
                 line = trial.evidence.source.line
                 stacks.add(tuple(line(at.file, at.line, at.function.rpartition(".")[2]) for at in thread.stack))
         return list(stacks.pop()) if len(stacks) == 1 else []
+
+
+def _removes_item(statement: ast.stmt) -> bool:
+    if isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Call):
+        return getattr(statement.value.func, "attr", "") in ("pop", "remove", "discard")
+    return isinstance(statement, ast.Delete)
 
 
 def last_decision_of_clerk(service: ServiceIndex, call: ClerkCall) -> list[Fact]:

@@ -12,9 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from kvraft._harness.clerk_calls import MAX_CLERK_CALLS
 from labrpc.harness.wording import describe_fields, short_repr
+from labrun.labs.lab3.diagnoses.copies import effects_of, losses_in
 from labrun.labs.lab3.diagnoses.execution import Execution
 from labrun.labs.lab3.diagnoses.handling import Handler, last_decision_of_clerk, lines_of, way_to_call
 from labrun.labs.lab3.diagnoses.request_numbers import looks_repeated
+from labrun.labs.lab3.diagnoses.wrong_effects import has_executed
 from labrun.labs.lab3.diagnoses.wrong_result import WrongResult
 from labrun.labs.lab3.service_model import AnyOperation, Entry, ServiceIndex, fields_of
 from labwatch.findings.fact import Fact
@@ -39,11 +41,30 @@ def wrong_answer(result: WrongResult) -> Iterator[Finding]:
         yield from _returned_without_a_call(result.service_of(operation), operation)
     if write and result.has_returned_early(write):
         yield from _write_returned_early(result.service_of(write), write)
-    if write and result.harm == "lost":
+    if write and result.harm == "lost" and not _was_executed(result, write):
         yield from looks_repeated(result.service_of(write), write)
     if result.service_of(read).shows_operations():
-        yield from looks_repeated(result.service_of(read), read)
-        yield from _read_returned_early(result.service_of(read), read)
+        if not _reader_lacked_value(result):
+            yield from looks_repeated(result.service_of(read), read)
+        yield from _read_returned_early(result.service_of(read), read, result.may_be_stale)
+
+
+# Equal numbers do no harm by themselves: a sharded service may count the requests of each shard.
+
+
+def _was_executed(result: WrongResult, write: AnyOperation) -> bool:
+    answer = result.answer(write)
+    return bool(answer and has_executed(result.service_of(write), answer.server, write, result.read.returned))
+
+
+def _reader_lacked_value(result: WrongResult) -> bool:
+    """Whether the recording shows that the read's server did not have a lost value, which another server had stored."""
+    answer = result.answer(result.read)
+    if answer is None or result.harm != "lost" or not _was_executed(result, result.write):
+        return False
+    service = result.service_of(result.read)
+    effects = effects_of(service, answer.server, result.write, answer.ended)
+    return bool(service.written_value(result.write)) and (not effects or bool(losses_in(effects)))
 
 
 @detects("answers in a minority", SYMPTOM)
@@ -187,7 +208,7 @@ def _write_returned_early(service: ServiceIndex, write: AnyOperation) -> Iterato
         yield _about_handler(finding, service, answer)
 
 
-def _read_returned_early(service: ServiceIndex, read: AnyOperation) -> Iterator[Finding]:
+def _read_returned_early(service: ServiceIndex, read: AnyOperation, may_be_stale: bool) -> Iterator[Finding]:
     """A server answered a read before it had applied this read, or else before it had applied what others had."""
     answer = service.answer(read)
     if answer is None:
@@ -199,7 +220,7 @@ def _read_returned_early(service: ServiceIndex, read: AnyOperation) -> Iterator[
         return
     if own_entries := [entry for entry in service.entries(read) if entry.took.server == server]:
         yield _instead_of_waiting(f"{read} is wrong, and server {server} answered it", service, own_entries[-1], answer)
-    elif not any(entry.operations for entry in service.started_during(answer)):
+    elif may_be_stale and not any(entry.operations for entry in service.started_during(answer)):
         yield from _read_without_the_log(service, read, answer)
 
 

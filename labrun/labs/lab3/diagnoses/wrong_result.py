@@ -33,6 +33,7 @@ class WrongResult:
     write: AnyOperation  # None if no single write is known to be affected
     harm: Harm
     unsaid: str = ""  # why the result is wrong, unless the failure's message says so
+    may_be_stale: bool = True  # whether old data could explain the result
 
     def answer(self, operation: AnyOperation) -> ClerkCall | None:
         """Return the last Call that ended before an operation returned. Each index has the Calls to all groups."""

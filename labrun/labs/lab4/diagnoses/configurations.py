@@ -13,7 +13,7 @@ from typing import Any
 from labrpc.harness.wording import listed
 from labrun.labs.lab3.diagnoses.execution import stores_of
 from labrun.labs.lab3.service_model import ServiceIndex
-from labrun.labs.lab4.diagnoses.controller import configurations_in
+from labrun.labs.lab4.diagnoses.controller import ControllerIndex, configurations_in
 from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.findings.state_index import StateIndex
@@ -57,7 +57,7 @@ def wrong_configuration(trial: ShardedModel) -> Iterator[Finding]:
     service = trial.controller.service
     if stored.has_equal_numbers():
         yield _with_equal_numbers(finding, stored)
-    elif violation.subject == "disagreement" and violation.number in stored.overwritten:
+    elif violation.query is None and violation.number in stored.overwritten:
         yield _with_later_change(finding, stored, stored.overwritten[violation.number])
     elif violation.subject == "surplus" and trial.state and violation.number in stored.first:
         yield replace(finding, facts=list(islice(trial.state.with_reason(stored.first[violation.number]), 2)))
@@ -162,15 +162,19 @@ def _with_later_change(finding: Finding, stored: _StoredConfigurations, change: 
 
 
 def _with_query(finding: Finding, violation: Violation, service: ServiceIndex) -> Finding:
-    """Name the functions that read the stored configurations, apart from those that make a new one."""
+    """Name the functions that read the stored configurations, apart from those that make a new one.
+
+    If the result is empty, the handler comes first, because it may have left the configuration out of its reply.
+    """
     stores = stores_of(service)
     storing = {line.function for store in stores for line in store.origin.stack[:1]}
     tables = dict.fromkeys(store.variable[-1] for store in stores)
     readers = [line for table in tables for line in service.places.readers(table)]
     for_query = [line for line in readers if line.function not in storing and not _makes_configuration(line, service)]
-    return replace(
-        finding, places=[*for_query, *service.handler(violation.query), *readers, *service.places.applying()]
-    )
+    for_query.sort(key=lambda line: "query" not in line.function.lower())
+    handler = service.handler(violation.query)
+    first = handler[:1] if service.has_empty_result(violation.query) else []
+    return replace(finding, places=[*first, *for_query, *handler, *readers, *service.places.applying()])
 
 
 def _makes_configuration(line: Line, service: ServiceIndex) -> bool:
@@ -179,22 +183,27 @@ def _makes_configuration(line: Line, service: ServiceIndex) -> bool:
 
 
 def _computing(violation: Violation, stored: _StoredConfigurations, service: ServiceIndex) -> list[Line]:
-    """Return the functions that compute the wrong part of a configuration."""
+    """Return the functions that compute the wrong part of a configuration, without those for other requests."""
     code = Code(service.source)
-    is_about_move = violation.subject == "move"
-    writers = {}  # by function
+    for_request, for_all = {}, {}  # by function
     for line in code.writers(("Groups" if violation.subject == "groups" else "Shards",)):
-        if service.source.has_run(line) and _is_for_move(line, code) == is_about_move:
-            writers[line.function] = line
-    places = list(writers.values())
-    if stored.storing is None or is_about_move:
+        kinds = _kinds_of_request(line, code)
+        if violation.kind in kinds:
+            for_request[line.function] = line  # even if it has never run, which may be the mistake
+        elif service.source.has_run(line) and not (violation.kind and kinds):
+            for_all[line.function] = line
+    if for_request and violation.subject in ("move", "groups"):
+        return list(for_request.values())
+    places = list((for_all | for_request).values())
+    if stored.storing is None:
         return places
     # A helper that changes these fields comes first. A helper may also return them, for a constructor.
     in_helpers = [line for line in places if line.function != stored.storing.function]
     return [*(in_helpers or code.computing(stored.storing)), *places]
 
 
-def _is_for_move(line: Line, code: Code) -> bool:
-    """Whether the name of a line's function, or a condition that leads to the line, mentions a Move."""
+def _kinds_of_request(line: Line, code: Code) -> set[str]:
+    """Return the kinds that the name of a line's function, or a condition that leads to the line, mentions."""
     conditions = [code.condition(guard) for guard, outcome in code.guards(line) if outcome]
-    return any("move" in text.lower().replace("remove", "") for text in (line.function, *conditions))
+    text = " ".join([line.function, *conditions]).lower().replace("remove", "")
+    return {kind for kind in ControllerIndex.write_kinds if kind.lower() in text}

@@ -69,7 +69,7 @@ def wrong_query(
     finished = [change for change in changes if change.returned < query.called]
     if violation.subject == "stale" and finished:
         return WrongResult([service], query, _lost_change(service, finished, query), "lost")
-    return WrongResult([service], query, None, "other")
+    return WrongResult([service], query, None, "other", may_be_stale=violation.subject == "stale")
 
 
 def _repeated_change(

@@ -27,7 +27,6 @@ from labrun.labs.lab3.service_model import fields_of
 from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay, Transfer
 from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel
 from labrun.labs.lab4.diagnoses.transfers import acceptance_of, source_of
-from labwatch.findings.fact import Fact
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.source import Line
 
@@ -107,6 +106,8 @@ class ShardTrail:
         if departure and departure.time > self._answer.ended:
             departure = None
         empty = self._transfer_without_value(departure) if departure else None
+        if late := self._executed_after_departure(empty):
+            return late
         if departure and empty:
             return self._came_without_value(departure, empty)
         if self.holder is self.reader:
@@ -127,8 +128,7 @@ class ShardTrail:
 
     def _came_without_value(self, departure: Move, empty: Transfer) -> Finding:
         """The shard has gone on without the value. What the sender had at that time tells why."""
-        text = f"{empty.method} came from {empty.sender.name} to {empty.receiver.name} without it"
-        transfer = Step(empty.time, text, source_of(empty))
+        transfer = _empty_step(empty)
         effects = [effect for effect in self._effects(empty.from_server) if effect.time >= self._write.called]
         losses = [loss for loss in losses_in(effects) if self._since <= loss.time <= empty.made]
         stored = next((effect for effect in effects if effect.times), None)
@@ -137,7 +137,7 @@ class ShardTrail:
             removals = removal_steps(empty.sender.service, losses)
             return describe_trail([*self._steps, *removals, transfer], ONLY_ONCE, suspects=[removals[-1], transfer])
         if empty.made < departure.time:
-            accepted = Step(empty.time, text, acceptance_of(empty))
+            accepted = transfer._replace(facts=acceptance_of(empty))
             ending = (
                 f"that message was made at {empty.made:.3f} s, before configuration {departure.number} moved the shard"
             )
@@ -145,8 +145,10 @@ class ShardTrail:
             return describe_trail([*self._steps, accepted], question, suspects=[accepted], ending=ending)
         if empty.sender is not self.holder or (self._has_travelled and empty.made < self._since):
             return self._handed_over_before_arrival(empty, transfer)
-        if stored and not self._has_travelled and (late := self._executed_too_late(departure, empty, stored, transfer)):
-            return late
+        if stored and not self._has_travelled and empty.made < stored.time:
+            storing = self._storing_step(stored)
+            question = "does the shard leave only after its old owner has applied the configuration that takes it away?"
+            return describe_trail([*self._steps, storing, transfer], question, suspects=[transfer, storing])
         question = "does the old owner send all data of the shard, as it was when this configuration took it away?"
         places = [*empty.sender.taking_configurations(), self._trial.source.head(empty.method)]
         return describe_trail([*self._steps, transfer], question, suspects=[transfer], places=places)
@@ -158,29 +160,34 @@ class ShardTrail:
         finding = describe_trail([*self._steps, transfer], question, suspects=[transfer], ending=ending, places=taking)
         return replace(finding, lines=[*taking, *finding.lines])
 
-    def _executed_too_late(self, departure: Move, empty: Transfer, stored: Effect, transfer: Step) -> Finding | None:
-        """The old owner has executed the write after it had taken the configuration, or had given the shard away."""
-        server = stored.change.owner.server
-        taking = self.holder.taking_of(departure.number, server)
-        storing = Step(stored.time, f"server {server} stored it", self._facts_of_storing(stored))
-        steps = [*self._steps, storing, transfer]
-        if taking and taking.time < stored.time:
-            ending = f"server {server} had applied configuration {departure.number} before the write"
-            return describe_trail(steps, IN_ONE_STEP, suspects=[storing], ending=ending)
-        if empty.made < stored.time:
-            question = "does the shard leave only after its old owner has applied the configuration that takes it away?"
-            return describe_trail(steps, question, suspects=[transfer, storing])
-        return None
+    def _executed_after_departure(self, empty: Transfer | None) -> Finding | None:
+        """The confirming server has executed the write after the configuration that takes the shard from its group."""
+        server = self._confirming
+        stored = next((effect for effect in self._effects(server) if effect.times), None)
+        if stored is None or self._has_travelled:
+            return None
+        last_move = None
+        for move in self.way.moves:
+            taking = self.holder.taking_of(move.number, server)
+            if self.holder in (move.old, move.new) and taking and taking.time < stored.time:
+                last_move = move
+        if last_move is None or last_move.old is not self.holder:
+            return None
+        storing = self._storing_step(stored)
+        steps = [*self._steps, storing, *([_empty_step(empty)] if empty else [])]
+        ending = f"{last_move}, and server {server} had applied that configuration before the write"
+        return describe_trail(steps, IN_ONE_STEP, suspects=[storing], ending=ending)
 
-    def _facts_of_storing(self, stored: Effect) -> list[Fact]:
-        """Describe the conditions that a write has passed, the first one first, and then its effect."""
+    def _storing_step(self, stored: Effect) -> Step:
+        """Describe the first condition that a write has passed, and then its effect."""
         state, change = self.holder.state, stored.change
         assert state is not None
         passed = state.guards_passed(change.owner, change.origin, state.position[change])
         in_function = [
             each for each in passed if change.origin.line and each.line.function == change.origin.line.function
         ]
-        return [*(state.decided(decision) for decision in in_function[::-1][:1]), stored.fact]
+        facts = [*map(state.decided, in_function[-1:]), stored.fact]
+        return Step(stored.time, f"server {change.owner.server} stored it", facts)
 
     def _lost_at_reader(self, departure: Move | None) -> Finding:
         """The reader's group has had the value."""
@@ -246,3 +253,8 @@ class ShardTrail:
         """Return the line that executes the clerks' writes, whose function decides whether a group serves a key."""
         effects = self._effects(self._confirming)
         return [effect.change.origin.stack[0] for effect in effects[:1] if effect.change.origin.stack]
+
+
+def _empty_step(empty: Transfer) -> Step:
+    text = f"{empty.method} came from {empty.sender.name} to {empty.receiver.name} without it"
+    return Step(empty.time, text, source_of(empty))

@@ -107,7 +107,7 @@ class StoppedShard:
                 continue
             progress = f"has stopped at configuration {newest[group]}" if newest[group] else "has got no configuration"
             observation = f"{move}, but {group.name} {progress}"
-            if calls := self._way.calls_of(group, since=self._trial.end - LATELY):
+            if calls := self._calls_that_hold_up(group):
                 yield self._still_calling(observation, calls)
             polling = group.service.places.polling()
             yield Finding(
@@ -116,6 +116,17 @@ class StoppedShard:
                 places=polling,
                 facts=list(self._why_not_reached(group, polling)),
             )
+
+    def _calls_that_hold_up(self, group: GroupModel) -> list[Call]:
+        """Return the recent Calls for which a stopped group may wait: its own, or else those of its configuration.
+
+        It rightly refuses the groups that have gone on to later configurations.
+        """
+        calls = self._way.calls_of(group, since=self._trial.end - LATELY)
+        if own := [call for call in calls if call.sent.server in group.numbers]:
+            return own
+        newest = {other: max(self._way.fetched(other), default=0) for other in self._trial.shard_groups}
+        return [call for call in calls if newest[self._trial.group_with(call.sent.server)] <= newest[group]]
 
     def _why_not_reached(self, group: GroupModel, lines: Sequence[Line]) -> Iterator[Fact]:
         """Say what has lately kept the threads of a group's leader from some lines."""
@@ -223,18 +234,39 @@ class StoppedShard:
     # --- the owner ---
 
     def _arrived_in_vain(self, move: Move, arrival: Transfer) -> Finding:
-        if calls := self._way.calls_of(move.old, move.new, since=self._trial.end - LATELY):
+        arrivals = [each for each in self._transfers if each.receiver is move.new and each.time >= arrival.time]
+        is_fetched_again = any(each.is_reply and self._is_recent(each.call) for each in arrivals)
+        calls = self._way.calls_of(move.old, move.new, since=self._trial.end - LATELY)
+        if calls and not is_fetched_again:
             return self._still_calling(str(move), calls)
+
         leader = self._owner.leader
         effects = []
         if leader is not None and self._write:
             effects = effects_of(self._owner.service, leader, self._write, math.inf)
         stored = [effect.fact for effect in effects if effect.time >= arrival.time]
+        if not stored and all(map(_was_turned_away, arrivals)):
+            return self._not_repeated(move, last_telling_call(self._trial, [each.call for each in arrivals]))
+        installing = stored[-1:] or acceptance_of(arrival)
+        again = " keeps fetching it, and" if is_fetched_again else ""
         return Finding(
-            f"{move}, and {arrival}, but that group still refuses the key",
+            f"{move}, and {arrival}, but that group{again} gives the clerk no result",
             "does the group install the shard through its log, and then serve it?",
-            facts=[*(stored[-1:] or acceptance_of(arrival)), *self._hang.facts],
+            lines=lines_of(installing[:1]),
+            facts=[*installing, *self._hang.facts],
             times=[arrival.time],
+        )
+
+    def _not_repeated(self, move: Move, call: Call) -> Finding:
+        """The new owner has turned the shard away, and the old owner has stopped sending it."""
+        sites = move.old.service.places.calls_of_server()
+        return Finding(
+            f"{move}; {describe_call(self._trial, call)} without logging the shard, and {move.old.name} has stopped "
+            "sending it",
+            "does the sender repeat a transfer until it is confirmed, and does the receiver confirm only what it logs?",
+            places=sites[:1],
+            facts=[*islice(self._why_not_reached(move.old, sites), 2), *self._decision_of_handler(call)],
+            times=[call.sent.time],
         )
 
     def _owner_refuses(self) -> Iterator[Finding]:
@@ -246,6 +278,15 @@ class StoppedShard:
                 facts=self._hang.facts,
                 places=owner.taking_configurations(),
             )
+
+
+def _was_turned_away(transfer: Transfer) -> bool:
+    """Whether a transfer is a request that its server has answered without a new entry in its log."""
+    began, ended = transfer.call.began, transfer.call.ended
+    if transfer.is_reply or began is None or ended is None:
+        return False
+    of_server = [took for took in transfer.receiver.accepted if took.server == transfer.to_server]
+    return not any(began.number < took.number < ended.number for took in of_server)
 
 
 def last_telling_call(trial: ShardedModel, calls: list[Call]) -> Call:
