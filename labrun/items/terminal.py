@@ -324,8 +324,10 @@ class Terminal:
             for line in screen.message:
                 reporter.write_line(line, red=True, bold=True)
             self._write_sections(reporter, screen.sections)
-        elif s and s.trials == 1 and not s.inspect and exitstatus == pytest.ExitCode.OK and not reporter.no_summary:
-            self._show_first_warning(reporter)  # a table and --inspect have their own lists
+        elif s and s.trials == 1 and exitstatus == pytest.ExitCode.OK and not reporter.no_summary:
+            has_listed = s.inspect and any(record.findings for record in self.records)
+            if not has_listed:  # a table has its own list, too
+                self._show_first_warning(reporter)
         for trial in interrupted:
             reporter.write_sep("=", f"lab: {trial.test}, seed {trial.seed}, until Ctrl-C")
             self._write_sections(reporter, trial.sections)

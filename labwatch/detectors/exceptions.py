@@ -34,6 +34,8 @@ def exception(trial: AnyModel) -> Iterator[Finding]:
     raised = state.recording.raised if state else None
     if error is None or trial.evidence.failure == "no return" or not (line or died or raised):
         return
+    if error.is_broken_rule:  # the exception has come later, and would take the place of the rule's lines
+        return
     starts = _starts_of_thread(source, died) if died else []
     facts = list(_state_at(state, raised, error.text)) if state and raised else []
     found = Finding(facts=facts, quoted=line or source.first(starts), lines=[error.caller], explains=(STAGE,))

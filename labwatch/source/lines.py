@@ -62,6 +62,7 @@ class Raised(NamedTuple):
     servers: tuple[int, ...] = ()  # that a check of the lab has failed for
     spinning: tuple[Line, ...] = ()  # the stack of a thread that has computed for too long, innermost first
     place: str = ""  # an isolated server sends no traceback, but a text that ends with PATH:NUMBER
+    is_broken_rule: bool = False  # whether a rule has failed the trial, and not an exception of the solution
 
 
 def distinct(lines: Iterable[Line | None]) -> list[Line]:

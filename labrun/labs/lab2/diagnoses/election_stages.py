@@ -121,8 +121,10 @@ def gets_votes(phase: LastPhase) -> Iterator[Finding]:
 @detects("winner does not lead", STAGE)
 def leads(phase: LastPhase) -> Iterator[Finding]:
     trial, leader = phase.trial, phase.leader
-    if leader is None:
-        requests = _won_elections(phase)[-1]
+    won = _won_elections(phase)
+    # An old leader that hears nobody may still send. One unused majority can be chance.
+    if leader is None or sum(requests[0].term > phase.term for requests in won) > 1:
+        requests = won[-1]
         server, granted = requests[0].sent.server, [call for call in requests if call.yes]
         if (server, requests[0].sent.incarnation, requests[0].term) in trial.leaders:  # its requests reached nobody
             yield replace(new_election(phase), kind=keeps_its_term.kind)

@@ -1,5 +1,12 @@
 """The planted mistakes whose last screens do not lead to them in some design, each with its reason."""
 
+QUOTES_ONLY_THE_CALL = "the screen shows the vote and quotes the call of `is_up_to_date`, but not that function"
+
 KNOWN_MISSES = {
+    "longer-log-wins": "no message proves the vote wrong, so the screen shows only the refusals that follow from it",
+    "compares-only-terms": QUOTES_ONLY_THE_CALL,
+    "empty-log-votes-for-all": QUOTES_ONLY_THE_CALL,
+    "restores-no-term": "the screen shows the wrong term at the restart, but in the helper that has stored it",
+    "install-saves-nothing": "the lost snapshot shows only at another follower, to which this server has passed it on",
     "serves-until-push-is-confirmed": "the screen quotes the call of `serves`, but has no room for that function",
 }

@@ -96,6 +96,7 @@ PLANTED = [
         "believes-replies-of-earlier-terms",
         "reply_of_an_earlier_term",
         {"return self.role == LEADER and self.currentTerm == args.Term": "return self.role == LEADER"},
+        missing=r"the reply belongs to a request of term \d+; are such replies dropped",
     ),
     plant(
         "2A",
@@ -119,6 +120,7 @@ PLANTED = [
         {},
         patterns={r"random\.(uniform|randint)": r"random.Random(self.luck).\1"},
         first={"__init__": "self.luck = random.random()"},
+        missing="draw a new random timeout",
     ),
     plant(
         "2A",
@@ -127,6 +129,7 @@ PLANTED = [
         "lonely_candidate",
         {"def reset_timer(self):": "def reset_timer(self, luck=random.random()):"},
         patterns={r"random\.(uniform|randint)": r"random.Random(luck).\1"},
+        missing="draw a new random timeout",
     ),
     plant(
         "2A",
@@ -135,6 +138,7 @@ PLANTED = [
         "persistent_old_leader",
         {},
         first={"accepts_leader": "self.reset_timer()"},
+        missing="only the current leader and a granted vote postpone an election",
     ),
     plant(
         "2B",
@@ -143,6 +147,7 @@ PLANTED = [
         "refused_candidates",
         {},
         first={"consider": "self.reset_timer()"},
+        missing="a refused vote postpones no election",
     ),
     plant(
         "2B",
@@ -152,6 +157,7 @@ PLANTED = [
         {
             "        if args.Term < self.currentTerm or not": "        if args.Term == self.currentTerm:\n            self.reset_timer()\n        if args.Term < self.currentTerm or not"
         },
+        missing="a refused vote postpones no election",
     ),
     plant(
         "2A",
@@ -204,6 +210,7 @@ PLANTED = [
         "ignores-refused-heartbeat",
         "refused_heartbeat",
         {REFUSED: REFUSED.replace("elif", "elif args.Entries and")},
+        missing="lower nextIndex after each refusal",
     ),
     plant(
         "2B",
@@ -222,6 +229,7 @@ PLANTED = [
         "wrong_entries_after_the_match",
         {"min(args.LeaderCommit, args.PrevLogIndex + len(args.Entries))": "min(args.LeaderCommit, self.last_index())"},
         needs=[EMPTY_HEARTBEATS],
+        missing="commit no further than the last entry that a message compares",
     ),
     plant(
         "2B",
@@ -415,6 +423,7 @@ PLANTED = [
         "late_snapshot",
         {"if index <= self.commitIndex:": "if index < self.base:"},
         last={"install": "self.lastApplied = 0\nself.can_apply.notify()"},
+        missing="ignore a snapshot that is older",
     ),
     plant(
         "2D", "Old requests", "reads-discarded-entry", "late_discarded_entry", {"args.PrevLogIndex < self.base or ": ""}
