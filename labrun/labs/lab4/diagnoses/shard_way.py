@@ -6,6 +6,7 @@ two groups carries the shard if its request or its reply contains that value.
 
 from __future__ import annotations
 
+import dataclasses
 import functools
 import math
 from collections.abc import Container, Iterator
@@ -16,7 +17,7 @@ from labrun.labs.lab3.service_model import fields_of, looks_refused
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labrun.labs.lab4.ownership import configs_in_replies, configurations
 from labwatch.findings.finding import Finding
-from labwatch.messages import unsent
+from labwatch.messages import sent_fields
 from labwatch.trial_model import Call, request_fields
 from shardkv.api import key2shard
 
@@ -190,14 +191,16 @@ def _has_data(message: Transfer, keys: Container[str]) -> bool:
 
 
 def _may_have_data(message: Transfer) -> bool:
-    """Whether a message has a table or a list, or a field for one. The lab has seen no message with data."""
+    """Whether a message has a table or an object, or a field for one. The lab has seen no message with data."""
     request = message.call.sent.request
     if _is_refused(message):
         return False
     if any("." in name for name in fields_of(message.call.ended.reply if message.call.ended else None)):
         return message.is_reply  # the reply has more than a status
-    zero_values = unsent(request.reply_type if message.is_reply else request.args_type)
-    return {} in zero_values.values()
+    for field in sent_fields(request.reply_type if message.is_reply else request.args_type):
+        if field.default is None or field.default_factory not in (dataclasses.MISSING, list):
+            return True
+    return False
 
 
 def _is_refused(message: Transfer) -> bool:

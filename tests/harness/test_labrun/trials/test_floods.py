@@ -7,6 +7,7 @@ import pytest
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.steps import Scenario, Step
 from labrun.trials.floods import MAX_REPETITIONS, PERIOD, FloodWatch
+from support.changes import PLAIN, changed
 from support.paths import BROKEN
 from support.solutions import solutions
 
@@ -78,6 +79,23 @@ def test_only_a_students_hunt_ends_a_flood():
     assert of_student.is_flood
     assert of_student.kind[0] == "duty"
     assert execute(Target(solutions(FLOODING_RAFT), "2A", is_graded=True), scenario, 1).kind is None
+
+
+def test_leader_may_repeat_a_call_whose_reply_is_lost(lab):
+    call = 'if not self.peers[peer].Call("Raft.AppendEntries", args, reply):\n            return'
+    loop = """while not self.peers[peer].Call("Raft.AppendEntries", args, reply):
+            if self.GetState() != (args.Term, True) or self.dead:
+                return"""
+    raft = lab.solution(changed(PLAIN, {call: loop}), "myraft.py")
+    lab.run_as_given("-m2A", f"--raft={raft}", "--hunt=1x", "--seed=1").assert_outcomes(passed=1)
+
+
+def test_flood_of_refusals_is_not_blamed_on_the_elections_of_its_scenario(lab):
+    backs_up = "self.nextIndex[peer] = max(self.matchIndex[peer] + 1, min(reply.Next, args.PrevLogIndex))"
+    repeats = "threading.Thread(target=self.sendEntries, args=(peer, args), daemon=True).start()"
+    raft = lab.solution(changed(PLAIN, {backs_up: repeats}), "myraft.py")
+    result = lab.run_as_given("-m2B", f"--raft={raft}", "--hunt=1x", "--seed=1")
+    result.stdout.fnmatch_lines(["*first failure*", "*without a pause*", "server ? refused * requests in a row*"])
 
 
 def test_hunt_names_a_flood_at_once_and_its_saved_scenario_fails_too(lab):

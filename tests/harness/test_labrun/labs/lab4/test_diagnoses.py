@@ -86,6 +86,13 @@ REFUSING = """
         if self.gid == 101:
             reply.Err = ErrNotReady
 """
+SENDING_ONCE = """
+    def send_shards(self, names, args):
+        if not hasattr(self, "has_sent"):
+            self.has_sent = True
+            for name in names:
+                self.make_end(name).Call("ShardKV.InstallShards", args, InstallShardsReply())
+"""
 DYING = """
     def start(self):
         super().start()
@@ -165,6 +172,11 @@ def test_hang_names_the_owner_its_answer_and_the_refused_transfer(tmp_path):
     assert "servers 6, 7 and 8: in Raft.ticker" in failure.threads
     assert re.search(r"server [345] send_shards: ", failure.threads)
     assert failure.threads.count("Raft.ticker") == 1
+
+
+def test_refused_transfer_has_not_arrived(tmp_path):
+    (cause,) = failure_of(trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, REFUSING + SENDING_ONCE))).causes
+    assert "(Err='ErrNotReady') without logging the shard, and group 100 has stopped sending it" in cause
 
 
 def test_hang_behind_a_lock_names_its_holder_and_does_not_blame_the_raft(tmp_path):
