@@ -134,7 +134,7 @@ def _describe_error(failure: BaseException, source: Source) -> Raised:
         servers_of(failure),
         _stack_of_endless_loop(failure, source),
         getattr(exception, "remote_place", ""),
-        cause_of(failure) == "paper",
+        is_broken_rule=cause_of(failure) == "paper",
     )
 
 

@@ -67,8 +67,10 @@ def repeated_exchange(trial: RaftModel) -> Iterator[Finding]:
     error = trial.evidence.error
     if trial.evidence.failure != "flood" or error is None or error.servers[0] not in trial.numbers:
         return
-    behind = first_missing([log_stages.replicates], LastPhase(trial))
-    for finding in [behind] if behind and behind.observation else traffic.flood(trial):
+    sender, receiver = error.servers
+    behind = [each for each in log_stages.replicates(LastPhase(trial)) if each.observation and receiver in each.servers]
+    calls = [call for call in trial.calls.values() if (call.sent.server, call.sent.to) == (sender, receiver)]
+    for finding in behind or traffic.in_quick_succession(trial, calls):
         yield replace(finding, explains=(STAGE, HINT))
 
 

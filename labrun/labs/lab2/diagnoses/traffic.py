@@ -43,7 +43,7 @@ def flood(trial: RaftModel) -> Iterator[Finding]:
     elif calls := _counted(trial):
         yield replace(_describe(trial, calls), explains=(STAGE,))
     else:
-        yield from _in_quick_succession(trial)
+        yield from in_quick_succession(trial, trial.calls.values())
 
 
 @detects("calls itself", DEFECT)
@@ -73,13 +73,13 @@ def is_flood_the_failure(trial: RaftModel) -> bool:
     return trial.evidence.failure == "RPC bytes" or bool(_counted(trial)) or not trial.evidence.is_virtual
 
 
-def _in_quick_succession(trial: RaftModel) -> Iterator[Finding]:
+def in_quick_succession(trial: RaftModel, all_calls: Iterable[RaftCall]) -> Iterator[Finding]:
     """A server mostly sent a peer RPCs in quick succession, and more than the commands need.
 
     The gaps between the RPCs count, because standstills of the machine lower their mean rate.
     """
     links: dict[tuple[int, int], list[RaftCall]] = defaultdict(list)
-    for call in trial.calls.values():
+    for call in all_calls:
         links[call.sent.server, call.sent.to].append(call)
     allowed = MAX_SHORT_GAPS + MAX_RPCS_PER_COMMAND * len(trial.accepted)
     for (sender, receiver), calls in links.items():

@@ -41,15 +41,13 @@ def wrong_answer(result: WrongResult) -> Iterator[Finding]:
         yield from _returned_without_a_call(result.service_of(operation), operation)
     if write and result.has_returned_early(write):
         yield from _write_returned_early(result.service_of(write), write)
+    # Equal numbers do no harm by themselves: a sharded service may count the requests of each shard.
     if write and result.harm == "lost" and not _was_executed(result, write):
         yield from looks_repeated(result.service_of(write), write)
     if result.service_of(read).shows_operations():
         if not _reader_lacked_value(result):
             yield from looks_repeated(result.service_of(read), read)
         yield from _read_returned_early(result.service_of(read), read, result.may_be_stale)
-
-
-# Equal numbers do no harm by themselves: a sharded service may count the requests of each shard.
 
 
 def _was_executed(result: WrongResult, write: AnyOperation) -> bool:

@@ -5,12 +5,15 @@ Lab 3's detectors come first, and explain a change that was lost or repeated.
 
 from __future__ import annotations
 
+from bisect import bisect_right
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import islice, pairwise
 from typing import Any
 
 from labrpc.harness.wording import listed
+from labrun.labs.lab2.apply_messages import receipts_in
 from labrun.labs.lab3.diagnoses.execution import stores_of
 from labrun.labs.lab3.service_model import ServiceIndex
 from labrun.labs.lab4.diagnoses.controller import ControllerIndex, configurations_in
@@ -97,8 +100,11 @@ class _StoredConfigurations:
         self.storing: Line | None = None  # the line that adds a configuration
         self.configs: list[Config] = []  # at the end, on the server that has stored the newest one
         self._by_place: dict[tuple[Owner, Path], tuple[int, Change]] = {}  # the number there, and who has stored it
+        self._receipt_times: dict[int, list[float]] = defaultdict(list)  # by server: of its messages on applyCh
         if state is None:
             return
+        for receipt in receipts_in(state.recording):
+            self._receipt_times[receipt.owner.server].append(receipt.origin.time)
         for change in state.recording.changes_until(state.end):
             if change.owner.part == "controller":
                 self._note_overwriting(change)
@@ -112,7 +118,8 @@ class _StoredConfigurations:
         for length in range(1, len(change.path)):
             if known := self._by_place.get((change.owner, change.path[:length])):
                 number, storing = known
-                if change.origin.event > storing.origin.event:  # a later entry is being applied
+                receipts = self._receipt_times[change.owner.server]
+                if bisect_right(receipts, change.time) > bisect_right(receipts, storing.time):  # a later entry
                     self.overwritten.setdefault(number, change)
 
     def _note_storing(self, change: Change) -> None:
@@ -197,8 +204,10 @@ def _computing(violation: Violation, stored: _StoredConfigurations, service: Ser
     places = list((for_all | for_request).values())
     if stored.storing is None:
         return places
-    # A helper that changes these fields comes first. A helper may also return them, for a constructor.
     in_helpers = [line for line in places if line.function != stored.storing.function]
+    if violation.subject == "move":  # it needs no helper
+        return [line for line in places if line not in in_helpers] or places
+    # A helper that changes these fields comes first. A helper may also return them, for a constructor.
     return [*(in_helpers or code.computing(stored.storing)), *places]
 
 

@@ -106,27 +106,33 @@ class StoppedShard:
             if newest[group] >= move.number or group.leader is None:
                 continue
             progress = f"has stopped at configuration {newest[group]}" if newest[group] else "has got no configuration"
-            observation = f"{move}, but {group.name} {progress}"
-            if calls := self._calls_that_hold_up(group):
-                yield self._still_calling(observation, calls)
-            polling = group.service.places.polling()
-            yield Finding(
-                observation + self._last_call(self._way.calls_of(group)),
-                "what does the group wait for before it takes the next one, and which line should end that wait?",
-                places=polling,
-                facts=list(self._why_not_reached(group, polling)),
-            )
+            yield self._held_up(group, f"{move}, but {group.name} {progress}")
 
-    def _calls_that_hold_up(self, group: GroupModel) -> list[Call]:
-        """Return the recent Calls for which a stopped group may wait: its own, or else those of its configuration.
-
-        It rightly refuses the groups that have gone on to later configurations.
-        """
+    def _held_up(self, group: GroupModel, observation: str) -> Finding:
+        """Show for what a group waits before it takes the next configuration: its own Call, or another group's."""
         calls = self._way.calls_of(group, since=self._trial.end - LATELY)
         if own := [call for call in calls if call.sent.server in group.numbers]:
-            return own
-        newest = {other: max(self._way.fetched(other), default=0) for other in self._trial.shard_groups}
-        return [call for call in calls if newest[self._trial.group_with(call.sent.server)] <= newest[group]]
+            return self._still_calling(observation, own)
+
+        # It rightly refuses the transfers of later configurations, so only the oldest request can show a mistake.
+        calls = self._repetitions_of_oldest(calls)
+        polling = group.service.places.polling()
+        facts = list(self._why_not_reached(group, polling))
+        if calls:
+            facts[1:1] = self._decision_of_handler(self._recorded_like(last_telling_call(self._trial, calls)))
+        return Finding(
+            observation + self._last_call(calls or self._way.calls_of(group)),
+            "what does the group wait for before it takes the next one, and which line should end that wait?",
+            places=polling,
+            lines=lines_of(facts[:2]),
+            facts=facts,
+        )
+
+    def _repetitions_of_oldest(self, calls: list[Call]) -> list[Call]:
+        """Return those of some Calls whose request was the first to be sent in the trial."""
+        requests = {call.sent.request.args for call in calls}
+        oldest = next((call for call in self._way.calls_of() if call.sent.request.args in requests), None)
+        return [call for call in calls if oldest and call.sent.request.args == oldest.sent.request.args]
 
     def _why_not_reached(self, group: GroupModel, lines: Sequence[Line]) -> Iterator[Fact]:
         """Say what has lately kept the threads of a group's leader from some lines."""

@@ -1,6 +1,7 @@
 """The planted mistakes whose last screens do not lead to them in some design, each with its reason."""
 
 QUOTES_ONLY_THE_CALL = "the screen shows the vote and quotes the call of `is_up_to_date`, but not that function"
+IN_THE_THREAD = "the screen has both numbers, but shows the thread that makes the Call, and not the loop that renumbers"
 
 KNOWN_MISSES = {
     "longer-log-wins": "no message proves the vote wrong, so the screen shows only the refusals that follow from it",
@@ -8,5 +9,8 @@ KNOWN_MISSES = {
     "empty-log-votes-for-all": QUOTES_ONLY_THE_CALL,
     "restores-no-term": "the screen shows the wrong term at the restart, but in the helper that has stored it",
     "install-saves-nothing": "the lost snapshot shows only at another follower, to which this server has passed it on",
+    "new-number-for-each-try": IN_THE_THREAD,
+    "controller-new-number": IN_THE_THREAD,
+    "group-new-number": IN_THE_THREAD,
     "serves-until-push-is-confirmed": "the screen quotes the call of `serves`, but has no room for that function",
 }
