@@ -80,6 +80,19 @@ def test_mistake_inside_a_group_has_the_same_cause_in_each_service(names, cause)
         assert re.search(cause, screen_of(name)), name
 
 
+def test_winner_that_does_not_lead_differs_from_a_leader_that_does_not_send():
+    assert "had 2 of 3 votes" in screen_of("waits-for-all-votes")
+    assert "has led, and sent servers" in screen_of("leads-only-once")
+
+
+def test_exception_after_a_broken_rule_does_not_hide_its_lines():
+    assert "votedFor: -1 ->" in screen_of("empty-log-votes-for-all")
+
+
+def test_inspection_without_a_wrong_step_ends_with_its_warning():
+    assert "first warning" in screen_of("draws-once")
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "cause"),
