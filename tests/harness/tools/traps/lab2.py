@@ -378,6 +378,7 @@ PLANTED = [
         "adds-up-successes",
         "late_success",
         {"(peer, args.PrevLogIndex + len(args.Entries))": "(peer, self.nextIndex[peer] - 1 + len(args.Entries))"},
+        missing="compute matchIndex from the request that it sent",
     ),
     plant(
         "2D",

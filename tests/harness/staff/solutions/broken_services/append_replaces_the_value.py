@@ -5,7 +5,7 @@ The two operations share a branch.
 Part: 3A
 Caught by: TestBasic3A: get wrong value
 Rate: 95%
-Cause: write has no effect
+Cause: lost value
 """
 
 import kvraft.server as base

@@ -5,7 +5,7 @@ The group serves these shards in between, and the new owner never gets those wri
 Part: 4B
 Caught by: TestConcurrent1: Get(N): expected:
 Rate: 80%
-Cause: wrong result
+Cause: lost value
 """
 
 import shardkv.server as base

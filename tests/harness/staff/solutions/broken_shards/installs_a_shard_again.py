@@ -5,7 +5,7 @@ A transfer that is late, or is repeated because its reply was lost, overwrites n
 Part: 4B
 Caught by: TestUnreliable2: Get(N): expected:
 Rate: 10%
-Cause: wrong result
+Cause: lost value
 """
 
 import _with_state

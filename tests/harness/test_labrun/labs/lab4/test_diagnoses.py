@@ -38,6 +38,15 @@ def TestMove(make_config):
         clerk.Append("k", "b")
         clerk.check("k", "ab")
 
+def TestWithoutController(make_config):
+    with make_config(3) as cfg:
+        cfg.join(0)
+        cfg.sleep(0.5)
+        for server in range(3):
+            cfg.controller.ShutdownServer(server)
+        cfg.sleep(8)
+        cfg.fail("group 100 does not answer", kind="no progress")
+
 def TestNewLeader(make_config):
     with make_config(3) as cfg:
         clerk = cfg.makeClient()
@@ -80,6 +89,16 @@ LOCKED_QUERY = """
                 self.mck.Query(-1)  # the Call
                 self.dead.wait(0.5)
         return super().take_next_config()
+"""
+NEEDS_THE_LOCK = """
+    def start(self):
+        super().start()
+        base.threading.Thread(target=self.poll, daemon=True).start()
+
+    def poll(self):
+        while not self.dead.wait(0.1):
+            with self.mu:
+                pass
 """
 REFUSING = """
     def InstallShards(self, args, reply):
@@ -187,8 +206,8 @@ def test_hang_behind_a_lock_names_its_holder_and_does_not_blame_the_raft(tmp_pat
 
 
 def test_wait_inside_the_reference_clerk_is_shown_at_the_line_that_calls_it(tmp_path):
-    mine = service(tmp_path, LOCKED_QUERY.replace("self.dead.wait(0.5)", "pass"))
-    failure = failure_of(trial_of(tmp_path, "TestMove", shardkv=mine))
+    mine = service(tmp_path, LOCKED_QUERY.replace("self.dead.wait(0.5)", "pass") + NEEDS_THE_LOCK)
+    failure = failure_of(trial_of(tmp_path, "TestWithoutController", shardkv=mine))
     assert line_with("# the Call", mine) in failure.causes[0]
     assert "shardctrler/client.py" not in " ".join([*failure.causes, failure.facts])
 
