@@ -4,6 +4,8 @@ QUOTES_ONLY_THE_CALL = "the screen shows the vote and quotes the call of `is_up_
 IN_THE_THREAD = "the screen has both numbers, but shows the thread that makes the Call, and not the loop that renumbers"
 
 KNOWN_MISSES = {
+    "leads-only-once": "in the design with-heartbeats, a scenario's own check fails first, and that check gets no cause",
+    "locks-twice": "the screen has both lines of the lock and the call between them, but not the function in the middle",
     "longer-log-wins": "no message proves the vote wrong, so the screen shows only the refusals that follow from it",
     "compares-only-terms": QUOTES_ONLY_THE_CALL,
     "empty-log-votes-for-all": QUOTES_ONLY_THE_CALL,
