@@ -1,4 +1,4 @@
-"""What the recording shows of a server's thread that executes the log: its decision about an entry, and its changes."""
+"""Find the conditions that a service has checked, and the fields that it has changed, while it applied a log entry."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the recording shows of one Call to a service: the lines of its sender, and those of its handler."""
+"""Find the recorded lines behind one RPC to a service: those that sent the request, and those of its handler."""
 
 from __future__ import annotations
 

@@ -21,7 +21,10 @@ if TYPE_CHECKING:
     from kvraft.config import Trial
 
 Harm = Literal["lost", "repeated", "late", "other"]
-"""What the read shows of the write: nothing, its effect twice, its effect after a later write's, or anything else."""
+"""How the write went wrong: the service lost it, executed it twice, or executed it after a later write.
+
+"other" stands for any other wrong result.
+"""
 
 
 @dataclass

@@ -127,7 +127,7 @@ class ShardTrail:
         return None
 
     def _came_without_value(self, departure: Move, empty: Transfer) -> Finding:
-        """The shard has gone on without the value. What the sender had at that time tells why."""
+        """Explain why a group has sent the shard without the value, from the sending server's recorded fields."""
         transfer = _empty_step(empty)
         effects = [effect for effect in self._effects(empty.from_server) if effect.time >= self._write.called]
         losses = [loss for loss in losses_in(effects) if self._since <= loss.time <= empty.made]
