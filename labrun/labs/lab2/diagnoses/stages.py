@@ -68,7 +68,11 @@ def repeated_exchange(trial: RaftModel) -> Iterator[Finding]:
     if trial.evidence.failure != "flood" or error is None or error.servers[0] not in trial.numbers:
         return
     sender, receiver = error.servers
-    behind = [each for each in log_stages.replicates(LastPhase(trial)) if each.observation and receiver in each.servers]
+    behind = []
+    for finding in log_stages.replicates(LastPhase(trial)):
+        is_about_others = bool(finding.servers) and receiver not in finding.servers
+        if finding.observation and not is_about_others:
+            behind.append(finding)
     calls = [call for call in trial.calls.values() if (call.sent.server, call.sent.to) == (sender, receiver)]
     for finding in behind or traffic.in_quick_succession(trial, calls):
         yield replace(finding, explains=(STAGE, HINT))
