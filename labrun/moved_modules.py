@@ -116,7 +116,6 @@ MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "labrun.isolated.election_check": "labrun.labs.lab2.isolated.election_check",
     "labrun.isolated.fork_server": ("labrun.isolated.server.fork_server", "labrun.isolated.protocol.fork_commands"),
     "labrun.isolated.launcher": "labrun.isolated.judge.launcher",
-    "labrun.isolated.library_folders": "labrun.library_folders",
     "labrun.isolated.local_classes": "labrun.isolated.server.local_classes",
     "labrun.isolated.message_schema": "labrun.isolated.protocol.message_schema",
     "labrun.isolated.processor": "labrun.isolated.protocol.processor",

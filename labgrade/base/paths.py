@@ -12,7 +12,7 @@ import site
 from pathlib import Path
 
 from labrun import HOME, TESTS
-from labrun.library_folders import library_folders
+from labrun.isolated.library_folders import library_folders
 
 _IN_CHECKOUT = (HOME / "pyproject.toml").exists() and (HOME / "tests" / "harness").is_dir()
 

@@ -23,9 +23,9 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from labrun import HOME, released_names
+from labrun.isolated.library_folders import library_folders
 from labrun.isolated.protocol.fork_commands import ANSWER, COMMAND, END, LOAD, POLL, START
 from labrun.isolated.protocol.turns import Begin
-from labrun.library_folders import library_folders
 
 # All three values are guesses.
 MAX_ANSWER_TIME = 60.0  # s for an answer of the fork server, which may first have to start on a busy machine

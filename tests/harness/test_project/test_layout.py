@@ -33,9 +33,9 @@ FOLDERS = {
         "grouped_model",
     ],
     "labrun": [
-        "home toml_text trial_id",
+        "home pinned_files toml_text trial_id",
         "catalog",
-        "check_python code_origin cores lab_files library_folders moved_modules",
+        "check_python code_origin cores lab_files moved_modules",
         "mistakes record report scoring tally trials_table version worded_finding",
         "known_failures solution",
         "command_line watchers",
@@ -47,7 +47,7 @@ FOLDERS = {
         "check",
         "plugin",
     ],
-    "labrun.isolated": ["protocol", "server judge"],
+    "labrun.isolated": ["library_folders protocol", "server judge"],
     "labrun.labs.lab2": [
         "apply_messages",
         "model",

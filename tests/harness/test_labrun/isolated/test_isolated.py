@@ -22,7 +22,7 @@ import pytest
 
 import labgob
 from conftest import REPOSITORY, Lab, needs_fork
-from labrun import library_folders
+from labrun.isolated import library_folders
 from labrun.isolated.judge import real_clock, run, server_proxy
 from labrun.isolated.judge.launcher import Launcher
 from labrun.isolated.judge.reports import Died, RemoteTraceback
