@@ -65,6 +65,7 @@ class Importer:
         fresh: Sequence[Path],
         stateless: Sequence[str],
         moved: Mapping[str, str],
+        sources: Mapping[str, bytes],
         shims: Shims,
         detector: Detector | None,
         compiler: Compiler | None = None,
@@ -93,6 +94,7 @@ class Importer:
         self._detector = detector
         self._compiler = compiler
         self._moved = moved
+        self._sources = sources
         self._shared_modules = SharedModules(stateless)
 
     def open(self, modules: Sequence[str]) -> None:
@@ -276,8 +278,9 @@ class Importer:
 
     def compile(self, path: str) -> None:
         """Compile a file, for this world and later ones of the process."""
-        _code("", path, self._watches(path))
-        dataclass_cache.prepare(Path(path).read_bytes())
+        source = self._sources.get(path)
+        _code("", path, source, self._watches(path))
+        dataclass_cache.prepare(source or Path(path).read_bytes())
 
     def _watches(self, path: str | None) -> bool:
         return self._detector is not None and path is not None and self._detector.watches(path)
@@ -317,7 +320,7 @@ class Importer:
             with self._locks.executing(name):
                 if spec.origin is not None:
                     code = self._compiler(module, spec.origin, watched) if self._compiler and public else None
-                    exec(code or _code(name, spec.origin, watched), module.__dict__)
+                    exec(code or _code(name, spec.origin, self._sources.get(spec.origin), watched), module.__dict__)
                 if name in self._patches:
                     self._patches[name](module)
         except BaseException:
@@ -344,14 +347,16 @@ class Importer:
             sys.modules.pop(name, None)
 
 
-# Compiled code, which lasts as long as the process: a file's modification time and size, and its code.
-_compiled: dict[tuple[str, bool], tuple[tuple[int, int], CodeType]] = {}
+# Compiled code, which lasts as long as the process: the version of a file, and its code.
+_compiled: dict[tuple[str, bool], tuple[object, CodeType]] = {}
 
 
-def _code(name: str, path: str, watched: bool) -> CodeType:
-    """The file's code, with the calls for the race detector if it is watched."""
-    stat = os.stat(path)
-    version = stat.st_mtime_ns, stat.st_size
+def _code(name: str, path: str, source: bytes | None, watched: bool) -> CodeType:
+    """The code of `source`, or else of the file, with the calls for the race detector if it is watched."""
+    version: object = source
+    if source is None:
+        stat = os.stat(path)
+        version = stat.st_mtime_ns, stat.st_size
     known = _compiled.get((path, watched))
     if known is not None and known[0] == version:
         return known[1]
@@ -359,7 +364,9 @@ def _code(name: str, path: str, watched: bool) -> CodeType:
     if watched:
         from labsim.race.instrument import instrument  # takes time, and most worlds do without
 
-        code = instrument(path)
+        code = instrument(Path(path).read_bytes() if source is None else source, path)
+    elif source is not None:
+        code = compile(source, path, "exec", dont_inherit=True)
     else:
         code = SourceFileLoader(name, path).get_code(name)
     assert code is not None

@@ -29,7 +29,6 @@ from __future__ import annotations
 
 import ast
 from collections import deque
-from pathlib import Path
 from types import CodeType
 from typing import Any
 
@@ -68,9 +67,9 @@ _METHODS_THAT_READ_ARGUMENTS = {
 }  # fmt: skip
 
 
-def instrument(path: str) -> CodeType:
+def instrument(source: bytes, path: str) -> CodeType:
     """Compile a file with the calls added. It needs the hooks as builtins."""
-    tree = ast.parse(Path(path).read_bytes(), path)
+    tree = ast.parse(source, path)
     instrument_tree(tree)
     return compile(tree, path, "exec", dont_inherit=True)
 
