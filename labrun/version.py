@@ -8,6 +8,7 @@ import json
 import os
 from pathlib import Path
 
+from labrun import pinned_files
 from labrun.catalog import PARTS
 from labrun.lab_files import HOME, MANIFEST, TESTS, harness_files
 
@@ -50,9 +51,9 @@ def _digest_of_text(file: Path) -> str:
 
 def digest_of(solution: Path) -> str:
     """A digest of the names and contents of a solution's Python files."""
-    files = [solution] if solution.is_file() else sorted(solution.rglob("*.py"))
+    files = [solution] if pinned_files.exists(solution) else pinned_files.modules_below(solution)
     whole = hashlib.sha256()
     for file in files:
         name = os.fsencode(file.relative_to(solution.parent))
-        whole.update(name + b"\0" + hashlib.sha256(file.read_bytes()).digest())
+        whole.update(name + b"\0" + hashlib.sha256(pinned_files.read(file)).digest())
     return whole.hexdigest()

@@ -13,7 +13,7 @@ from typing import Any, NoReturn
 
 import pytest
 
-from labrun import HOME, LAB
+from labrun import HOME, LAB, pinned_files
 from labrun.guards.refused_calls import replaced
 from labrun.isolated.server.local_classes import all_classes, describe_missing_class, find_class
 from labrun.solution.absolute_paths import absolute_paths
@@ -83,7 +83,8 @@ def _is_in_module(cls: type) -> bool:
 def _receiver_lacks(cls: type, run: TrialRun, me: int, servers: int) -> bool:
     """Start server `me` alone in a simulated world, and search the class there as its own process would."""
     solutions = run.solutions
-    world = World("receiver", fresh=[*LAB, *solutions.folders], keep=run.harness, stateless=STATELESS)
+    fresh = [*LAB, *solutions.folders]
+    world = World("receiver", fresh=fresh, keep=run.harness, stateless=STATELESS, sources=pinned_files.PINNED)
     of_others = set(all_classes())
     role = run.lab.subject.entry_points[0].role
     is_missing = False

@@ -6,6 +6,7 @@ as a folder of any name, or without one, and the package P is the lab's. So, whi
 - `from P.messages import Role` finds `messages.py` beside the solution. It is the same module as `.messages`, so both
   give the same classes. The lab's own modules keep their names (`lab_files.LAB_MODULES`).
 - A module's name may be stored composed (é) or decomposed (e and an accent, as macOS does), whatever the import says.
+- A module has the source with which the run began (labrun.pinned_files).
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ from pathlib import Path
 from types import ModuleType
 
 from labrun.lab_files import LAB_MODULES
+from labrun.pinned_files import PINNED, PinnedLoader
 
 
 class _Aliases(MetaPathFinder, Loader):
@@ -75,10 +77,21 @@ def aliases(solution: str, package: str) -> Iterator[None]:
         sys.meta_path.remove(finder)
 
 
-class _AnyNormalization(FileFinder):
-    """Finds the modules in a folder, also those whose names are stored in another Unicode normalization."""
+class _SolutionFinder(FileFinder):
+    """Finds the modules in a folder of a solution."""
 
     def find_spec(self, name: str, target: ModuleType | None = None) -> ModuleSpec | None:
+        return self._find_pinned(name) or self._find_in_any_normalization(name, target)
+
+    def _find_pinned(self, name: str) -> ModuleSpec | None:
+        """Find a module even if its file is gone. Many editors remove a file for a moment when they save it."""
+        stem = os.path.join(self.path, name.rpartition(".")[2])
+        for file in (os.path.join(stem, "__init__.py"), f"{stem}.py"):
+            if file in PINNED:
+                return spec_from_file_location(name, file, loader=PinnedLoader(name, file))
+        return None
+
+    def _find_in_any_normalization(self, name: str, target: ModuleType | None) -> ModuleSpec | None:
         spec = super().find_spec(name, target)
         if spec is not None or name.isascii():
             return spec
@@ -101,23 +114,24 @@ LOADERS = (
 
 
 @contextlib.contextmanager
-def any_normalization(root: Path) -> Iterator[None]:
-    """Let imports find modules below the folder `root` whatever the normalization of their names."""
+def own_finders(root: Path) -> Iterator[None]:
+    """Let imports find the pinned modules, and those below `root` whatever the normalization of their names."""
+    with_pinned = {os.path.dirname(file.removesuffix(f"{os.sep}__init__.py")) for file in PINNED}
 
     def hook(path: str) -> FileFinder:
-        if not Path(path).is_relative_to(root) or not os.path.isdir(path):
-            raise ImportError
-        return _AnyNormalization(path, *LOADERS)
+        if path in with_pinned or (Path(path).is_relative_to(root) and os.path.isdir(path)):
+            return _SolutionFinder(path, *LOADERS)
+        raise ImportError
+
+    def forget_finders() -> None:
+        for path in list(sys.path_importer_cache):
+            if path in with_pinned or path.startswith(str(root)):
+                sys.path_importer_cache.pop(path, None)
 
     sys.path_hooks.insert(0, hook)
-    _forget_finders(root)
+    forget_finders()
     try:
         yield
     finally:
         sys.path_hooks.remove(hook)
-        _forget_finders(root)
-
-
-def _forget_finders(root: Path) -> None:
-    for path in [path for path in sys.path_importer_cache if path.startswith(str(root))]:
-        sys.path_importer_cache.pop(path, None)
+        forget_finders()

@@ -20,10 +20,11 @@ from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
+from labrun import pinned_files
 from labrun.catalog import LABS, PIECES
 from labrun.lab_files import LAB_MODULES
 from labrun.solution import package_names
-from labrun.solution.imports import aliases, any_normalization
+from labrun.solution.imports import aliases, own_finders
 from labrun.solution.libraries import own_libraries
 from labrun.solution.locate import Solution, SolutionError
 from labrun.solution.needed_files import imported_by
@@ -43,7 +44,7 @@ def importable(solution: Solution) -> Iterator[None]:
         with (
             libraries_adapted(is_program=solution.owns),
             own_libraries(solution.contains),
-            any_normalization(solution.root),
+            own_finders(solution.root),
             package_names.hidden(_own_packages(solution)),
         ):
             yield
@@ -99,14 +100,14 @@ def _forget(name: str, module: ModuleType, before: ModuleType | None) -> None:
 
 def _execute(solution: Solution) -> ModuleType:
     folders = [str(solution.file.parent)] if solution.package or solution.is_from_path else None
-    spec = spec_from_file_location(solution.name, solution.file, submodule_search_locations=folders)
+    loader = pinned_files.PinnedLoader(solution.name, str(solution.file))
+    spec = spec_from_file_location(solution.name, solution.file, loader=loader, submodule_search_locations=folders)
     assert spec is not None
-    assert spec.loader is not None
     module = sys.modules[solution.name] = module_from_spec(spec)
     if folders:
         sys.modules[f"{solution.name}.{solution.file.stem}"] = module  # for `from .main import x` in its modules
     try:
-        spec.loader.exec_module(module)
+        loader.exec_module(module)
         add_entry_points(module, solution, import_module)
     except KeyboardInterrupt:
         raise
@@ -145,8 +146,8 @@ def _find_nul_bytes(solution: Solution) -> str:
     """Describe the first file with NUL bytes that the solution imports; Python's error does not name it."""
     from labrun.solution.parsed_file import encoding_problem  # a process for one server does without
 
-    for file in filter(Path.is_file, (solution.file, *solution.modules())):
-        if problem := encoding_problem(file.read_bytes()):
+    for file in filter(pinned_files.exists, (solution.file, *solution.modules())):
+        if problem := encoding_problem(pinned_files.read(file)):
             return f"{file.name} {problem}"
     return ""
 
@@ -154,7 +155,8 @@ def _find_nul_bytes(solution: Solution) -> str:
 def add_entry_points(module: ModuleType, solution: Solution, import_module: Callable[[str], ModuleType]) -> None:
     """Add to a solution's main module the entry points that only a module beside it defines."""
     for entry in solution.piece.entry_points:
-        if entry.module and not hasattr(module, entry.name) and solution.file.with_name(f"{entry.module}.py").is_file():
+        file = solution.file.with_name(f"{entry.module}.py")
+        if entry.module and not hasattr(module, entry.name) and pinned_files.exists(file):
             beside = import_module(f"{solution.name}.{entry.module}")
             if hasattr(beside, entry.name):
                 setattr(module, entry.name, getattr(beside, entry.name))

@@ -19,6 +19,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+from labrun import pinned_files
 from labrun.catalog import DEFAULT_LAB
 from labrun.catalog.record import Piece
 from labrun.lab_files import BASES, HOME, PACKAGES, STUDENT_PACKAGES, TESTS
@@ -80,11 +81,11 @@ class Solution:
         """Its main file, and the files beside it that may define entry points."""
         beside = [self.file.with_name(f"{entry.module}.py") for entry in self.piece.entry_points if entry.module]
         has_usual_name = self.file.name == Path(self.piece.main_file).name
-        return [self.file, *(file for file in beside if has_usual_name and file.is_file())]
+        return [self.file, *(file for file in beside if has_usual_name and pinned_files.exists(file))]
 
     def modules(self) -> list[Path]:
         """The Python files that it needs, including a reference solution on which it builds."""
-        programs = [self.file, *sorted(self.root.rglob("*.py"))] if self.package else self.entry_files()
+        programs = [self.file, *pinned_files.modules_below(self.root)] if self.package else self.entry_files()
         aliases = (*self.piece.aliases, self.piece.package)
         return with_modules(programs, self.folders, lambda file: self.owns(str(file)), aliases)
 

@@ -13,6 +13,7 @@ import sys
 from collections.abc import Callable, Collection, Iterator, Sequence
 from pathlib import Path
 
+from labrun import pinned_files
 from labrun.lab_files import BASES, HOME, LAB_MODULES, PACKAGES
 from labrun.solution.package_names import own_packages
 
@@ -31,9 +32,10 @@ _IMPORT_CALL = re.compile(r"""(?:import_module|__import__)\(\s*["']([\w.]+)""")
 def imported_by(file: Path) -> set[str]:
     """The modules that a file may import, such as "mine.messages" or ".messages", without those of Python."""
     try:
-        source = file.read_text("utf-8-sig", "replace")
+        source = pinned_files.read(file).decode("utf-8-sig", "replace")
     except OSError:
         return set()
+    source = source.replace("\r\n", "\n").replace("\r", "\n")
     found = set(_IMPORT_CALL.findall(source))
     for module, names in _IMPORT.findall(source):
         package = module if not module or module.endswith(".") else f"{module}."
@@ -77,9 +79,9 @@ def files_on_path(folder: Path, steps: Sequence[str]) -> Iterator[Path]:
     """Yield the files that Python executes to import a dotted name from a folder."""
     for step in steps:
         module, folder = folder / f"{step}.py", folder / step
-        if os.path.isfile(folder / "__init__.py"):
+        if pinned_files.exists(folder / "__init__.py"):
             yield folder / "__init__.py"
-        elif os.path.isfile(module):
+        elif pinned_files.exists(module):
             yield module
             return
 
@@ -111,7 +113,7 @@ def _strings_in(module: Path) -> set[str]:
 
     try:
         with no_syntax_warnings():
-            nodes = ast.walk(parse(module.read_bytes()))
+            nodes = ast.walk(parse(pinned_files.read(module)))
     except (OSError, SyntaxError, ValueError, RecursionError, MemoryError):  # loading the module reports it
         return set()
     return {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}

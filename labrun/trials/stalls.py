@@ -31,6 +31,7 @@ from types import CodeType, FrameType
 from typing import NamedTuple
 
 from labrpc.harness.stacks.threads import server_at
+from labrun import pinned_files
 from labrun.watchers.frame_copies import drop_copies
 from labsim import World
 from labsim.scheduler.core import SECOND
@@ -75,7 +76,7 @@ class StallLine(NamedTuple):
         for file in files:
             linecache.checkcache(str(file))
             with contextlib.suppress(OSError, SyntaxError, ValueError):  # no trial has loaded such a file
-                codes.append(compile(file.read_bytes(), file, "exec", dont_inherit=True))
+                codes.append(compile(pinned_files.read(file), file, "exec", dont_inherit=True))
         for code in codes:  # which grows by the functions and classes inside
             codes += [constant for constant in code.co_consts if isinstance(constant, CodeType)]
             if code.co_qualname == self.function:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 import contextlib
 import functools
+import linecache
 import os
 import warnings
 from collections.abc import Iterable, Iterator
@@ -71,15 +72,14 @@ class SourceFile:
 
 
 def read_source(path: str) -> SourceFile:
-    """Return the syntax of a file. A file that cannot be read or parsed has no nodes."""
-    try:
-        return _source_file(Path(path).name, Path(path).read_bytes())  # in a sandbox, each server has its own copy
-    except OSError:
-        return _source_file("", b"")
+    """Return the syntax of a file, as tracebacks show it. A file that cannot be read or parsed has no nodes."""
+    linecache.checkcache(path)
+    text = "".join(linecache.getlines(path))
+    return _source_file(Path(path).name, text)  # in a sandbox, each server has its own copy
 
 
 @functools.lru_cache(maxsize=256)
-def _source_file(name: str, text: bytes) -> SourceFile:
+def _source_file(name: str, text: str) -> SourceFile:
     try:
         return SourceFile(parse(text, name))
     except (SyntaxError, ValueError, RecursionError, MemoryError):

@@ -15,7 +15,7 @@ import msgspec
 
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.config import Config
-from labrun import HOME, LAB
+from labrun import HOME, LAB, pinned_files
 from labrun.guards.refused_calls import replaced
 from labrun.isolated.judge.clock import Clock
 from labrun.isolated.judge.judge import Judge, JudgeTools
@@ -132,7 +132,8 @@ class IsolatedRun(WorldRun):
             evidence=self.keep_journal,
         )
         launcher = _launcher(virtual=self.virtual)
-        launcher.prepare(self._begin)
+        pinned = {os.fsencode(path): content for path, content in pinned_files.PINNED.items()}
+        launcher.prepare(msgspec.structs.replace(self._begin, pinned=pinned))
         with one_core() if self.virtual else nullcontext(-1) as launcher.core, launcher.blamed_for_failure():
             yield
 

@@ -40,6 +40,7 @@ class Begin(msgspec.Struct, frozen=True, array_like=True, tag=0):
     race_share: float | None  # None: without race detection
     test: bytes  # the file of the lab test
     evidence: bool  # whether to look for calls that are made with locks held
+    pinned: dict[bytes, bytes] = {}  # see labrun.pinned_files; only a fork server gets them, and its processes inherit
 
 
 class Go(msgspec.Struct, frozen=True, array_like=True, tag=1):

@@ -12,17 +12,20 @@ and labrun.isolated.server.virtual_server for those in virtual time.
 from __future__ import annotations
 
 import contextlib
+import copy
 import gc
 import os
 import signal
 import site
 import socket
+import sys
 import time
 from collections.abc import Callable
 from typing import NoReturn, Protocol
 
 import msgspec
 
+from labrun import pinned_files
 from labrun.isolated.protocol.fork_commands import ANSWER, COMMAND, END, LOAD, START
 from labrun.isolated.protocol.processor import use_core
 from labrun.isolated.protocol.turns import Begin
@@ -39,11 +42,14 @@ class Forked(Protocol):
         """Remove what a process has left."""
 
 
-def _add_builtins_of_site() -> None:
-    """Define `exit`, `quit` and the other builtins that `python -S` lacks. A solution may end a thread with them."""
-    site.setquit()
+def _imitate_site() -> None:
+    """Give the solution the usual builtins and error messages, although this process runs with `python -S`."""
+    site.setquit()  # a solution may end a thread with `exit`
     site.sethelper()
     site.setcopyright()
+    if sys.version_info >= (3, 15):
+        # Otherwise a traceback blames -S for each missing module, and suggests no similar name.
+        sys.flags = copy.replace(sys.flags, no_site=0)
 
 
 def serve(
@@ -53,7 +59,7 @@ def serve(
     at_exit: Callable[[], object] = lambda: None,
 ) -> NoReturn:
     """Obey the judge's commands. `load` prepares for a solution; `become` runs a server in a forked process."""
-    _add_builtins_of_site()
+    _imitate_site()
     judge = socket.socket(fileno=0)
     core = -1
     running: set[int] = set()
@@ -69,6 +75,7 @@ def serve(
         if command == LOAD:
             begin = msgspec.msgpack.decode(judge.recv(value, socket.MSG_WAITALL), type=Begin)
             os.chdir(begin.folder)
+            pinned_files.pin({os.fsdecode(path): content for path, content in begin.pinned.items()})
             load(begin)
             gc.freeze()
         elif command == START:

@@ -30,7 +30,7 @@ import msgspec
 from labrpc.harness.stacks.source_files import read_source
 from labrpc.harness.stacks.threads import Stacks
 from labrpc.harness.wording import MAX_TEXT, shown
-from labrun import LAB
+from labrun import LAB, pinned_files
 from labrun.guards.protected_files import files_protected
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.connection import Connection
@@ -254,6 +254,7 @@ class _Worlds:
             begin.load.seed,
             keep=(*MODULES, *maker_class(begin.load).modules),
             moved=MOVED,
+            sources=pinned_files.PINNED,
             schedule=begin.schedule,
             switch=SWITCH[begin.schedule],
             wakeups=WAKEUPS,
