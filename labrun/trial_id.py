@@ -8,6 +8,7 @@ and its seed is the run's first seed plus this number.
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -59,6 +60,11 @@ class TrialId:
 def function_in(name: str) -> str:
     """Return the function in the stored name of a test."""
     return name.partition("[")[0].rpartition("::")[2]
+
+
+def portable(address: str) -> str:
+    """Return an address as a checkout has it. The folder of the lab's own tests depends on the installation."""
+    return re.sub(r"^(?:(?!::).)*\b(?:labrun/lab|tests)/(test_\d[a-z]\.py::)", r"tests/\1", address)
 
 
 def hunt_of(part: str) -> str:

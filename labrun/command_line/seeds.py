@@ -16,7 +16,7 @@ from labrun.command_line.options import get_option
 from labrun.known_failures.old_releases import move_last_run
 from labrun.known_failures.store import KnownFailures
 from labrun.record import Record
-from labrun.trial_id import TrialId, function_in
+from labrun.trial_id import TrialId, function_in, portable
 
 MAX_SEED = 2**31
 SAVED_SEED = "lab/seed"  # a key in pytest's cache
@@ -62,11 +62,21 @@ class Seeds:
     def includes(self, trial: TrialId) -> bool:
         if self.only is None:
             return True
-        return any(trial.trial in self.only.get(test, ()) for test in (trial.test, trial.address))
+        names = trial.test, trial.address, portable(trial.address)
+        return any(trial.trial in self.only.get(name, ()) for name in names)
 
 
 def _name_of(trial: TrialId) -> str:
-    return f"{trial.address} {trial.trial}"
+    return f"{portable(trial.address)} {trial.trial}"
+
+
+def _address_in(name: str) -> str:
+    return name.rpartition(" ")[0]
+
+
+def _failed_seeds(cache: pytest.Cache) -> dict[str, int]:
+    """Read the value for `Seeds.failed`. Up to version 1.8, its addresses were not portable."""
+    return {portable(name): seed for name, seed in cache.get(FAILED_SEEDS, {}).items()}
 
 
 def last_failed(config: pytest.Config) -> list[str]:
@@ -74,7 +84,7 @@ def last_failed(config: pytest.Config) -> list[str]:
     return list(config.cache.get("cache/lastfailed", {})) if _repeats_failures(config) else []
 
 
-def unrepeated_seeds(config: pytest.Config, selected: Iterable[TrialId]) -> dict[str, int]:
+def unrepeated_seeds(config: pytest.Config, selected: Iterable[TrialId]) -> dict[str, list[int]]:
     """Return the stored seeds that a run with --lf has left out, by the addresses of their tests.
 
     pytest forgets a failure after a pass with any seed, and --lf then selects only the other failures.
@@ -83,11 +93,11 @@ def unrepeated_seeds(config: pytest.Config, selected: Iterable[TrialId]) -> dict
         return {}
     repeated = {_name_of(trial) for trial in selected}
     known_to_pytest = {function_in(nodeid) for nodeid in last_failed(config)}  # only -k or -m leaves these out
-    seeds = {}
-    for name, seed in config.cache.get(FAILED_SEEDS, {}).items():
-        address = name.rpartition(" ")[0]
+    seeds: dict[str, list[int]] = {}
+    for name, seed in _failed_seeds(config.cache).items():
+        address = _address_in(name)
         if name not in repeated and function_in(address) not in known_to_pytest:
-            seeds[address] = seed
+            seeds.setdefault(address, []).append(seed)
     return seeds
 
 
@@ -108,11 +118,10 @@ def read_seeds(config: pytest.Config) -> Seeds:
         if not _repeats_failures(config):
             return Seeds(new)
         # pytest forgets a failure after a pass with any seed, and then runs all tests. The lab still has its seed.
-        failed_seeds = config.cache.get(FAILED_SEEDS, None)
-        if failed_seeds is None and config.getoption("lf", False) and last_failed(config):
+        if config.cache.get(FAILED_SEEDS, None) is None and config.getoption("lf", False) and last_failed(config):
             # Releases up to 1.4 kept only the last run's seed.
             return Seeds(config.cache.get(SAVED_SEED, new))
-        return Seeds(new, failed=failed_seeds or {})
+        return Seeds(new, failed=_failed_seeds(config.cache))
     if isinstance(seed, int):
         return Seeds(seed)
     cache = getattr(config, "cache", None)  # None with -p no:cacheprovider
@@ -121,10 +130,10 @@ def read_seeds(config: pytest.Config) -> Seeds:
         raise pytest.UsageError(f"--seed {seed}: there is no previous run in this folder")
     if seed == "last":
         return Seeds(int(first))
-    failed = known_failures(config).last_run()
+    failed = {portable(test): trials for test, trials in known_failures(config).last_run().items()}
     if not failed:
         raise pytest.UsageError("--seed failed: no trial failed in the previous run")
-    return Seeds(int(first), failed, cache.get(FAILED_SEEDS, {}))
+    return Seeds(int(first), failed, _failed_seeds(cache))
 
 
 def known_failures(config: pytest.Config) -> KnownFailures:
@@ -147,7 +156,7 @@ def save_seeds(
     cache = getattr(config, "cache", None)
     if not cache:
         return
-    addresses = {trial.test: trial.address for trial in selected}
+    addresses = {trial.test: portable(trial.address) for trial in selected}
     failed = {addresses.get(test, test): set(trials) for test, trials in (seeds.only or {}).items()}
     for record in records:
         trials = failed.setdefault(addresses.get(record.test, record.test), set())
@@ -163,11 +172,17 @@ def save_seeds(
 
 
 def _save_failed_seeds(cache: pytest.Cache, selected: Sequence[TrialId], records: Sequence[Record]) -> None:
-    """Keep the seed of each failed trial, and forget a seed with which its trial has passed."""
-    saved = cache.get(FAILED_SEEDS, {})
+    """Keep the seed of each failed trial, and forget a seed with which its test has passed, in whichever trial."""
     names = {trial.key: _name_of(trial) for trial in selected}
-    passed = {(names.get(record.key), record.seed) for record in records if record.passed}
-    seeds = {name: seed for name, seed in saved.items() if (name, seed) not in passed}
-    seeds |= {names[record.key]: record.seed for record in records if not record.passed and record.key in names}
+    passed = set()
+    failed = {}
+    for record in records:
+        if name := names.get(record.key):
+            if record.passed:
+                passed.add((_address_in(name), record.seed))
+            else:
+                failed[name] = record.seed
+    saved = _failed_seeds(cache)
+    seeds = {name: seed for name, seed in saved.items() if (_address_in(name), seed) not in passed} | failed
     if seeds != saved:
         cache.set(FAILED_SEEDS, seeds)

@@ -12,10 +12,12 @@ import msgspec
 import pytest
 
 from labrun import TESTS
-from labrun.catalog import PARTS
+from labrun.catalog import PARTS, lab_of_part
+from labrun.catalog.record import Lab
 from labrun.command_line import pytest_internals
+from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE, Settings
-from labrun.solution.lab_of_tests import part_of_test
+from labrun.solution.lab_of_tests import lab_of_test, part_of_test
 from labrun.trial_id import TrialId, choose_names
 
 TRIAL = pytest.StashKey[TrialId]()
@@ -42,6 +44,17 @@ class Selection:
             else:
                 selection.others.append(item.name)
         return selection
+
+    def labs(self, config: pytest.Config) -> set[Lab]:
+        """Return the labs to which the selected tests or hunts belong."""
+        labs = set()
+        for trial in {trial.address: trial for _, trial in self.trials}.values():
+            file = config.rootpath / trial.file
+            if get_option(config, "--hunt"):
+                labs.add(lab_of_part(trial.part))
+            elif file.is_file():  # the user may have renamed it meanwhile
+                labs.add(lab_of_test(file, trial.function, [trial.part]))
+        return labs
 
     def count_last_failed(self, settings: Settings) -> None:
         """Let the output suit the number of trials that --lf has selected, which may exceed that of --trials."""
@@ -81,6 +94,21 @@ def parametrize_trials(metafunc: pytest.Metafunc, trials: Sequence[int], failed:
     metafunc.parametrize(FIXTURE, every, indirect=True, ids=ids)
 
 
+def sort_into_rounds(items: list[pytest.Item]) -> None:
+    """Put the first trial of each test first, then the second of each, so that a short run has tried every test."""
+    rounds_by_function: dict[str, dict[int | None, int]] = {}  # by trial, because `--seed failed` leaves gaps
+    round_of = {}
+    for item in items:
+        rounds = rounds_by_function.setdefault(item.nodeid.partition("[")[0], {})
+        round_of[item] = rounds.setdefault(_number_of_trial(item), len(rounds))
+    items.sort(key=lambda item: round_of[item])
+
+
+def _number_of_trial(item: pytest.Item) -> int | None:
+    number = item.callspec.params.get(FIXTURE) if hasattr(item, "callspec") else None
+    return number if isinstance(number, int) else None
+
+
 def identify(collected: Sequence[pytest.Item], selected: Sequence[pytest.Item]) -> None:
     """Give an identity to the lab tests among the `selected` items. `collected` also has the deselected ones."""
     trials = {
@@ -103,10 +131,10 @@ def trial_of(item: pytest.Function) -> TrialId:
 
 
 def _read_identity(item: pytest.Function) -> TrialId:
-    trial = item.callspec.params.get(FIXTURE) if hasattr(item, "callspec") else None
+    trial = _number_of_trial(item)
     case = item.name.removeprefix(item.originalname)
     pieces = case[1:-1].split("-")
-    if isinstance(trial, int) and id_of_trial(trial) in pieces:
+    if trial is not None and id_of_trial(trial) in pieces:
         pieces.remove(id_of_trial(trial))
         case = f"[{'-'.join(pieces)}]" if pieces else ""
     markers = [marker.name for marker in item.iter_markers()]
@@ -114,7 +142,7 @@ def _read_identity(item: pytest.Function) -> TrialId:
     root = item.config.rootpath
     return TrialId(
         test=item.originalname + case,
-        trial=trial if isinstance(trial, int) else 0,
+        trial=trial or 0,
         file=(item.path.relative_to(root) if item.path.is_relative_to(root) else item.path).as_posix(),
         classes=tuple(node.name for node in item.listchain() if isinstance(node, pytest.Class)),
         function=item.originalname,

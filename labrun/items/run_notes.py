@@ -8,28 +8,28 @@ from pathlib import Path
 import pytest
 
 from labrpc.harness.wording import listed
-from labrun.catalog import PIECES, lab_of_part
+from labrun.catalog import PIECES
 from labrun.command_line.options import OPTIONS, get_option
 from labrun.command_line.seeds import unrepeated_seeds
 from labrun.command_line.settings import FIXTURE
 from labrun.items.identities import Selection
+from labrun.items.selected_trials import list_seeds
 from labrun.lab_files import HOME, TESTS, TOOLS
-from labrun.solution.lab_of_tests import lab_of_test, notes_on_file
+from labrun.solution.lab_of_tests import notes_on_file
 from labrun.trial_id import function_in
 
 
 def notes_on_run(config: pytest.Config, selection: Selection) -> list[str]:
     """Return the lines for the end of a run."""
-    tests = {(config.rootpath / trial.file, trial.function, trial.part) for _, trial in selection.trials}
     notes = [_note_for_other_folder(config), _note_for_hunt(config), _note_for_open_seeds(config, selection)]
     if not get_option(config, "--check"):  # its screen lists these tests
         notes.append(_note_for_other_tests(config, selection.others))
-    if get_option(config, "--hunt"):
-        labs = {lab_of_part(part) for _, _, part in tests}
-    else:
-        tests = {test for test in tests if test[0].is_file()}  # the user may have renamed one meanwhile
-        labs = {lab_of_test(file, function, [part]) for file, function, part in tests}
-        notes += [note for file in sorted({file for file, _, _ in tests}) for note in notes_on_file(file)]
+    if not get_option(config, "--hunt"):
+        for name in sorted({trial.file for _, trial in selection.trials}):
+            file = config.rootpath / name
+            if file.is_file():  # the user may have renamed it meanwhile
+                notes += notes_on_file(file)
+    labs = selection.labs(config)
     for piece in PIECES:
         if labs and get_option(config, piece.option) and not any(piece in lab.pieces for lab in labs):
             notes.append(f"the {piece.name} that {piece.option} names was not used, because no selected test runs one")
@@ -55,10 +55,10 @@ def _note_for_other_tests(config: pytest.Config, tests: Sequence[str]) -> str | 
 
 def _note_for_open_seeds(config: pytest.Config, selection: Selection) -> str | None:
     """A line for a run with --lf that has not repeated an earlier failure, whose test has passed with another seed."""
-    seeds = unrepeated_seeds(config, (trial for _, trial in selection.trials))
-    if not seeds:
+    unrepeated = unrepeated_seeds(config, (trial for _, trial in selection.trials))
+    if not unrepeated:
         return None
-    failures = [f"{function_in(address)} with seed {seed}" for address, seed in seeds.items()]
+    failures = [f"{function_in(address)} with {list_seeds(seeds)}" for address, seeds in unrepeated.items()]
     return f"failed earlier, and not repeated in this run: {listed(failures)}. Repeat each with -k and --seed"
 
 

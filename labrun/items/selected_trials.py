@@ -49,15 +49,26 @@ class SelectedTrials:
         self._records[record.key] = record
 
     def describe_missing(self, seeds: Seeds) -> list[str]:
-        """Name the trials that have not run. Tests that lack the same seeds share a line."""
-        trials: dict[str, list[int]] = {}
+        """Name the trials that have not run, and then the tests without any trial.
+
+        Tests that lack the same seeds share a line.
+        """
+        missing_seeds: dict[str, list[int]] = {}  # by test
+        tried = {record.test for record in self.records}
+        skipped = set()
         for nodeid, trial in self.selection.trials:
             if nodeid not in self._settled:
-                trials.setdefault(trial.test, []).append(seeds.for_trial(trial).of(trial.trial))
+                missing_seeds.setdefault(trial.test, []).append(seeds.for_trial(trial).of(trial.trial))
+            elif trial.test not in tried:
+                skipped.add(trial.test)
         tests: dict[tuple[int, ...], list[str]] = {}
-        for test, missing in trials.items():
-            tests.setdefault(tuple(missing), []).append(test)
-        return [f"did not run: {list_seeds(missing)} of {', '.join(names)}" for missing, names in tests.items()]
+        for test, missing in missing_seeds.items():
+            if test in tried:
+                tests.setdefault(tuple(missing), []).append(test)
+        lines = [f"did not run: {list_seeds(missing)} of {', '.join(names)}" for missing, names in tests.items()]
+        if untried := [test for test in missing_seeds if test not in tried | skipped]:
+            lines.append(f"did not run: any trial of {', '.join(untried)}")
+        return lines
 
 
 def list_seeds(seeds: Iterable[int]) -> str:

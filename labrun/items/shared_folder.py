@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import shutil
@@ -16,7 +17,7 @@ _FOLDER = pytest.StashKey[Path]()
 
 
 def shared_folder(config: pytest.Config) -> Path:
-    """Return the folder, which exists only after the first `share`. The controlling process removes it at the end."""
+    """Return the folder, which exists only after the first write. The controlling process removes it at the end."""
     if hasattr(config, "workerinput"):
         return Path(config.workerinput["lab_folder"])
     if _FOLDER not in config.stash:
@@ -31,6 +32,17 @@ def share(config: pytest.Config, name: str, text: str = "") -> None:
     draft = folder / uuid.uuid4().hex
     draft.write_text(text, "utf-8")
     draft.replace(folder / name)  # so that a process which is killed leaves no half file
+
+
+def agree_on(config: pytest.Config, name: str, proposal: bytes) -> bytes:
+    """Return the first proposal that any process of the run has made under this name."""
+    folder = shared_folder(config)
+    folder.mkdir(mode=0o700, exist_ok=True)
+    draft = Path(tempfile.mkdtemp(dir=folder))
+    (draft / "value").write_bytes(proposal)
+    with contextlib.suppress(OSError):  # no system replaces a folder that has a file
+        draft.rename(folder / name)
+    return (folder / name / "value").read_bytes()
 
 
 class InterruptedTrial(NamedTuple):

@@ -36,6 +36,7 @@ from labrun.items.seen_failures import SeenFailures
 from labrun.items.selected_trials import SelectedTrials, list_seeds
 from labrun.items.shared_folder import load_interrupted
 from labrun.items.substitute_record import add_substitute_record
+from labrun.items.tested_version import note_for_edits, pin_solutions
 from labrun.items.unexplained import unexplained_reports
 from labrun.layout.code_rows import colour_code
 from labrun.layout.sections import Screen, Section, explanation_of, fit_failure, is_explanation, own_run, with_next_step
@@ -123,6 +124,10 @@ class Terminal:
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         if existing_settings(self.config):
             self._selected = SelectedTrials(Selection.of(session.items))
+            reporter = self.config.pluginmanager.getplugin("terminalreporter")
+            has_several_files = len({trial.file for trial in self._selected.trials}) > 1
+            if reporter and has_several_files and get_settings(self.config).trials > 1:
+                reporter.showfspath = False  # each round would print each file's name again
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:
@@ -134,7 +139,10 @@ class Terminal:
         if self._selections and not self._has_begun:
             self._selections[0].count_last_failed(get_settings(self.config))
             self._selected = SelectedTrials(self._selections[0])
+            pin_solutions(self.config, self._selections[0].labs(self.config))
             pytest_internals.survive_crashed_workers(self.config)
+            if get_settings(self.config).trials > 1:
+                pytest_internals.distribute_in_order(self.config)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_logstart(self, nodeid: str) -> None:
@@ -284,12 +292,14 @@ class Terminal:
         if self._file_of_line is not None and reporter.currentfspath is self._file_of_line:
             reporter.currentfspath = None  # the cursor is at the beginning of a line already
         interrupted = load_interrupted(self.config)
-        picture = []
+        last_lines = []
+        if s and (note := note_for_edits()):
+            last_lines += self._wrapped(note).splitlines()
         if s and s.picture and (self.records or interrupted):
             failed_first = sorted(self.records, key=lambda r: (r.passed, self._selected.place_of(r)))
-            picture = [self._open_picture([*(t.picture for t in interrupted), *(r.picture for r in failed_first)])]
+            last_lines.append(self._open_picture([t.picture for t in interrupted] + [r.picture for r in failed_first]))
         first = None if reporter.no_summary else self._first_failure(reporter)  # `_show_trial` has explained it
-        screen = self._fit(first, picture) if first else None
+        screen = self._fit(first, last_lines) if first else None
         with contextlib.ExitStack() as changed_reports:
             if self.config.option.showcapture == "all":  # otherwise pytest prints only the text of a failure
                 changed_reports.enter_context(self._failure_texts.advice_in_sections())
@@ -331,7 +341,7 @@ class Terminal:
         for trial in interrupted:
             reporter.write_sep("=", f"lab: {trial.test}, seed {trial.seed}, until Ctrl-C")
             self._write_sections(reporter, trial.sections)
-        for line in picture:
+        for line in last_lines:
             reporter.write_line(line)
 
     def _show_first_warning(self, reporter: pytest.TerminalReporter) -> None:
@@ -385,7 +395,7 @@ class Terminal:
         missing = self._selected.describe_missing(s.seeds)
         in_order = sorted(self.records, key=self._selected.place_of)
         rows = 1 + len({record.test for record in self.records})  # sentences follow them
-        for n, line in enumerate([*trials_table(self.records), *missing, "", *repeat_lines(in_order)]):
+        for n, line in enumerate([*trials_table(in_order), *missing, "", *repeat_lines(in_order)]):
             reporter.write_line(line if n < rows else self._wrapped(line))
 
     def _open_picture(self, pictures: list[str | None]) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from xml.etree import ElementTree
 
 import pytest
@@ -147,7 +148,7 @@ def test_failure_in_one_worker_outweighs_a_pass_in_another(lab: Lab) -> None:
 
 def test_table_names_the_trials_that_xdist_has_given_up(lab: Lab) -> None:
     result = lab.run_quick("-n1", "--max-worker-restart=0", "--trials=3", "--seed=1", source=CRASHES_ONCE)
-    result.stdout.fnmatch_lines(["did not run: seed 3 of TestCrashes2A", "did not run: seeds 1 to 3 of TestPasses2A"])
+    result.stdout.fnmatch_lines(["did not run: seeds 2 to 3 of TestPasses2A", "did not run: seed 3 of TestCrashes2A"])
 
 
 def test_table_names_the_trials_after_the_first_failure_with_x(lab: Lab) -> None:
@@ -155,7 +156,20 @@ def test_table_names_the_trials_after_the_first_failure_with_x(lab: Lab) -> None
     source = skipped + QUICK_TEST.replace("cfg.checkTerms()", "cfg.fail('no')")
     result = lab.run_quick("-x", "--sim", "--trials=2", "--seed=1", source=source)
     missing = [line for line in result.outlines if line.startswith("did not run")]
-    assert missing == ["did not run: seed 2 of TestQuick2A", "did not run: seeds 1 to 2 of TestOther2A"]
+    assert missing == ["did not run: seed 2 of TestQuick2A", "did not run: any trial of TestOther2A"]
+
+
+@pytest.mark.parametrize("workers", ["-n0", "-n1"])
+def test_trials_run_in_rounds(lab: Lab, workers: str) -> None:
+    output = lab.run_quick("-v", "--sim", "--trials=2", workers).stdout.str()
+    order = list(dict.fromkeys(re.findall(r"Test(\w+)2A\[trial(\d)]", output)))
+    assert order == [("Quick", "0"), ("Other", "0"), ("Quick", "1"), ("Other", "1")]
+
+
+def test_each_worker_begins_with_an_early_round(lab: Lab) -> None:
+    source = QUICK_TEST.replace("cfg.end()", "cfg.fail('no')")
+    output = lab.run_quick("-v", "--sim", "--trials=200", "-n2", "--maxfail=1", source=source).stdout.str()
+    assert max(map(int, re.findall(r"\[trial(\d+)]", output))) < 10
 
 
 # --- the text of a failure ---

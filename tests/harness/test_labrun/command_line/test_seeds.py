@@ -88,3 +88,18 @@ def test_last_failed_names_a_failed_seed_that_it_leaves_out(lab):
     seeds_of(lab, "--seed=8", source=lucky)
     output = " ".join(lab.run_quick("test_quick.py", "--sim", "--lf", source=lucky).stdout.str().split())
     assert "failed earlier, and not repeated in this run: test_one with seed 7" in output
+
+
+def test_note_of_last_failed_names_each_seed_until_it_has_passed(lab):
+    def notes():
+        lines = lab.run_quick("test_quick.py", "--sim", "--lf", source=fixed).outlines
+        return [line for line in lines if "failed earlier" in line]
+
+    fixed = TESTS.replace('cfg.fail("a mistake")', "cfg.end()", 1)
+    seeds_of(lab, "-ktest_one", "--seed=7", "--trials=2")
+    seeds_of(lab, "--seed=50", "--trials=2", source=fixed)
+    assert "test_one with seeds 7 to 8." in notes()[0]
+    seeds_of(lab, "-ktest_one", "--seed=8", source=fixed)
+    assert "test_one with seed 7." in notes()[0]
+    seeds_of(lab, "-ktest_one", "--seed=7", source=fixed)
+    assert notes() == []
