@@ -120,7 +120,7 @@ class UserHunt(HuntRunner):
             old.move_hunt(part, s.way, s.schedule, s.race_share)
             old.move_listed_scenario(part, self.hunt.seed, number or 0)
         listed, named, shrunk = [], [], []
-        for failure in self._store.of(self._solution.name):
+        for failure in self._store.of(self._solution.name, self._solution.former_name):
             saved = failure.scenario
             if saved is None or (failure.test, failure.way) != (self.node.test, s.way):
                 continue

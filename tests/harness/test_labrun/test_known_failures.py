@@ -4,7 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from labrun import HOME
 from labrun.known_failures.store import MAX_SEEDS, KnownFailure, KnownFailures, name_solution
+from labrun.trial_id import portable
 
 pytestmark = pytest.mark.platform
 
@@ -39,6 +41,21 @@ def test_solution_keeps_its_name_when_the_project_moves():
     here, there = Path("here"), Path("there")
     assert name_solution([here / "a.py"], here) == name_solution([there / "a.py"], there)
     assert name_solution([here / "a.py"], here) != name_solution([here / "b.py"], here)
+
+
+@pytest.mark.parametrize("home", ["/opt/lab", "/project/.venv/lib/python3.15/site-packages"])
+def test_service_on_the_reference_raft_keeps_its_name_in_a_new_installation(home, monkeypatch):
+    root = Path("/project")
+    before = name_solution([HOME / "raft/raft.py", root / "server.py"], root)
+    monkeypatch.setattr("labrun.known_failures.store.HOME", Path(home))
+    assert name_solution([Path(home, "raft/raft.py"), root / "server.py"], root) == before
+    assert name_solution([root / "raft/raft.py", root / "server.py"], root) != before
+
+
+@pytest.mark.parametrize("folder", ["tests", "C:/lab/tests", ".venv/lib/python3.11/site-packages/labrun/lab"])
+def test_lab_test_has_one_address_in_all_installations(folder):
+    assert portable(f"{folder}/test_4b.py::TestJoinLeave") == "tests/test_4b.py::TestJoinLeave"
+    assert portable(f"{folder}/test_mine.py::TestMine") == f"{folder}/test_mine.py::TestMine"
 
 
 def test_solution_that_is_not_deterministic_has_no_known_failure(lab):
