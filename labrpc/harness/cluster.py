@@ -27,6 +27,7 @@ from labrpc.harness.links import Links, Routes
 from labrpc.harness.observer import complete
 from labrpc.harness.stacks.leaks import Crashed, end_threads, end_waits, wait_for_threads, warn_of_leaks
 from labrpc.harness.stacks.thread_report import describe_deadlock, describe_hang
+from labrpc.harness.stacks.thread_shortage import explain_thread_shortage, is_thread_shortage
 from labrpc.harness.stacks.threads import Stacks, ThreadExit, describe_exception, innermost_line, server_at
 from labrpc.harness.trial import TIME_LIMIT as TIME_LIMIT
 from labrpc.harness.trial import BaseTrial, Figures, LogLine, LogLineKind, Stalls
@@ -81,6 +82,7 @@ class Cluster:
         self._passed = False  # whether the test reached `end` in time
         self._interrupted = False  # whether Ctrl-C has ended the test
         self._finished = False  # whether clean-up has begun
+        self._has_lacked_threads = False  # if so, some servers may get no Kill
         self._reported: BaseException | None = None  # the last failure that the observer was told of
 
         self._test_thread = threading.get_ident()
@@ -263,7 +265,8 @@ class Cluster:
         self._trial.overtime = self._overtime
         try:
             yield
-        except BaseException:
+        except BaseException as e:
+            self._explain_thread_shortage(e)
             self.cleanup()
             raise
 
@@ -320,6 +323,7 @@ class Cluster:
         elif isinstance(e, LabFailure):
             self._fail_later(e)
         elif e is not None and (self._trial.failure is None or self._trial.failure.__cause__ is not e):
+            self._explain_thread_shortage(e)
             what, where = describe_exception(e), innermost_line(args.exc_traceback)
             server = _server_of(args.exc_traceback)
             self._observer.died(server, name, what, where)
@@ -330,6 +334,15 @@ class Cluster:
             )
             failure.__cause__ = e
             self._fail_later(failure)
+
+    def _lacks_threads(self, e: BaseException) -> bool:
+        """Whether the error says that the solution's process can start no thread. Isolated servers have their own."""
+        return is_thread_shortage(e) and self._trial.host is self._trial
+
+    def _explain_thread_shortage(self, e: BaseException) -> None:
+        if self._lacks_threads(e):
+            self._has_lacked_threads = True
+            explain_thread_shortage(e, self._threads(), "the solution")
 
     def _where_is(self, server: int | None) -> str:
         """Return the words that tell a server from those with the same `me`, if there are any."""
@@ -342,6 +355,7 @@ class Cluster:
             self._interrupted = True
             self._observer.noted("interrupted by Ctrl-C")
         else:
+            self._explain_thread_shortage(e)
             self._report(e, background=False)
         places = self._trial.host.places(self._threads())
         for line in self._trial.log_end(self.seconds(), type(e).__name__, places):
@@ -356,7 +370,7 @@ class Cluster:
         self._finished = True
         self._observer.ended_trial()
         self._take_figures()
-        kills = [kill for group in self._groups for kill in group._start_kills()]
+        kills = self._start_all_kills()
         self.net.Cleanup()
         self._release_threads()
         if self._trial.stalls:
@@ -374,6 +388,18 @@ class Cluster:
         finally:
             self._trial.leaked += end_threads(leaked, self._threads) if leaked else []
             threading.excepthook = self._excepthook_before
+
+    def _start_all_kills(self) -> list[threading.Thread]:
+        """Return the threads that call Kill. If they cannot start, the harness ends the solution's threads itself."""
+        try:
+            return [kill for group in self._groups for kill in group._start_kills()]
+        except RuntimeError as e:
+            if not self._lacks_threads(e):
+                raise
+            self._explain_thread_shortage(e)
+            if self._reported is None:
+                self._fail_later(LabFailure("the test cannot call Kill", str(e), cause="died"))
+            return []
 
     def _start_kill(self, instance: Instance, kill: Callable[[Instance], None]) -> threading.Thread:
         """Call `kill` in a new thread, because it never returns from a server with a deadlock."""
@@ -410,14 +436,14 @@ class Cluster:
 
     def _should_have_ended(self, threads: list[threading.Thread]) -> list[threading.Thread]:
         """Return those of the threads that a Kill of the solution should have ended."""
-        if self._without_kill:
+        if self._without_kill or self._has_lacked_threads:
             return []
         of_clients = threads_of(self._client_crashers) if self._client_crashers else []
         return [thread for thread in threads if thread not in of_clients]
 
     def _left_to_harness(self) -> list[threading.Thread]:
-        """Return the threads of servers without Kill."""
-        return self._threads() if self._without_kill else []
+        """Return the threads of servers without Kill, or of those that may have got none."""
+        return self._threads() if self._without_kill or self._has_lacked_threads else []
 
 
 def _server_of(tb: types.TracebackType | None) -> int | None:
