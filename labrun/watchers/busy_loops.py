@@ -183,7 +183,23 @@ class BusyLoopSampler:
     def _is_computing(self, frame: FrameType, text: str) -> bool:
         """Whether a thread runs a line of the solution, or a short function of `threading` such as Event.is_set."""
         is_known = self._owns(frame.f_code.co_filename) or frame.f_globals is vars(threading)
-        return is_known and not _LOCKS.search(text)
+        may_wait_for_lock = _LOCKS.search(text) is not None and not _leaves_with_block(frame)
+        return is_known and not may_wait_for_lock
+
+
+def _leaves_with_block(frame: FrameType) -> bool:
+    """Whether a thread is at the end of a `with` block, for which Python shows the line of the `with` again.
+
+    A short loop is mostly interrupted there, and from Python 3.14 on hardly anywhere else.
+    """
+    positions = list(frame.f_code.co_positions())[: frame.f_lasti // 2 + 1]  # each instruction has two bytes
+    *earlier, current = [(line or 0, column or 0) for line, _, column, _ in positions]
+    statement = read_source(frame.f_code.co_filename).statement_at(*current)
+    if not isinstance(statement, ast.With):
+        return False
+    body_start = statement.body[0].lineno, statement.body[0].col_offset
+    body_end = statement.end_lineno or 0, statement.end_col_offset or 0
+    return any(body_start <= position < body_end for position in earlier)
 
 
 def _starts_thread(frame: FrameType) -> bool:

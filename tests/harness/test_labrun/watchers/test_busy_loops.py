@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import runpy
+import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -67,6 +68,28 @@ def test_only_a_loop_that_never_waits_is_found(tmp_path: Path, step: str, is_bus
             threading.Event().wait(0.001)
             sampler.sample(copy_frames(thread.ident for thread in threading.enumerate()))
     assert sampler.found == (BusyLoop(str(file), 5, "ticker") if is_busy else None)
+
+
+LOCKING_LOOP = """\
+def ticker(lock, rounds):
+    while rounds:
+        with lock:
+            rounds -= 1
+"""
+
+
+@pytest.mark.parametrize(("sampled_in", "is_busy"), [("__enter__", False), ("__exit__", True)])
+def test_thread_at_a_with_computes_only_at_the_blocks_end(tmp_path: Path, sampled_in: str, is_busy: bool) -> None:
+    file = tmp_path / "mine.py"
+    file.write_text(LOCKING_LOOP)
+    sampler = BusyLoopSampler(lambda path: path == str(file))
+
+    class Lock(contextlib.nullcontext):
+        pass
+
+    setattr(Lock, sampled_in, lambda *_: sampler.sample({1: sys._getframe(1)}))
+    runpy.run_path(str(file))["ticker"](Lock(), MIN_SAMPLES)
+    assert sampler.found == (BusyLoop(str(file), 2, "ticker") if is_busy else None)
 
 
 def test_loop_is_found_although_it_often_waits_in_thread_start(tmp_path: Path) -> None:
