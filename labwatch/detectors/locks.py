@@ -7,7 +7,6 @@ import linecache
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from itertools import takewhile
 from typing import Any
 
 from labrpc.harness.stacks.threads import ThreadFacts
@@ -31,7 +30,7 @@ from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import DEFECT, LOCK_CYCLE, LOCK_TAKEN_TWICE, SYMPTOM, Finding, detects
 from labwatch.findings.state_index import StateIndex
-from labwatch.source import Line
+from labwatch.source import Line, SelfDeadlock
 from labwatch.state.recording import Blockage, Wait
 from labwatch.trial_model import Call
 
@@ -110,9 +109,7 @@ def lock_taken_twice(trial: AnyModel) -> Iterator[Finding]:
                 lines=[own.at, own.held_at],
             )
             continue
-        stack = next((thread.stack for thread in trial.evidence.threads if thread.name == own.thread), ())
-        lines = [source.line(place.file, place.line, place.function) for place in stack if source.has_file(place.file)]
-        between = list(takewhile(own.held_at.__ne__, lines[1:])) if own.held_at in lines[1:] else []
+        between = _calls_between(own, trial)
         yield Finding(
             f"{own.thread} waits at {own.at}, in {own.at.function}, for {own.lock}, which it already holds: "
             f"{own.held_at.function} took it, and is at {own.held_at}",
@@ -120,6 +117,20 @@ def lock_taken_twice(trial: AnyModel) -> Iterator[Finding]:
             quoted=[*between, own.held_at][0],
             lines=[own.at, own.held_at],
         )
+
+
+def _calls_between(own: SelfDeadlock, trial: AnyModel) -> list[Line]:
+    """Return the calls that lead from the function that has taken the lock to the one that waits, innermost first."""
+    source = trial.evidence.source
+    for thread in trial.evidence.threads:
+        # Threads that run the same function of a server have the same name, but only one of them holds the lock.
+        if thread.name != own.thread or thread.awaits is None or thread.awaits.holder != thread.ident:
+            continue
+        places = [place for place in thread.stack if source.has_file(place.file)]
+        callers = [source.line(place.file, place.line, place.function) for place in places[1:]]
+        if own.held_at in callers:
+            return callers[: callers.index(own.held_at)]
+    return []
 
 
 @detects("wait with a lock held", SYMPTOM, explains=ALL_DELAYS)

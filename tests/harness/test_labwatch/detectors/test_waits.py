@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import re
 import textwrap
+from types import SimpleNamespace
 
 import pytest
 
 from labrun.catalog.own import own_lab_in
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
+from labrun.trials.evidence import gather_evidence
 from labrun.trials.examination import Examination
 from labrun.trials.inspection import Inspection, inspect_trial
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
+from labwatch.detectors.locks import lock_taken_twice
 from support.changes import REFERENCE, changed, write_raft
 from support.diagnosis import diagnose
 from support.paths import SOLUTIONS
@@ -151,6 +154,36 @@ class Jobs:
 
     def matches(self, pattern, text):
         return re.search(re.sub(r"@(\w+)", lambda found: rf"{self.place(found[1])}\b", pattern), text)
+
+
+def test_lock_taken_twice_shows_the_calls_of_its_holder_among_threads_of_one_name(tmp_path):
+    jobs = Jobs(
+        tmp_path,
+        """
+        def work(self):
+            spawn(self.send)
+            time.sleep(1)
+            spawn(self.send)
+
+        def send(self):
+            time.sleep(0 if self.added else 60)
+            with self.mu:
+                self.prepare()
+
+        def prepare(self):
+            self.count()  # between
+
+        def count(self):
+            with self.mu:
+                self.calls += 1
+        """,
+    )
+    trial = jobs.trial("test_checks", keep_journal=True)
+    with pytest.raises(AssertionError) as failed:
+        trial.run()
+    model = SimpleNamespace(evidence=gather_evidence(trial, failed.value, []))
+    (finding,) = lock_taken_twice(model)
+    assert str(finding.quoted) == jobs.place("between")
 
 
 # --- waits for a signal ---
