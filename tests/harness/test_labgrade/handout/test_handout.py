@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shutil
+import site
 import subprocess
 import sys
 import tomllib
@@ -117,6 +118,14 @@ def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
     assert "3 failed" in output
     assert "LabFailure: expected one leader, got none" in output
     assert "also in TestReElection2A, TestManyElections2A" in output
+
+
+def test_readme_has_a_command_that_works_if_python_skips_the_pth_files(tree: Path) -> None:
+    assert re.search("(?s)No module named 'labrun'.*`python -m pytest`", (tree / "README.md").read_text())
+    command = [sys.executable, "-S", "-m", "pytest", "-p", "no:cacheprovider", "-m", "2A", "--sim"]
+    libraries = os.pathsep.join(site.getsitepackages())  # Python reads no .pth files in PYTHONPATH
+    done = subprocess.run(command, cwd=tree, env={"PYTHONPATH": libraries}, capture_output=True, text=True)
+    assert "expected one leader, got none" in done.stdout
 
 
 def test_harness_tests_pass_in_the_handout(tree: Path) -> None:
