@@ -23,6 +23,7 @@ PINNED: dict[str, bytes] = {}
 
 
 def pin(contents: Mapping[str, bytes]) -> None:
+    """Pin these contents, also in `linecache`."""
     for path, content in contents.items():
         PINNED[path] = content
         with contextlib.suppress(SyntaxError, UnicodeError):  # loading the file reports a wrong encoding

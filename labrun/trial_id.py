@@ -63,7 +63,7 @@ def function_in(name: str) -> str:
 
 
 def portable(address: str) -> str:
-    """Return an address as a checkout has it. The folder of the lab's own tests depends on the installation."""
+    """Replace the installed folder of the lab's own tests, such as `.venv/.../labrun/lab/`, by `tests/`."""
     return re.sub(r"^(?:(?!::).)*\b(?:labrun/lab|tests)/(test_\d[a-z]\.py::)", r"tests/\1", address)
 
 

@@ -75,7 +75,7 @@ def _address_in(name: str) -> str:
 
 
 def _failed_seeds(cache: pytest.Cache) -> dict[str, int]:
-    """Read the value for `Seeds.failed`. Up to version 1.8, its addresses were not portable."""
+    """Return the seed of each trial's last failure, by `_name_of`. Up to version 1.8, addresses were not portable."""
     return {portable(name): seed for name, seed in cache.get(FAILED_SEEDS, {}).items()}
 
 
@@ -91,12 +91,18 @@ def unrepeated_seeds(config: pytest.Config, selected: Iterable[TrialId]) -> dict
     """
     if not config.getoption("lf", False) or get_option(config, "--seed") is not None:
         return {}
-    repeated = {_name_of(trial) for trial in selected}
-    known_to_pytest = {function_in(nodeid) for nodeid in last_failed(config)}  # only -k or -m leaves these out
+    failed = _failed_seeds(config.cache)
+    selected_tests = set()
+    repeated = set()
+    for trial in selected:
+        selected_tests.add(portable(trial.address))
+        repeated.add((portable(trial.address), failed.get(_name_of(trial))))
+    known_to_pytest = {function_in(nodeid) for nodeid in last_failed(config)}
     seeds: dict[str, list[int]] = {}
-    for name, seed in _failed_seeds(config.cache).items():
+    for name, seed in failed.items():
         address = _address_in(name)
-        if name not in repeated and function_in(address) not in known_to_pytest:
+        is_deselected = function_in(address) in known_to_pytest and address not in selected_tests  # by -k or -m
+        if (address, seed) not in repeated and not is_deselected:
             seeds.setdefault(address, []).append(seed)
     return seeds
 
@@ -183,6 +189,12 @@ def _save_failed_seeds(cache: pytest.Cache, selected: Sequence[TrialId], records
             else:
                 failed[name] = record.seed
     saved = _failed_seeds(cache)
-    seeds = {name: seed for name, seed in saved.items() if (_address_in(name), seed) not in passed} | failed
+    seeds = {name: seed for name, seed in saved.items() if (_address_in(name), seed) not in passed}
+    for name, seed in failed.items():
+        # `--seed 3` repeats the failure of a later trial as trial 0. Swap their seeds, so that neither is lost.
+        for other in seeds:
+            if seeds[other] == seed and _address_in(other) == _address_in(name):
+                seeds[other] = seeds.get(name, seed)
+        seeds[name] = seed
     if seeds != saved:
         cache.set(FAILED_SEEDS, seeds)

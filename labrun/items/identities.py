@@ -96,7 +96,8 @@ def parametrize_trials(metafunc: pytest.Metafunc, trials: Sequence[int], failed:
 
 def sort_into_rounds(items: list[pytest.Item]) -> None:
     """Put the first trial of each test first, then the second of each, so that a short run has tried every test."""
-    rounds_by_function: dict[str, dict[int | None, int]] = {}  # by trial, because `--seed failed` leaves gaps
+    # A trial's round is its rank among the trials of its function, and not its number: `--seed failed` leaves gaps.
+    rounds_by_function: dict[str, dict[int | None, int]] = {}
     round_of = {}
     for item in items:
         rounds = rounds_by_function.setdefault(item.nodeid.partition("[")[0], {})

@@ -55,7 +55,7 @@ class SelectedTrials:
         """
         missing_seeds: dict[str, list[int]] = {}  # by test
         tried = {record.test for record in self.records}
-        skipped = set()
+        skipped = set()  # tests whose trials have ended without a record; pytest has reported these
         for nodeid, trial in self.selection.trials:
             if nodeid not in self._settled:
                 missing_seeds.setdefault(trial.test, []).append(seeds.for_trial(trial).of(trial.trial))
@@ -67,7 +67,7 @@ class SelectedTrials:
                 tests.setdefault(tuple(missing), []).append(test)
         lines = [f"did not run: {list_seeds(missing)} of {', '.join(names)}" for missing, names in tests.items()]
         if untried := [test for test in missing_seeds if test not in tried | skipped]:
-            lines.append(f"did not run: any trial of {', '.join(untried)}")
+            lines.append(f"did not run at all: {', '.join(untried)}")
         return lines
 
 

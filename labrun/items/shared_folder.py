@@ -40,7 +40,7 @@ def agree_on(config: pytest.Config, name: str, proposal: bytes) -> bytes:
     folder.mkdir(mode=0o700, exist_ok=True)
     draft = Path(tempfile.mkdtemp(dir=folder))
     (draft / "value").write_bytes(proposal)
-    with contextlib.suppress(OSError):  # no system replaces a folder that has a file
+    with contextlib.suppress(OSError):  # renaming onto a folder that is not empty fails, so the first process wins
         draft.rename(folder / name)
     return (folder / name / "value").read_bytes()
 

@@ -24,13 +24,16 @@ def pin_solutions(config: pytest.Config, labs: Iterable[Lab]) -> None:
     if settings.check or WORKER in config.stash:  # a check ends at an edit, and the grader tests a copy
         return
     for lab in labs:
-        with contextlib.suppress(SolutionError, OSError):  # each trial reports it
+        with contextlib.suppress(SolutionError):  # each trial reports it
             for solution in settings.solutions.of(lab):
                 _pin(config, solution)
 
 
 def _pin(config: pytest.Config, solution: Solution) -> None:
-    contents = {os.fsencode(file): pinned_files.read(file) for file in solution.modules()}
+    contents = {}
+    for file in solution.modules():
+        with contextlib.suppress(OSError):  # such as the dangling link with which Emacs locks a file
+            contents[os.fsencode(file)] = pinned_files.read(file)
     if hasattr(config, "workerinput") or config.pluginmanager.hasplugin("dsession"):  # with xdist
         agreed = agree_on(config, f"source-{digest(os.fsencode(solution.file))}", msgspec.msgpack.encode(contents))
         contents = msgspec.msgpack.decode(agreed)
@@ -41,9 +44,10 @@ def _pin(config: pytest.Config, solution: Solution) -> None:
 
 def note_for_edits() -> str | None:
     """Return a line for the end of a run during which the user has changed a solution."""
-    from labrpc.harness.wording import listed  # not above: every project loads this module
+    from labrpc.harness.stacks.source_files import short_name  # not above: every project loads this module
+    from labrpc.harness.wording import listed
 
-    names = [file.name for file in pinned_files.changed()]
+    names = [short_name(str(file), pinned_files.PINNED) for file in pinned_files.changed()]
     if not names:
         return None
-    return f"lab: {listed(names)} changed during this run. All results and line numbers are for the earlier version"
+    return f"lab: {listed(names)} changed during this run. Results and line numbers are for the version at its start"

@@ -85,7 +85,7 @@ class _SolutionFinder(FileFinder):
 
     def _find_pinned(self, name: str) -> ModuleSpec | None:
         """Find a module even if its file is gone. Many editors remove a file for a moment when they save it."""
-        stem = os.path.join(self.path, name.rpartition(".")[2])
+        stem = os.path.abspath(os.path.join(self.path, name.rpartition(".")[2]))
         for file in (os.path.join(stem, "__init__.py"), f"{stem}.py"):
             if file in PINNED:
                 return spec_from_file_location(name, file, loader=PinnedLoader(name, file))
@@ -114,18 +114,19 @@ LOADERS = (
 
 
 @contextlib.contextmanager
-def own_finders(root: Path) -> Iterator[None]:
+def solution_finders(root: Path) -> Iterator[None]:
     """Let imports find the pinned modules, and those below `root` whatever the normalization of their names."""
-    with_pinned = {os.path.dirname(file.removesuffix(f"{os.sep}__init__.py")) for file in PINNED}
+    pinned_folders = {os.path.dirname(file) for file in PINNED}
+    pinned_folders |= {os.path.dirname(os.path.dirname(file)) for file in PINNED if file.endswith("__init__.py")}
 
     def hook(path: str) -> FileFinder:
-        if path in with_pinned or (Path(path).is_relative_to(root) and os.path.isdir(path)):
+        if os.path.normpath(path) in pinned_folders or (Path(path).is_relative_to(root) and os.path.isdir(path)):
             return _SolutionFinder(path, *LOADERS)
         raise ImportError
 
     def forget_finders() -> None:
         for path in list(sys.path_importer_cache):
-            if path in with_pinned or path.startswith(str(root)):
+            if path in pinned_folders or path.startswith(str(root)):
                 sys.path_importer_cache.pop(path, None)
 
     sys.path_hooks.insert(0, hook)

@@ -24,7 +24,7 @@ from labrun import pinned_files
 from labrun.catalog import LABS, PIECES
 from labrun.lab_files import LAB_MODULES
 from labrun.solution import package_names
-from labrun.solution.imports import aliases, own_finders
+from labrun.solution.imports import aliases, solution_finders
 from labrun.solution.libraries import own_libraries
 from labrun.solution.locate import Solution, SolutionError
 from labrun.solution.needed_files import imported_by
@@ -44,7 +44,7 @@ def importable(solution: Solution) -> Iterator[None]:
         with (
             libraries_adapted(is_program=solution.owns),
             own_libraries(solution.contains),
-            own_finders(solution.root),
+            solution_finders(solution.root),
             package_names.hidden(_own_packages(solution)),
         ):
             yield

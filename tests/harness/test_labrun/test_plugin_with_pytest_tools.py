@@ -156,7 +156,7 @@ def test_table_names_the_trials_after_the_first_failure_with_x(lab: Lab) -> None
     source = skipped + QUICK_TEST.replace("cfg.checkTerms()", "cfg.fail('no')")
     result = lab.run_quick("-x", "--sim", "--trials=2", "--seed=1", source=source)
     missing = [line for line in result.outlines if line.startswith("did not run")]
-    assert missing == ["did not run: seed 2 of TestQuick2A", "did not run: any trial of TestOther2A"]
+    assert missing == ["did not run: seed 2 of TestQuick2A", "did not run at all: TestOther2A"]
 
 
 @pytest.mark.parametrize("workers", ["-n0", "-n1"])

@@ -103,3 +103,9 @@ def test_note_of_last_failed_names_each_seed_until_it_has_passed(lab):
     assert "test_one with seed 7." in notes()[0]
     seeds_of(lab, "-ktest_one", "--seed=7", source=fixed)
     assert notes() == []
+
+
+def test_repeating_one_failure_keeps_the_seed_of_another(lab):
+    seeds_of(lab, "-ktest_one", "--seed=7", "--trials=2")
+    seeds_of(lab, "-ktest_one", "--seed=8")
+    assert sorted(seeds_of(lab, "-ktest_one", "--lf")) == [7, 8]
