@@ -49,10 +49,12 @@ def file_options(files: VisibleFiles, job: SandboxJob, *, sized: bool) -> list[s
     options = ["--dir", "/dev"]
     for path in TEMPORARY:
         options += tmpfs(path, job.limits.file_size)
-    for path in sorted(_parents([*files.shown, *DEVICES, *filter(None, (job.copy, job.writable))])):
+    for path in sorted(_parents([*files.shown, *files.links, *DEVICES, *filter(None, (job.copy, job.writable))])):
         options += ["--dir", path]  # bubblewrap itself would create it with rights for root only
     for path in files.shown:
         options += ["--ro-bind-try", path, path]
+    for link in files.links:
+        options += ["--symlink", os.readlink(link), str(link)]
     for path in DEVICES:
         options += ["--dev-bind", path, path]
     covered = list(filter(os.path.isdir, files.hidden_in_shown))

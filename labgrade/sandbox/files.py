@@ -30,6 +30,8 @@ class VisibleFiles:
         parts = [Path(prefix, part) for prefix in _prefixes_of(python) for part in PARTS_OF_PYTHON]
         of_python = [str(part) for part in parts if part.exists() and not any(map(part.is_relative_to, SYSTEM))]
         self.shown = [*SYSTEM, *of_python, *readable]
+        # An environment may reach its interpreter through another folder, such as ~/.local/bin, which stays unseen.
+        self.links = [link for link in _links_from(Path(python)) if not any(map(link.is_relative_to, self.shown))]
         names = dict.fromkeys(name for path in hidden for name in (path, os.path.realpath(path)))
         self.hidden = list(dict.fromkeys(os.path.realpath(found) for name in names for found in _with_bytecode(name)))
 
@@ -98,6 +100,15 @@ def _prefixes_of(executable: str) -> list[str]:
     except (OSError, subprocess.SubprocessError) as e:
         raise SandboxError(f"the interpreter {executable} does not run: {e}") from None
     return list(dict.fromkeys(found.stdout.splitlines()))
+
+
+def _links_from(path: Path) -> list[Path]:
+    """Return the chain of symbolic links that begins at a path."""
+    links = []
+    while path.is_symlink() and path not in links:
+        links.append(path)
+        path = Path(os.path.normpath(path.parent / path.readlink()))
+    return links
 
 
 def _with_bytecode(name: str) -> Iterator[str]:

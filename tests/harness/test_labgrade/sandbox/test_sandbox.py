@@ -782,6 +782,19 @@ def test_old_bubblewrap_works(root: Path, monkeypatch: pytest.MonkeyPatch, forks
     assert box.run(WRITES) == "written\n"
 
 
+@pytest.mark.parametrize("forks", [False, True])
+def test_environment_may_reach_its_python_through_a_link_in_another_folder(root: Path, forks: bool) -> None:
+    if not bubblewrap_works():
+        pytest.skip("bubblewrap does not work here")
+    programs = root / "programs"
+    programs.mkdir()
+    (programs / "private").touch()
+    (programs / "python3").symlink_to(os.path.realpath(python_for_other_users()))
+    subprocess.run([programs / "python3", "-m", "venv", "--without-pip", root / "env"], check=True, umask=0o022)
+    box = SandboxedLab(root / "course", choose("bwrap", readable=[], python=str(root / "env/bin/python")), forks)
+    assert box.run("print(os.path.exists(args[0]))", programs / "private") == "False\n"
+
+
 def test_judge_starts_the_bubblewrap_that_the_grader_has_tried(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if not bubblewrap_works():
         pytest.skip("bubblewrap does not work here")
