@@ -26,6 +26,10 @@ Since 296c3b12, `student/dense.py` is a Raft that fails at a late restart in one
     dense-2D            -m 2D --raft dense.py --hunt 5x --seed 1. The scenario crashes servers at events
     dense-4B            the same for 4B. The scenario moves a few shards back and forth, and shuts their old owner down
 
+Since 0e554b85, `student/swept.py` is a Raft that fails when it restarts from a snapshot that only the sweep of 4B writes:
+
+    sweep               -m 4B --raft swept.py --hunt 5x --seed 1. The fixed scenario has messages as its arguments
+
 If seeds ever give other random numbers, replace the numbers after unpacking the Raft.
 """
 
@@ -54,9 +58,10 @@ FAILED_TRIALS = {
     "c632e59": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "51d5a3f0": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "296c3b12": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
+    "0e554b85": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
 }
 # The number in the command of --check
-LISTED_SCENARIOS = {"f1393c3": 3, "25cf341": 3, "c632e59": 3, "51d5a3f0": 4, "296c3b12": 4}
+LISTED_SCENARIOS = {"f1393c3": 3, "25cf341": 3, "c632e59": 3, "51d5a3f0": 4, "296c3b12": 4, "0e554b85": 4}
 STALL_IN_START = 'cfg.stalls.before("Raft.Start", "with self.mu:", {seconds}, nth=2)'
 SERVICES = {
     "3B": ["--service=myservice"],
@@ -66,7 +71,10 @@ SERVICES = {
 
 # The newest release comes first: .ci/run has the first case of a slow test, and most students have its caches.
 each_release = pytest.mark.parametrize("release", list(reversed(FAILED_TRIALS)))
-each_release_with_all_hunts = pytest.mark.parametrize("release", ["296c3b12", "51d5a3f0", "c632e59"])
+each_release_with_all_hunts = pytest.mark.parametrize("release", ["0e554b85", "296c3b12", "51d5a3f0", "c632e59"])
+each_release_with_dense_crashes = pytest.mark.parametrize(
+    "release", ["0e554b85", pytest.param("296c3b12", marks=pytest.mark.slow)]
+)
 
 
 def student_with(release: str, cache: str, folder: Path) -> Path:
@@ -166,7 +174,10 @@ def test_command_from_a_hunt_runs_the_scenario_before_shrinking(
     assert "ValueError: rare in a generated scenario" in output
 
 
-@pytest.mark.parametrize(("release", "stall", "interval"), [("296c3b12", 0.41, 0.2), ("51d5a3f0", 1.22, 0.4)])
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("release", "stall", "interval"), [("0e554b85", 0.41, 0.2), ("296c3b12", 0.41, 0.2), ("51d5a3f0", 1.22, 0.4)]
+)
 def test_dense_scenario_stalls_the_same_line(tmp_path: Path, release: str, stall: float, interval: float) -> None:
     output = failing_run(student_with(release, "stalled", tmp_path), "--hunt=1x", part="2B", raft="stalling.py")
     assert "the scenario that failed in the last hunt fails again" in output
@@ -203,8 +214,9 @@ def test_command_from_a_hunt_runs_the_dense_scenario_before_shrinking(tmp_path: 
     ],
     ids=["2D", "4B"],
 )
-def test_dense_scenario_crashes_the_same_servers(tmp_path: Path, part: str, lines: list[str]) -> None:
-    output = failing_run(student_with("296c3b12", f"dense-{part}", tmp_path), "--hunt=1x", part=part, raft="dense.py")
+@each_release_with_dense_crashes
+def test_dense_scenario_crashes_the_same_servers(tmp_path: Path, release: str, part: str, lines: list[str]) -> None:
+    output = failing_run(student_with(release, f"dense-{part}", tmp_path), "--hunt=1x", part=part, raft="dense.py")
     assert "the scenario that failed in the last hunt fails again" in output
     assert "ValueError: rare in a dense scenario" in output
     assert [line for line in lines if f"cfg.{line}" not in output] == []
@@ -212,15 +224,23 @@ def test_dense_scenario_crashes_the_same_servers(tmp_path: Path, part: str, line
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("part", "number"), [("2D", 3), ("4B", 2)])
-def test_whole_dense_scenario_passes_with_a_correct_raft(tmp_path: Path, part: str, number: int) -> None:
+@each_release_with_dense_crashes
+def test_whole_dense_scenario_passes_with_a_correct_raft(tmp_path: Path, release: str, part: str, number: int) -> None:
     """The scenario before shrinking has more kinds of steps. After a failure, the hunt would shrink it again."""
-    student = student_with("296c3b12", f"dense-{part}", tmp_path)
+    student = student_with(release, f"dense-{part}", tmp_path)
     delete_shrunk_scenario(student)
     (student / "dense.py").write_text((HOME / "raft/raft.py").read_text())
     options = [*SERVICES.get(part, ()), f"--hunt={number}x", "--seed=1"]
     done = run_module("pytest", "-m", part, "--raft=dense.py", *options, cwd=student)
     assert done.returncode == pytest.ExitCode.OK, done.stdout + done.stderr
     assert "passes now" in done.stdout
+
+
+def test_scenario_of_the_sweep_disturbs_the_same_message(tmp_path: Path) -> None:
+    output = failing_run(student_with("0e554b85", "sweep", tmp_path), "--hunt=1x", part="4B", raft="swept.py")
+    assert "the scenario that failed in the last hunt fails again" in output
+    assert "ValueError: rare in the sweep" in output
+    assert "the new owner's FetchShard follows a snapshot" in output
 
 
 @each_release_with_all_hunts
@@ -244,6 +264,8 @@ def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: 
 @pytest.mark.parametrize(
     ("release", "cache", "message"),
     [
+        ("0e554b85", "trials", "IndexError: rare in a second seed"),
+        ("0e554b85", "real", "RuntimeError: rare in real time"),
         ("296c3b12", "trials", "IndexError: rare in a second seed"),
         ("296c3b12", "real", "RuntimeError: rare in real time"),
         ("51d5a3f0", "trials", "IndexError: rare in a second seed"),

@@ -45,6 +45,7 @@ RELEASES = [
     "c632e59",
     "51d5a3f0",
     "296c3b12",
+    "0e554b85",
 ]
 LISTS = Path(__file__).parents[1] / "test_project" / "released" / "names"
 PACKAGES = ("labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade")
