@@ -44,6 +44,7 @@ class Acknowledged:
         self._last_snapshot: dict[int, j.Began] = {}  # of InstallSnapshot
         self._leader_term: dict[int, int] = defaultdict(int)  # the highest term of a leader that has reached it
         self._newest_call: dict[int, int] = defaultdict(int)  # the number of the newest request of a leader
+        self._newest_commit: dict[int, tuple[int, int]] = {}  # the highest term and LeaderCommit in such a request
         self._may_have_snapshot: set[int] = set()  # of which the rules do not know the index
         self._sizes: dict[int, int] = defaultdict(int)  # of its saved state, in bytes
         self._losses: dict[int, j.Start | j.Saved] = {}  # its last restart, or the last time that its state shrank
@@ -91,6 +92,7 @@ class Acknowledged:
             self._leader_term[e.server] = call.term
         if e.call > self._newest_call[e.server]:
             self._newest_call[e.server] = e.call
+        self._newest_commit[e.server] = max(self._newest_commit.get(e.server, (0, 0)), (call.term, call.commit))
         if call.kind == "install":
             self._last_snapshot[e.server] = e
         if call.is_unreadable:
@@ -114,7 +116,7 @@ class Acknowledged:
             if previous >= known.index:
                 known.refusals.clear()
             return
-        is_fresh = known.event.number < call.sent.number and e.call == self._newest_call[server]
+        is_fresh = known.event.number < call.sent.number and not self._may_be_overtaken(call)
         if reply.success is None or reply.term != call.term or not is_fresh:
             return
         if server in self._may_have_snapshot or self._cluster.calls_other_methods:
@@ -123,9 +125,21 @@ class Acknowledged:
             known.refusals.append(e)
             is_lasting = len(known.refusals) >= MAX_REFUSALS and e.time > known.refusals[0].time + REACTION_TIME
             follows_a_loss = known.handled.number < self._losses[server].number < began.number
-            if follows_a_loss or (is_lasting and not self._findings.has_stalls):
+            # A further field, such as a sequence number, may tell the follower that a request is outdated.
+            if (follows_a_loss and not call.args.says_more) or (is_lasting and not self._findings.has_stalls):
                 refused = self._cluster.conventions.quote("prevlogindex", previous)
                 self._report(server, known, f"refused {refused} from the same leader", e)
+
+    def _may_be_overtaken(self, call: RaftCall) -> bool:
+        """Whether the follower has got a request that the leader may have built later.
+
+        A retry is a new Call with old contents, so the order of the Calls alone does not tell.
+        """
+        server = call.sent.to
+        if call.sent.call != self._newest_call[server]:
+            return True
+        furthest_index = call.leader.arrived.get(server, 0) if call.leader else 0
+        return call.last < furthest_index or (call.term, call.commit) < self._newest_commit.get(server, (0, 0))
 
     def see_election(self, term: int, args: Message, e: j.Sent) -> None:
         known, last = self._acknowledged.get(e.server), args.lastlogindex

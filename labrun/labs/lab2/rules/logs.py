@@ -19,6 +19,10 @@ OTHER_INDICES = (
     f"{LOG_RULES}, because commands are not sent at the index and term that Start returned; number entries as Start "
     "does"
 )
+OTHER_ENTRY = (
+    f"{LOG_RULES} for the rest of the trial, because a leader has sent another entry at an index than its Start had "
+    "accepted there; --inspect looks for the step that led to this"
+)
 
 
 class Logs:
@@ -113,9 +117,10 @@ class Logs:
         same = started.matches(entry.command) if isinstance(started, j.Unread) else started == entry.command
         if same is None or self.trusts_indices is False:
             return
-        self.trusts_indices = same and entry.term == term
-        if not self.trusts_indices:
-            self._findings.skip_logs(OTHER_INDICES)
+        agrees = same and entry.term == term
+        if not agrees:
+            self._findings.skip_logs(OTHER_ENTRY if self.trusts_indices else OTHER_INDICES)
+        self.trusts_indices = agrees
 
     def _check_append_only(self, leader: Leader, index: int, known: Entry, entry: Entry) -> None:
         """5.3, Figure 3, Leader Append-Only: a leader "never overwrites or deletes entries in its log"."""

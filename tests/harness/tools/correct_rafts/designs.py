@@ -211,6 +211,19 @@ REPLICATION = [
         """,
         first={"__init__": "self.overtakers = {}"},
     ),
+    # A refusal only makes the leader send again. The follower keeps all of its entries.
+    Variation(
+        "refuses-overtaken-retries",
+        first={
+            "take_entries": """
+                is_overtaken = args.PrevLogIndex + len(args.Entries) < self.last_index()
+                if is_overtaken and self.term_at(self.last_index()) == args.Term:
+                    reply.ConflictIndex = args.PrevLogIndex + 1
+                    return
+            """
+        },
+        patterns={r'not (self\.peers\[peer]\.Call\("Raft.AppendEntries", args, reply\))': r"not (\1 or \1)"},
+    ),
     Variation(
         "match-in-reply",
         "progress in replies",

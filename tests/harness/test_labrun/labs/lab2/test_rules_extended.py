@@ -59,6 +59,23 @@ def warned(trial: FakeTrial) -> list[str]:
 # --- acknowledged entries ------------------------------------------------------------------------------------------
 
 
+@pytest.mark.parametrize(("retried", "is_broken"), [("1c", False), ("1c 1d", True)], ids=["overtaken", "newest"])
+def test_follower_may_refuse_a_retry_that_a_longer_request_has_overtaken(trial, retried, is_broken):
+    trial.offer(0, "c", 3, 1)
+    trial.offer(0, "d", 4, 1)
+    trial.call(0, 1, appending(0, 1, 2, "1c 1d", commit=2), PlainReply(1, True), lost="reply dropped", saves=False)
+    save(trial, 1, 40)
+    trial.call(0, 1, appending(0, 1, 2, retried, commit=2), PlainReply(1, False), saves=False)
+    assert trial.rules == ["loses acknowledged entries"] * is_broken
+
+
+def test_corrupt_log_is_not_called_another_numbering(trial):
+    trial.offer(0, "c", 3, 1)
+    trial.append(0, 1, 1, prev=2, entries="1x")
+    (line,) = trial.monitor.unchecked
+    assert "has sent another entry at an index than its Start had accepted" in line
+
+
 @pytest.mark.parametrize(
     ("loss", "refusals", "advice"),
     [
