@@ -117,7 +117,7 @@ class Config(shared.Config, RaftGroup):
     @functools.cached_property
     def scenario(self) -> RaftSteering:
         """The waits with which a fixed scenario of a hunt reaches its situation."""
-        return RaftSteering(self, self.delays, self._services)
+        return RaftSteering(self, self.delays, self._services, self._duties)
 
     def _time_limit(self) -> float:
         return TIME_LIMIT  # of this module, where a course may change it

@@ -3,9 +3,11 @@
     cfg.duties.check_applied()        # all servers apply what the leader has, without a further command
     cfg.duties.check_leader(2)        # server 2 starts an election, wins it, and sends heartbeats
     cfg.duties.check_leader(2, 7)     # it also commits the command 7
+    cfg.duties.check_timeouts()       # each follower and candidate starts an election if it hears nothing
 
-All servers must be up and connected, and all delays must have ended. A check warns if a server takes more than 10 s for
-one step, and fails the test after 20 s. It ends without a verdict if the server gets no chance to do its duty.
+The running servers must be connected, and all delays must have ended. For `check_leader`, all servers must run. A check
+warns if a server takes more than 10 s for one step, and fails the test after 20 s. It ends without a verdict if the
+server gets no chance to do its duty.
 """
 
 from __future__ import annotations
@@ -14,13 +16,14 @@ import contextlib
 import itertools
 import time
 from collections import Counter
-from collections.abc import Callable, Generator, Hashable, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator
 from typing import Any, NamedTuple, NoReturn
 
 import labrpc
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.wording import named_servers
 from raft._harness.delays import LOSS_TIME
+from raft._harness.idle_traffic import PERIOD, IdleTraffic
 from raft._harness.observed_raft import last_accepted
 from raft._harness.raft_group import RaftGroup
 from raft._harness.services import Services
@@ -76,6 +79,31 @@ class Duties:
         if not self._lead(server, command) and command is not None:
             self._one(command, self._group.n, True)  # makes the logs equal again for the next check
 
+    def check_timeouts(self) -> None:
+        """Lose all requests, until each connected server that does not lead has sent one. A PreVote counts, too."""
+        senders: set[int] = set()
+
+        def lose(sender: int, receiver: int) -> bool:
+            senders.add(sender)
+            time.sleep(LOSS_TIME)
+            return False
+
+        self._cluster._note("lose all requests", "hold")
+        with _intercepting(self._group, lose):
+            self._watch("each server without a leader starts an election", self._timing_out(senders))
+        self._cluster._note("lose no further requests")
+
+    def check_idle_traffic(self, away: int, seconds: float) -> bool:
+        """Cut a connected server off for some seconds. If a server sends too much meanwhile, warn and return False."""
+        traffic = IdleTraffic(away)
+        with _intercepting(self._group, traffic.lets_pass):
+            for _ in range(round(seconds / PERIOD)):
+                self._cluster.sleep(PERIOD)
+                if excess := traffic.end_period():
+                    self._warn("too many idle RPCs", f"too many idle RPCs: {excess}")
+                    return False
+        return True
+
     # --- waiting and judging ---
 
     def _watch(self, name: str, looks: Looks) -> bool:
@@ -102,14 +130,17 @@ class Duties:
         now = self._cluster.seconds()
         if due and now > since + SLOW:
             warning = f"slow in a liveness check: from {since:.2f} s to {now:.2f} s, {due.message}: {due.facts}"
-            self.warnings.setdefault("slow duty", warning)
-            self._cluster.print(f"  warning: {warning}")
+            self._warn("slow duty", warning)
+
+    def _warn(self, kind: str, warning: str) -> None:
+        self.warnings.setdefault(kind, warning)
+        self._cluster.print(f"  warning: {warning}")
 
     def _fail(self, server: int, message: str, facts: str) -> NoReturn:
         self._cluster.fail(message, facts, kind="duty", cause="duty", servers=[server])
 
     def _states(self) -> dict[int, tuple[int, bool]]:
-        return {i: self._group.GetState(i) for i in range(self._group.n)}
+        return {i: self._group.GetState(i) for i in self._group._running}
 
     def _newest_leader(self) -> tuple[int, int] | None:
         """Return the newest term that a server says it leads, and this server."""
@@ -133,19 +164,28 @@ class Duties:
 
     def _unapplied(self, leader: int, term: int, index: int) -> Due | None:
         """Return the step that is due until all servers have applied the entries of a leader up to an index."""
-        everyone = set(range(self._group.n))
-        if index <= 0 or self._services.applied(index).keys() == everyone:
+        everyone = set(self._group._running)
+        if index <= 0 or self._services.applied(index).keys() >= everyone:
             return None
         for first in itertools.count(1):
             if late := sorted(everyone - self._services.applied(first).keys()):
                 break
-        if len(late) == self._group.n:
+        if not self._services.applied(first):
             facts = f"it leads term {term}, and no server has applied its entry {first}"
             return Due(leader, f"server {leader} leads, but gets no agreement", facts)
-        facts = f"{named_servers(everyone.difference(late))} applied entry {first}, and term {term} has a leader"
+        facts = f"{named_servers(self._services.applied(first))} applied entry {first}, and term {term} has a leader"
         return Due(late[0], f"server {late[0]} does not apply a committed entry", facts)
 
     # --- leading ---
+
+    def _timing_out(self, senders: Collection[int]) -> Looks:
+        """Look at each server until it is among the `senders`, which grow meanwhile."""
+        connected = [i for i in self._group._running if self._group.connected[i]]
+        if len(connected) < 2:
+            return  # the network shows no request to a disconnected server
+        for server in connected:
+            while server not in senders and not self._group.GetState(server)[1]:
+                yield _silence_of(server)
 
     def _lead(self, server: int, command: Any) -> bool:
         with favouring(self._group, server) as network:
@@ -169,12 +209,11 @@ class Duties:
         """
         server = network.server
         elections: list[int] = []  # their terms
-        silence = Due(server, f"server {server} starts no election", "it hears no leader, and sends no request")
         states = self._states()
         senders: set[int] = set()  # since the previous look
         while not states[server][1]:
             newest, sent = max(term for term, _ in states.values()), network.sent.copy()
-            yield None if server in senders else silence
+            yield None if server in senders else _silence_of(server)
             states, senders = self._states(), {sender for sender, _ in network.sent - sent}
             if senders == {server} and states[server][0] > newest:
                 elections.append(states[server][0])
@@ -206,36 +245,51 @@ class Duties:
             yield due
 
 
+def _silence_of(server: int) -> Due:
+    return Due(server, f"server {server} starts no election", "it hears no leader, and sends no request")
+
+
+@contextlib.contextmanager
+def _intercepting(group: RaftGroup, lets_pass: Callable[[int, int], bool]) -> Iterator[None]:
+    """Ask a function about each request within a group, given its sender and its receiver."""
+    links = {name: (i, to) for i, names in enumerate(group._endnames) for to, name in enumerate(names)}
+    net = group._cluster.net
+    before = net.detain
+
+    def detain(request: labrpc.Request, is_reply: bool) -> bool:
+        if not is_reply and request.endname in links and not lets_pass(*links[request.endname]):
+            return False
+        return before is None or before(request, is_reply)
+
+    net.detain = detain
+    try:
+        yield
+    finally:
+        net.detain = before
+
+
 @contextlib.contextmanager
 def favouring(group: RaftGroup, server: int) -> Iterator[_Favouring]:
     """A context in which only this server of a group can win an election."""
     cluster = group._cluster
     number = group._numbers[server]
     cluster._note(f"lose the requests to {number} until it sends one, and then all requests of the others", "hold")
-    network = _Favouring(server, group._endnames)
-    before = cluster.net.detain
-    cluster.net.detain = lambda *message: network.lets_pass(*message) and (before is None or before(*message))
-    try:
+    network = _Favouring(server)
+    with _intercepting(group, network.lets_pass):
         yield network
-    finally:
-        cluster.net.detain = before
     cluster._note("lose no further requests")
 
 
 class _Favouring:
     """Loses the requests that would keep a server from leading. `sent` counts all requests by sender and receiver."""
 
-    def __init__(self, server: int, endnames: Sequence[Sequence[Hashable]]) -> None:
+    def __init__(self, server: int) -> None:
         self.server = server
         self.sent: Counter[tuple[int, int]] = Counter()
-        self._links = {name: (i, to) for i, names in enumerate(endnames) for to, name in enumerate(names)}
         self._has_sent = False  # whether the server has sent a request
 
-    def lets_pass(self, request: labrpc.Request, is_reply: bool) -> bool:
-        if is_reply or request.endname not in self._links:  # or a clerk's request
-            return True
-        sender, receiver = link = self._links[request.endname]
-        self.sent[link] += 1
+    def lets_pass(self, sender: int, receiver: int) -> bool:
+        self.sent[sender, receiver] += 1
         self._has_sent |= sender == self.server
         if sender == self.server or not (self._has_sent or receiver == self.server):
             return True

@@ -33,6 +33,10 @@ class RaftGroup(Group):
         with self._mu:
             return self.rafts[i]
 
+    @property
+    def _running(self) -> list[int]:
+        return [i for i, instance in enumerate(self._instances) if instance is not None]
+
     def GetState(self, i: int) -> tuple[int, bool]:
         """Return (currentTerm, isLeader) of server i."""
         rf = self.rafts[i]

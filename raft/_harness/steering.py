@@ -7,7 +7,8 @@
         ...
 
 No wait judges the solution, because a correct design may rule out the state for which it waits. A wait in vain ends the
-`with` block without a failure, and sets `missed`. A service's scenario goes on instead (kvraft._harness.steering).
+`with` block, and sets `missed`. In lab 2, a liveness check then decides whether a server has owed an action. A
+service's scenario goes on instead (kvraft._harness.steering).
 
 Servers are numbers in the trial. The waits read no field of a message, so they work with any names.
 """
@@ -23,7 +24,7 @@ from labrpc.harness.persister import Persister
 from labrpc.harness.wording import named_servers
 from raft._harness.crashes import stop_in_save
 from raft._harness.delays import Delays, Message
-from raft._harness.duties import favouring
+from raft._harness.duties import Duties, favouring
 from raft._harness.raft_group import RaftGroup
 from raft._harness.services import Services
 
@@ -247,9 +248,33 @@ class Steering:
 class RaftSteering(Steering):
     """Steers the Rafts of lab 2, whose services belong to the harness."""
 
-    def __init__(self, cluster: Cluster, delays: Delays, services: Services) -> None:
+    def __init__(self, cluster: Cluster, delays: Delays, services: Services, duties: Duties) -> None:
         super().__init__(cluster, delays)
         self._services = services
+        self._duties = duties
+        self._awaits_commit = False
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        if isinstance(error, _NotReached):
+            self._check_owed_action()
+        return super().__exit__(kind, error, traceback)
+
+    def _check_owed_action(self) -> None:
+        """End the faults of the network, and fail if a server still does not do what Figure 2 demands.
+
+        Only one check runs, because each can wake a server that the other would find stuck.
+        """
+        group = self._groups[0]
+        self._delays.stop_holding()
+        if not self._awaits_commit:
+            self._delays.drop_requests(group._numbers, group._numbers)  # no request may restart a timer
+        self._delays.lose()
+        group.partition(group._running, [])
+        if not self._awaits_commit:
+            self._duties.check_timeouts()
+            self._delays.stop_holding()
+        elif len(group._running) > group.n // 2:
+            self._duties.check_applied()
 
     def start(self, server: int, *commands: Any) -> int:
         """Give commands to a server that should be a leader, and return the index of the last one."""
@@ -264,7 +289,9 @@ class RaftSteering(Steering):
 
     def wait_until_applied(self, servers: Collection[int], index: int) -> None:
         state = f"entry {index} is applied on {named_servers(servers)}"
+        self._awaits_commit = True
         self.wait_until(state, lambda: self._services.applied(index).keys() >= {*servers})
+        self._awaits_commit = False
         self._cluster.sleep(HANDLING_TIME)  # for the service's call of Snapshot
 
     def commit(self, servers: Sequence[int], *commands: Any) -> None:

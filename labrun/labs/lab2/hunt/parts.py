@@ -10,24 +10,28 @@ from __future__ import annotations
 
 from labrun.labs.lab2.hunt import profile
 from labrun.labs.lab2.hunt.boundaries import BOUNDARIES
-from labrun.labs.lab2.hunt.fixed import elections, persistence, replication, snapshots
+from labrun.labs.lab2.hunt.fixed import elections, outages, persistence, replication, snapshots
 from labrun.labs.lab2.hunt.patterns import forgotten_vote, pattern_of, patterns_of
 from labrun.labs.lab2.hunt.plan import COMMANDS, CRASHES, FAULTS, RaftPlan
 from labrun.labs.lab2.hunt.ungraded_patterns import DIFFERENT_SNAPSHOTS, LONG_LOGS
 
 _HARM_OF = {"older term": pattern_of(forgotten_vote)}
+_UP_TO_2B = replication.SCENARIOS + elections.SCENARIOS
+_UP_TO_2C = persistence.SCENARIOS + _UP_TO_2B
 
 PLANS = {
     plan.part: plan
     for plan in (
-        RaftPlan(part="2A", kinds=FAULTS, fixed=elections.SCENARIOS, patterns=patterns_of("2A")),
+        RaftPlan(
+            part="2A", kinds=FAULTS, fixed=[*elections.SCENARIOS, outages.long_outage], patterns=patterns_of("2A")
+        ),
         RaftPlan(
             part="2B",
             kinds=FAULTS + COMMANDS,
             max_burst=4,
             max_commands=25,
             probe_steps=profile.WITH_A_COMMAND,
-            fixed=replication.SCENARIOS + elections.SCENARIOS,
+            fixed=[*_UP_TO_2B, outages.long_outage_with_entries],
             patterns=patterns_of("2B"),
             ungraded=LONG_LOGS,
         ),
@@ -37,7 +41,7 @@ PLANS = {
             max_burst=4,
             max_commands=25,
             probe_steps=profile.WITH_A_COMMAND,
-            fixed=persistence.SCENARIOS + replication.SCENARIOS + elections.SCENARIOS,
+            fixed=[*_UP_TO_2C, outages.long_outage_with_entries],
             patterns=patterns_of("2C"),
             ungraded=LONG_LOGS,
             harm_of=_HARM_OF,
@@ -49,7 +53,7 @@ PLANS = {
             max_burst=12,  # the services make a snapshot after every ten commands
             max_commands=45,
             probe_steps=profile.WITH_A_SNAPSHOT,
-            fixed=snapshots.SCENARIOS + persistence.SCENARIOS + replication.SCENARIOS + elections.SCENARIOS,
+            fixed=[*snapshots.SCENARIOS, *_UP_TO_2C, outages.long_outage_with_a_snapshot],
             patterns=patterns_of("2D"),
             boundaries=BOUNDARIES,
             ungraded=DIFFERENT_SNAPSHOTS + LONG_LOGS,

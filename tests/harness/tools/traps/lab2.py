@@ -502,6 +502,56 @@ PLANTED = [
             "if index > self.base:": "if index > self.base:\n                self.persister.Save(self.persister.ReadRaftState(), snapshot)"
         },
     ),
+    plant(
+        "2A",
+        "Threads and flags that work only once",
+        "deposed-leader-has-no-timer",
+        "deposed_by_a_reply",
+        {
+            "            if self.role == LEADER:\n                self.reset_timer()\n": "",
+            "elif self.is_overdue():": "elif self.has_timer and self.is_overdue():",
+        },
+        last={"become_leader": "self.has_timer = False", "reset_timer": "self.has_timer = True"},
+    ),
+    plant(
+        "2A",
+        "Retries that pile up",
+        "retries-pile-up",
+        "long_outage",
+        {
+            'if not self.peers[peer].Call("Raft.AppendEntries", args, reply):\n': 'while not self.peers[peer].Call("Raft.AppendEntries", args, reply):\n            if self.killed() or self.GetState() != (args.Term, True):\n    '
+        },
+    ),
+    plant(
+        "2B",
+        "Waiting for the next command",
+        "heartbeat-commits-nothing",
+        "last_command",
+        {"if replicated > self.commitIndex and": "if self.is_announcing and replicated > self.commitIndex and"},
+        first={
+            "__init__": "self.is_announcing = False",
+            "lead": "self.is_announcing &= time.monotonic() - self.last_broadcast < HEARTBEAT",
+        },
+        methods="def announce(self):\n    self.is_announcing = True\n    self.broadcast()",
+    ),
+    plant(
+        "2C",
+        "",
+        "election-at-restart",
+        "restarted_followers",
+        {"elif self.is_overdue():": "elif self.is_overdue() or self.is_new:"},
+        last={"__init__": "self.is_new = self.currentTerm > 0", "reset_timer": "self.is_new = False"},
+    ),
+    plant(
+        "2D",
+        "",
+        "bounded-backlog",
+        "backlog",
+        {},
+        last={
+            "commit_up_to": "if self.lastApplied >= self.base:\n    self.lastApplied = max(self.lastApplied, self.commitIndex - 200)"
+        },
+    ),
 ]
 
 HARMLESS = [Harmless("2C", "Saving without a change", "it only costs processor time")]

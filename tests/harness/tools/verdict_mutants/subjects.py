@@ -33,6 +33,7 @@ SUBJECTS = {
         Code("raft/_harness/observed_raft.py"),
         Code("raft/_harness/received_values.py"),
         Code("raft/_harness/duties.py"),
+        Code("raft/_harness/idle_traffic.py"),
         Code("kvraft/config.py", only="check* partition connect _must_answer_since"),
         Code("kvraft/workload.py"),
         Code("kvraft/_harness/clerk_config.py", only="check* _check* wait_for*"),

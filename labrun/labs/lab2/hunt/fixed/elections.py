@@ -79,6 +79,20 @@ def newer_term_in_replies(make_config: Callable[..., Config]) -> None:
         scenario.wait_for_term([leader], scenario.term(ahead))
 
 
+def deposed_by_a_reply(make_config: Callable[..., Config]) -> None:
+    """A reply deposes a leader, which then hears nothing."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, *others = scenario.wait_for_leader()
+        cfg.disconnect(leader)
+        scenario.wait_for_leader(others)
+        cfg.sleep(2)  # any timer from before its election has expired
+        cfg.delays.drop_requests(others, [leader])
+        cfg.connect(leader)
+        scenario.wait_until("the old leader steps down", lambda: not scenario.leads(leader))
+        cfg.sleep(0.2)  # its last heartbeats have left
+        cfg.duties.check_timeouts()
+
+
 def persistent_old_leader(make_config: Callable[..., Config]) -> None:
     """A candidate keeps getting heartbeats of an older term, because its own messages are lost."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -125,6 +139,7 @@ SCENARIOS = [
     late_votes,
     late_rival,
     newer_term_in_replies,
+    deposed_by_a_reply,
     persistent_old_leader,
     silent_peer,
     leads_again,

@@ -41,6 +41,36 @@ def crash_in_a_new_term(make_config: Callable[..., Config]) -> None:
         cfg.one(1, 3, True)
 
 
+def crash_in_an_append(make_config: Callable[..., Config]) -> None:
+    """A follower crashes at its first Save for an entry, and then meets a candidate that lacks this entry."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old_leader, *others = scenario.wait_for_leader()
+        scenario.commit([old_leader, *others], 1)
+        cfg.disconnect(old_leader)
+        scenario.start(old_leader, 2, 3)
+        cfg.crash1(old_leader)
+        leader, follower = scenario.wait_for_leader(others)
+        scenario.wait_for_replies([follower], leader)
+        cfg.delays.drop_requests([leader], [follower])
+        scenario.start(leader, 4)
+        cfg.sleep(0.01)
+        cfg.delays.stop_holding()
+        scenario.crash_after_save(follower)
+
+        cfg.crash1(leader)
+        scenario.restart(old_leader, follower)
+        cfg.one(5, 2, True)
+
+
+def restarted_followers(make_config: Callable[..., Config]) -> None:
+    """Followers restart while their leader is healthy."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        for _ in range(4):
+            leader, *followers = scenario.wait_for_leader()
+            scenario.wait_for_replies(followers, leader, 2)
+            scenario.restart(followers[0])
+
+
 def restart_after_a_reply(make_config: Callable[..., Config]) -> None:
     """Two servers restart when they have learned a term without voting: one from a reply, and one from a heartbeat."""
     with make_config(5) as cfg, cfg.scenario as scenario:
@@ -153,6 +183,8 @@ def long_way_back(make_config: Callable[..., Config]) -> None:
 SCENARIOS = [
     rival_after_restart,
     crash_in_a_new_term,
+    crash_in_an_append,
+    restarted_followers,
     restart_after_a_reply,
     restart_after_a_conflict,
     figure_8,

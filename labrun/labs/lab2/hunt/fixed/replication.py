@@ -69,6 +69,23 @@ def lost_replies(make_config: Callable[..., Config]) -> None:
         cfg.one(2, 3, True)
 
 
+def last_command(make_config: Callable[..., Config]) -> None:
+    """The first messages about a command are lost, and no further command comes."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        cfg.delays.drop_replies(followers, [leader])
+        scenario.start(leader, "apple")
+        scenario.wait_until_received(followers, "apple")
+        cfg.delays.stop_holding()
+        cfg.duties.check_applied()
+
+        cfg.delays.hold_requests([leader], followers, containing="banana")
+        scenario.start(leader, "banana")
+        scenario.wait_until_held([leader], followers, 2)
+        scenario.heal()
+        cfg.duties.check_applied()
+
+
 def wrong_entries_after_the_match(make_config: Callable[..., Config]) -> None:
     """A deposed leader learns the commit index while its log continues with wrong entries."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -245,6 +262,7 @@ SCENARIOS = [
     late_entry,
     growing_log,
     lost_replies,
+    last_command,
     wrong_entries_after_the_match,
     refused_heartbeat,
     longer_but_older_log,

@@ -179,6 +179,20 @@ def crash_in_a_snapshot(make_config: Callable[..., Config]) -> None:
         cfg.one(11, 3, True)
 
 
+def backlog(make_config: Callable[..., Config]) -> None:
+    """Slow services fall about 300 commands behind, and must catch up."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        cfg.delays.snapshot_every([leader, *followers], 100)
+        cfg.delays.slow_services([leader, *followers])
+        for first in range(0, 320, 20):
+            scenario.start(leader, *range(first, first + 20))
+            cfg.sleep(0.02)
+        cfg.sleep(0.5)
+        cfg.delays.slow_services([])
+        cfg.duties.check_applied()
+
+
 SCENARIOS = [
     late_snapshot,
     late_discarded_entry,
@@ -190,4 +204,5 @@ SCENARIOS = [
     passed_on_snapshot,
     follower_with_newer_snapshot,
     crash_in_a_snapshot,
+    backlog,
 ]

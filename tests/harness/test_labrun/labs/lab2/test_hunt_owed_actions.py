@@ -1,0 +1,66 @@
+"""Tests of the fixed scenarios in which a server owes an action, is away for long, or has a slow service."""
+
+import pytest
+
+from tools.correct_rafts.generator import named
+from tools.correct_rafts.variation import Variation, write_raft
+from tools.traps import finding, lab2
+
+PLANTED = {planted.name: planted for planted in lab2.PLANTED}
+ONE_RETRYING_SENDER = Variation(
+    "one-retrying-sender",
+    methods="""
+        def insist(self, peer, args):
+            while not self.peers[peer].Call("Raft.AppendEntries", args, AppendEntriesReply()):
+                if self.killed() or self.GetState() != (args.Term, True):
+                    return
+    """,
+    last={
+        "become_leader": """
+            for peer in self.others:
+                self.spawn(self.insist, peer, AppendEntriesArgs(self.currentTerm, self.me))
+        """
+    },
+    edits={"HEARTBEAT = 0.1": "HEARTBEAT = 0.04"},
+)
+
+
+@pytest.mark.parametrize(
+    ("mistake", "scenario", "words"),
+    [
+        ("deposed-leader-has-no-timer", "deposed_by_a_reply", "starts no election"),
+        ("deposed-leader-has-no-timer", "longer_but_older_log", "starts no election"),  # after a wait in vain
+        ("heartbeat-commits-nothing", "last_command", "leads, but gets no agreement"),
+        ("retries-pile-up", "long_outage_with_a_snapshot", "too many idle RPCs"),
+        ("election-at-restart", "restarted_followers", "election at restart"),
+        ("bounded-backlog", "backlog", "out of order"),
+    ],
+)
+def test_scenario_shows_the_mistake(mistake, scenario, words, tmp_path):
+    target = finding.target_for("2D", PLANTED[mistake].designs["at-once"](tmp_path))
+    assert words in finding.run(target, scenario, 1).finding
+
+
+@pytest.mark.parametrize(
+    ("scenario", "is_reached"), [("deposed_by_a_reply", True), ("restarted_followers", True), ("late_votes", False)]
+)
+def test_prevote_owes_no_new_term(scenario, is_reached, tmp_path):
+    target = finding.target_for("2D", write_raft(tmp_path, named(["prevote-method"])))
+    assert finding.run(target, scenario, 1) == ("", is_reached)
+
+
+def test_wait_in_vain_for_a_commit_fails_although_a_server_is_down(tmp_path):
+    needs_all = Variation("needs-all", edits={"matches[len(matches) // 2]": "matches[0]"})
+    target = finding.target_for("2C", write_raft(tmp_path, [needs_all]))
+    assert "leads, but gets no agreement" in finding.run(target, "late_success", 1).finding
+
+
+def test_one_sender_for_each_peer_may_retry_at_once(tmp_path):
+    target = finding.target_for("2A", write_raft(tmp_path, [ONE_RETRYING_SENDER]))
+    assert finding.run(target, "long_outage", 1) == ("", True)
+
+
+def test_warning_of_idle_traffic_quotes_the_call(lab):
+    PLANTED["retries-pile-up"].designs["at-once"](lab.pytester.path)
+    result = lab.run_as_given("-m2A", "--raft=myraft.py", "--hunt=1x", "--seed=1")
+    result.stdout.fnmatch_lines(["too many idle RPCs: * myraft.py:* `while not self.peers*", "*1 with a lab warning*"])

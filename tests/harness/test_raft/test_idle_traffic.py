@@ -1,0 +1,18 @@
+"""Tests of the limits for the requests of an idle server."""
+
+import pytest
+
+from raft._harness.idle_traffic import describe_excess
+
+
+@pytest.mark.parametrize("rates", [[61], [60, 60, 60], [200, 20, 200], [20, 30, 40], [20, 23, 25, 28], [5, 20, 20, 20]])
+def test_burst_or_steady_rate_is_allowed(rates):
+    assert describe_excess(rates) == ""
+
+
+def test_rate_must_not_stay_above_the_limit():
+    assert describe_excess([20, 61, 62]).startswith("61 and then 62 RPCs a second")
+
+
+def test_rate_must_not_keep_growing():
+    assert describe_excess([40, 20, 23, 26, 29]) == "more and more RPCs, from 20 to 29 a second"
