@@ -51,6 +51,8 @@ def concerns(change: Change, *variables: Variable) -> bool:
     for variable in variables:
         if not variable or change.path[0] != variable[0]:  # the usual case, which needs no `change.variable`
             continue
+        if len(variable) == 1:
+            return True
         changed = change.variable
         common_length = min(len(changed), len(variable))
         if changed[:common_length] == variable[:common_length]:
@@ -88,10 +90,13 @@ class StateIndex(Generic[CallType]):
                 self.decisions[decision.owner].append(decision)
 
         self._rpc_events: dict[int, list[j.OfCall]] = defaultdict(list)  # by thread
+        self.stalls: dict[int, list[j.Stalled]] = {}  # by thread
         for number, origin in recording.origins.items():
             event = self.events.get(number)
             if isinstance(event, j.OfCall):
                 self._rpc_events[origin.ident].append(event)
+            elif isinstance(event, j.Stalled):
+                self.stalls.setdefault(origin.ident, []).append(event)
 
     def has(self, owner: Owner) -> bool:
         """Whether the index includes an owner."""
@@ -109,6 +114,12 @@ class StateIndex(Generic[CallType]):
     @functools.cached_property
     def _changed_variables(self) -> dict[Variable, None]:
         return dict.fromkeys(change.variable for change in self.recording.changes)
+
+    def time_since(self, earlier: float, origin: Origin) -> float:
+        """Return the seconds from an earlier time until a thread's step, without those in which it was stalled."""
+        stalls = self.stalls.get(origin.ident, ())
+        stalled = sum(stall.seconds for stall in stalls if earlier <= stall.time and stall.number <= origin.event)
+        return origin.time - earlier - stalled
 
     # --- transitions ---
 
@@ -142,7 +153,7 @@ class StateIndex(Generic[CallType]):
         if section != self.recording.sections.get(previous):
             return False
         if section is None:  # neither change holds a lock, so only a pause can separate them
-            return change.time - previous.time < MAX_TRANSITION_TIME
+            return self.time_since(previous.time, change.origin) < MAX_TRANSITION_TIME
         return True
 
     def calls_at(self, origin: Origin) -> tuple[CallType | None, CallType | None]:

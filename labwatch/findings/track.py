@@ -55,8 +55,9 @@ class Track(Generic[T]):
 
         self._values = [value_in({})]  # the first one, and the one after each of `changes`
         fields: dict[str, Value] = {}
+        names = {variable[0] for variable in variables if variable}
         for change in state.changes[owner]:
-            if not concerns(change, *variables):
+            if change.path[0] not in names or not concerns(change, *variables):
                 continue
             fields = fields_after([change], fields)
             value = value_in(fields if change.time < until else {})
@@ -96,6 +97,18 @@ class Track(Generic[T]):
     def until(self, event: j.Event) -> Sequence[T]:
         """Return all values before an event."""
         return self._values[: self._count_before(event) + 1]
+
+    def between(self, first: Change | None, last: Change | None, event: j.Event) -> Sequence[T]:
+        """Return the values from just before one change to just before another, and at most up to an event.
+
+        None stands for the beginning, or for the end.
+        """
+        position = self._state.position
+        start = bisect_left(self.changes, position[first], key=position.__getitem__) if first else 0
+        end = self._count_before(event)
+        if last:
+            end = min(end, bisect_left(self.changes, position[last], key=position.__getitem__))
+        return self._values[start : end + 1]
 
     def last_change(self, event: j.Event) -> Change | None:
         """Return the change that gave the variable its value at an event."""

@@ -11,6 +11,7 @@ import argparse
 import multiprocessing
 import sys
 import tempfile
+from collections.abc import Collection
 from functools import partial
 from pathlib import Path
 
@@ -25,15 +26,20 @@ from .correct_rafts.variation import write_raft
 from .traps.finding import target_for
 
 
-def findings_of(target: Target, seed: int, scenarios: int, *, is_inspected: bool = False) -> list[str]:
+def findings_of(
+    target: Target, seed: int, scenarios: int, *, is_inspected: bool = False, fixed: Collection[str] = ()
+) -> list[str]:
     """Return the first failure, the first warning of each kind, and the wrong steps that --inspect would list."""
     symptoms = []
     inspect = (lambda outcome, number: symptoms.extend(outcome.symptoms)) if is_inspected else None
     hunt = Hunt(target, seed, Amount(scenarios=scenarios), inspect=inspect)
     with no_output():
+        hunt.try_fixed([function for function in target.plan.fixed if function.__name__ in fixed])
         for number in range(1, scenarios + 1):
             hunt.try_dense(number)
-    steps = [symptom for symptom in symptoms if symptom.startswith(("proved", "warning"))]
+    steps = [
+        symptom for symptom in symptoms if symptom.startswith(("proved", "warning")) or "internal error" in symptom
+    ]
     return [*([hunt.found.outcome.message] if hunt.found else []), *hunt.warnings.values(), *steps]
 
 
@@ -41,7 +47,8 @@ def try_seed(options: argparse.Namespace, seed: int) -> list[str]:
     with tempfile.TemporaryDirectory() as folder:
         solution = options.solution.resolve() if options.solution else write_raft(Path(folder, "raft"), draw(seed))
         part = options.part or HUNTED_PARTS[seed % len(HUNTED_PARTS)]
-        return findings_of(target_for(part, solution), seed, options.scenarios, is_inspected=options.inspect)
+        target = target_for(part, solution)
+        return findings_of(target, seed, options.scenarios, is_inspected=options.inspect, fixed=options.fixed)
 
 
 def main() -> int:
@@ -52,6 +59,7 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=1, metavar="N", help="default: 1")
     parser.add_argument("--scenarios", type=int, default=20, metavar="N", help="for each seed (default: 20)")
     parser.add_argument("--inspect", action="store_true", help="also look for wrong steps")
+    parser.add_argument("--fixed", nargs="+", default=(), metavar="NAME", help="first run these fixed scenarios")
     parser.add_argument("-n", type=int, default=1, help="processes (default: 1)")
     options = parser.parse_args()
     seeds, passed = range(options.first, options.first + options.seeds), 0

@@ -50,7 +50,7 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
     # --- for the code that knows no protocol ---
 
     def unchecked_steps(self) -> list[str]:
-        if self.reading is None:
+        if self.reading is None or self.evidence.has_stalls:  # late messages can disagree with the right field
             return []
         return list(self.reading.unchecked())
 

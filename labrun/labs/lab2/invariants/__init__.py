@@ -17,15 +17,20 @@ The docstring of an invariant states its property, and then the correct designs 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from typing import NamedTuple
 
 from labrun.labs.lab2.invariants import (
     commit_index,
     consistency_check,
     entries,
     match_index,
+    new_entries,
     newer_terms,
     next_index,
+    requests,
     restarts,
     storage,
     terms,
@@ -37,39 +42,59 @@ from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import Transition
 from labwatch.state.recording import Change
 
-Invariant = Callable[[Instance], Iterable[Finding]]
 
-INVARIANTS: list[Invariant] = [
-    terms.older_request_changes_nothing,
-    terms.term_never_decreases,
-    terms.vote_is_constant,
-    terms.voter_is_no_candidate,
-    terms.older_vote_does_not_count,
-    terms.candidate_yields,
-    newer_terms.leader_steps_down,
-    newer_terms.term_of_request_is_adopted,
-    newer_terms.term_of_reply_is_adopted,
-    consistency_check.success_needs_the_entry,
-    match_index.match_is_acknowledged,
-    next_index.next_is_reset,
-    entries.index_keeps_its_entry,
-    commit_index.commit_has_a_reason,
+class Invariant(NamedTuple):
+    check: Callable[[Instance], Iterable[Finding]]
+    is_about_time: bool  # whether it expects a thread to act promptly; in a trial with stalls, it then proves nothing
+
+
+INVARIANTS = [
+    Invariant(terms.older_request_changes_nothing, is_about_time=False),
+    Invariant(terms.term_never_decreases, is_about_time=False),
+    Invariant(terms.vote_is_constant, is_about_time=False),
+    Invariant(terms.voter_is_no_candidate, is_about_time=True),
+    Invariant(terms.older_vote_does_not_count, is_about_time=False),
+    Invariant(terms.candidate_yields, is_about_time=True),
+    Invariant(newer_terms.leader_steps_down, is_about_time=False),
+    Invariant(newer_terms.term_of_request_is_adopted, is_about_time=True),
+    Invariant(newer_terms.term_of_reply_is_adopted, is_about_time=True),
+    Invariant(consistency_check.success_needs_the_entry, is_about_time=False),
+    Invariant(match_index.match_is_acknowledged, is_about_time=False),
+    Invariant(next_index.next_is_reset, is_about_time=False),
+    Invariant(entries.index_keeps_its_entry, is_about_time=False),
+    Invariant(commit_index.commit_has_a_reason, is_about_time=False),
+    Invariant(new_entries.only_the_leader_creates_entries, is_about_time=False),
 ]
 """If one transition breaks several invariants, the first of them describes it."""
 
-OF_SAVED_STATE: list[Invariant] = [
-    storage.vote_is_saved,
-    storage.entries_are_saved,
-    storage.term_is_saved,
-    restarts.state_is_restored,
-    restarts.snapshot_is_restored,
+OF_STATEMENTS = [
+    Invariant(requests.candidate_describes_its_log, is_about_time=False),
+    Invariant(requests.vote_needs_an_up_to_date_log, is_about_time=False),
+    Invariant(requests.leader_sends_its_log, is_about_time=False),
+    Invariant(requests.leader_sends_its_commit_index, is_about_time=False),
+    Invariant(requests.snapshot_has_its_term, is_about_time=False),
+    Invariant(consistency_check.success_stores_the_entries, is_about_time=False),
+    Invariant(new_entries.start_returns_its_entry, is_about_time=False),
+]
+"""The invariants that compare what a server says with the logs.
+
+Correct code says wrong things about a corrupt log. So these count only until a trial's first harmful step.
+"""
+
+OF_SAVED_STATE = [
+    Invariant(storage.vote_is_saved, is_about_time=False),
+    Invariant(storage.entries_are_saved, is_about_time=False),
+    Invariant(storage.term_is_saved, is_about_time=False),
+    Invariant(storage.saves_keep_their_order, is_about_time=False),
+    Invariant(restarts.state_is_restored, is_about_time=True),
+    Invariant(restarts.snapshot_is_restored, is_about_time=False),
 ]
 """The invariants that apply only from part 2C on, and only if some server has saved anything."""
 
 
 def find_wrong_steps(reading: Reading, *, durable: bool) -> list[Finding]:
     """Return the wrong steps of a trial, in order. `durable` says whether the servers must save their state."""
-    invariants = list(INVARIANTS)
+    invariants = INVARIANTS + OF_STATEMENTS
     has_saves = any(server.saves for server in reading.history.servers.values())
     if durable and has_saves:
         invariants += OF_SAVED_STATE
@@ -111,6 +136,17 @@ def _check(invariants: list[Invariant], reading: Reading) -> list[Finding]:
 
 def _run_invariants(invariants: list[Invariant], reading: Reading) -> Iterator[Finding]:
     """Yield the findings of the first invariant for all instances, then the findings of the second, and so on."""
+    found: list[tuple[Invariant, Finding]] = []
     for invariant in invariants:
         for instance in reading.instances:
-            yield from invariant(instance)
+            for step in invariant.check(instance):
+                is_doubtful = invariant.is_about_time and bool(reading.state.stalls)
+                found.append((invariant, replace(step, certainty="suspected") if is_doubtful else step))
+
+    harmful = [step.events[0].number for _, step in found if step.certainty == "proved" and step.has_effect]
+    first_harm = min(harmful, default=math.inf)
+    for invariant, step in found:
+        # A trial with stalls is long, so the harm of one step has time to spread to correct code.
+        may_be_effect = invariant in OF_STATEMENTS or bool(reading.state.stalls)
+        if not may_be_effect or step.events[0].number <= first_harm:
+            yield step

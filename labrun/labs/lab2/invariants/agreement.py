@@ -130,13 +130,13 @@ def usual_roles(tracks: Tracks) -> Roles | None:
 
     Return None if the trial has no candidate or no leader.
     """
-    of_candidates = []
-    of_leaders = []
+    of_candidates: list[Value] = []
+    of_leaders: list[Value] = []
     for instance, track in tracks.items():
-        for request in instance.candidacies.values():
-            of_candidates.append(track.at(request))
-        for request in instance.led.values():
-            of_leaders.append(track.at(request))
+        for requests, values in ((instance.candidacies, of_candidates), (instance.led, of_leaders)):
+            for term, request in requests.items():
+                if instance.term.at(request) == term:  # a late request says nothing about the role
+                    values.append(track.at(request))
     if not of_candidates or not of_leaders:
         return None
     return Roles(candidate=max(of_candidates, key=of_candidates.count), leader=max(of_leaders, key=of_leaders.count))
@@ -218,7 +218,7 @@ def _values_after_acknowledgements(instance: Instance, track: Track[Any]) -> Ite
             if position + 1 < len(rises):
                 moment = min(moment, rises[position + 1].time)
 
-            has_had_time_to_react = moment >= rise.time + MIN_REST
+            has_had_time_to_react = moment >= rise.time + MIN_REST and not instance.is_stalled(rise.time, moment)
             if has_had_time_to_react and instance.term.at_time(moment) == term:
                 yield rise.last_index, by_key(track.at_time(moment)).get(peer)
 

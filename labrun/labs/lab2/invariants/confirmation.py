@@ -69,6 +69,7 @@ class Reading:
                 self.instances.append(Instance(state, history, self.variables, owner))
         for instance in self.instances:
             instance.all_instances = self.instances
+            instance.candidates = self._candidates
 
         # A field called `term` may say only when the role was set. So the best fit comes first, whatever its name.
         self._candidates["term"].sort(key=self._fit_as_term, reverse=True)

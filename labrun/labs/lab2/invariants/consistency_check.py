@@ -1,4 +1,4 @@
-"""A follower accepts a request only if its log has the entry before it (Figure 2, AppendEntries, rule 2)."""
+"""A follower that accepts a request has the entry before it, and stores its entries (Figure 2, AppendEntries)."""
 
 from __future__ import annotations
 
@@ -45,6 +45,39 @@ def success_needs_the_entry(server: Instance) -> Iterator[Finding]:
             places=[server.handler_of(call)],
         )
         return  # later requests build on this answer
+
+
+def success_stores_the_entries(server: Instance) -> Iterator[Finding]:
+    """A follower that acknowledges entries has them in its log (rules 3 and 4).
+
+    A correct follower may say in a further field of its reply that it has stored less. A later leader may replace the
+    entries before the reply leaves.
+    """
+    if server.may_know_more:
+        return
+    for exchange in server.handled:
+        call, _, ended = exchange
+        fields = call.method.args.entry
+        if not (call.entries and fields and exchange.is_accepted) or call.reply.says_more:
+            continue
+        term = fields.decode(call.entries[-1]).term
+        logs = server.logs_in(call.term, ended)
+        if term is None or not logs or server.term.at(ended) != call.term:
+            continue
+        if any(call.last < log.first or server.may_have_entry(log, call.last, term) for log in reversed(logs)):
+            continue
+        log = logs[-1]
+        own_entry = f"ends at index {log.last}" if call.last > log.last else f"has term {log.term(call.last)!r} there"
+        yield wrong_step(
+            "acknowledges an entry that it lacks",
+            f"at {time_of(ended)} {server} acknowledged entry {call.last} of term {term}, but its log {own_entry}",
+            "before each success, does it replace all conflicting entries, and append all new ones?",
+            event=ended,
+            decision=decision_to_accept(server.state, call, str(call.method.reply.keys["success"])),
+            line=server.handler_of(call),
+            places=[server.handler_of(call)],
+            has_effect=call.delivered is not None,
+        )
 
 
 def _lacks_previous_entry(log: Log, request: RaftCall) -> bool:

@@ -190,7 +190,7 @@ def _check_installed_snapshot(server: Instance, edit: Edit[Log | None], old: Log
         own_term = old.term(index)
         if own_term == snapshot_term:
             continue
-        if not _has_start_returned(server, index, snapshot_term):
+        if (index, snapshot_term) not in server.history.started_entries:
             continue  # only the request claims that such an entry exists
         if index == old.last and not _uses_replaced_term(server, request, own_term):
             continue  # the only item that is left may be a mere placeholder
@@ -206,11 +206,6 @@ def _check_installed_snapshot(server: Instance, edit: Edit[Log | None], old: Log
                 change=edit.changes[0],
             )
     return None
-
-
-def _has_start_returned(server: Instance, index: int, term: int) -> bool:
-    """Whether Start of any server has accepted a command with this index and term."""
-    return any(start.index == index and start.term == term for start in server.history.accepted)
 
 
 def _uses_replaced_term(server: Instance, snapshot: RaftCall, replaced_term: Value) -> bool:

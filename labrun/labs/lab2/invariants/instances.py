@@ -3,27 +3,30 @@
 from __future__ import annotations
 
 import functools
+import itertools
 import math
 from bisect import bisect_left, bisect_right
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar, cast
 
 from labrun.labs.lab2.model.cluster import PAPER_KINDS, RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.model.message_fields import AS_IN_THE_PAPER
 from labrun.labs.lab2.places import Places
-from labrun.labs.lab2.variables import Variables
+from labrun.labs.lab2.variables import Name, Variables
 from labwatch import journal as j
 from labwatch.findings.state_index import MAX_TRANSITION_TIME, StateIndex, Transition
 from labwatch.findings.track import Track
 from labwatch.source import Line
+from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Key, Value, parts_of
 
 T = TypeVar("T")
 
 SETTLING_TIME = 0.05  # s in which another critical section or thread may complete a transition, for example by saving
+MAX_COMPARED = 16  # characters of a command; journals and recordings shorten long strings
 
 
 class Exchange(NamedTuple):
@@ -87,6 +90,13 @@ class Log:
         return self.term(index) == other.term(index)
 
 
+def commands_differ(one: object, other: object) -> bool:
+    """Whether two commands are certainly different. Only numbers and short strings are recorded as they are."""
+    if type(one) is int and type(other) is int:
+        return one != other
+    return type(one) is str and type(other) is str and one[:MAX_COMPARED] != other[:MAX_COMPARED]
+
+
 class Instance:
     """One incarnation of a server, as far as it was recorded.
 
@@ -100,6 +110,7 @@ class Instance:
         self.owner = owner
         self.me = owner.server
         self.all_instances: Sequence[Instance] = ()  # of all servers in the trial, including this instance
+        self.candidates: Mapping[Name, Sequence[Variable]] = {}  # the fields that `variables` were chosen from
 
         server = history.servers[self.me]
         self.crash = server.crashes.get(owner.incarnation, math.inf)  # s
@@ -165,6 +176,10 @@ class Instance:
                 return instance
         return None
 
+    def sender_of(self, call: RaftCall) -> Instance | None:
+        owner = self.state.owner_of(call.sent)
+        return next((instance for instance in self.all_instances if instance.owner == owner), None)
+
     @property
     def peers(self) -> list[int]:
         """The numbers of the other servers in the group."""
@@ -228,6 +243,14 @@ class Instance:
                 first_requests[call.term] = call.sent
         return first_requests
 
+    def may_have_asked_for_votes(self, term: int) -> bool:
+        """Whether any incarnation of this server has sent a request in a term, other than the requests of a leader."""
+        for call in self.history.calls.values():
+            is_own_in_term = call.sent.server == self.me and call.term == term
+            if is_own_in_term and call.method.kind not in ("append", "install"):
+                return True
+        return False
+
     def requests_in(self, transition: Transition[RaftCall]) -> list[RaftCall]:
         """Return the requests that a transition may have worked on."""
         if transition.handling:
@@ -273,7 +296,7 @@ class Instance:
         value = track.after(change)
         for later in track.changes[first_later:]:
             is_same_thread = later.origin.ident == change.origin.ident
-            is_at_once = later.time < change.time + MAX_TRANSITION_TIME
+            is_at_once = self.state.time_since(change.time, later.origin) < MAX_TRANSITION_TIME
             is_before_save = later.origin.event < next_save
             if not (is_same_thread and is_at_once and is_before_save):
                 break
@@ -300,6 +323,98 @@ class Instance:
     def event_before(self, change: Change) -> j.Event:
         """Return the journal's last event before a change."""
         return self.state.events[change.origin.event]
+
+    @staticmethod
+    def event_after(change: Change) -> j.Event:
+        """Return a stand-in for the first event after a change, with the time of the change."""
+        return j.Event(change.origin.event + 1, change.time)
+
+    def values_in(self, term: int, track: Track[T], event: j.Event) -> Sequence[T]:
+        """Return the values that a variable has had in a term, up to an event; none if the term has not begun."""
+        arrival = None
+        departure = None
+        for edit in self.term.edits:
+            if edit.after == term and arrival is None:
+                arrival = edit.transition.changes[0]
+            if edit.before == term:
+                departure = edit.changes[0]
+            if edit.after < edit.before:
+                return ()  # another invariant reports that the term has decreased
+        if arrival is None and self.term.first != term:
+            return ()
+        return track.between(arrival, departure, event)
+
+    def is_stalled(self, since: float, until: float) -> bool:
+        """Whether a thread of this server may have been stalled between two times (s)."""
+        return any(stall.time <= until and since <= stall.time + stall.seconds for stall in self._stalls)
+
+    @functools.cached_property
+    def _stalls(self) -> list[j.Stalled]:
+        stalls = itertools.chain.from_iterable(self.state.stalls.values())
+        return [stall for stall in stalls if stall.server in (self.me, None)]
+
+    # --- entries ---
+
+    def logs_in(self, term: int, event: j.Event) -> Sequence[Log]:
+        """Return the logs that this instance has had in a term, up to an event; none if one of them is unknown."""
+        logs = self.values_in(term, self.log, event)
+        return cast("Sequence[Log]", logs) if all(logs) else ()
+
+    def terms_of_entry(self, log: Log, index: int) -> list[int]:
+        """Return the terms that the entry at an index of a log or of its snapshot may have; [] if that is unknown."""
+        if index <= 0:
+            return [0]
+        own_term = log.term(index)
+        if index > log.first:
+            return [own_term] if type(own_term) is int else []
+
+        # The first item is either an entry, or a placeholder with any term for the snapshot's last entry.
+        terms = []
+        if index in self.history.put:
+            committed_term = self.committed_term(index)
+            if committed_term is None:
+                return []
+            terms.append(committed_term)
+        if type(own_term) is int and own_term > 0 and self._may_be_created(index, own_term):
+            terms.append(own_term)
+        return terms
+
+    def _may_be_created(self, index: int, term: int) -> bool:
+        """Whether a leader may have created an entry. Its Start may never have returned, so other logs count, too."""
+        if (index, term) in self.history.started_entries:
+            return True
+        for instance in self.all_instances:
+            for edit in instance.log.edits:
+                old, new = edit.before, edit.after
+                if old and new and old.first == new.first and old.last < index and new.term(index) == term:
+                    return True
+        return False
+
+    def may_have_entry(self, log: Log, index: int, term: int) -> bool:
+        """Whether a log or its snapshot has an entry with this index and term. In doubt, the answer is True."""
+        if index <= 0:
+            return True
+        terms = self.terms_of_entry(log, index)
+        return index <= log.last and (not terms or term in terms)
+
+    def committed_term(self, index: int) -> int | None:
+        """Return the term of the entry that was first applied at an index, if both a log and Start show that term."""
+        first_put = next(iter(self.history.put.get(index, {}).values()), None)
+        for instance in self.all_instances:
+            if first_put and instance.owner == self.state.owner_of(first_put):
+                log = instance.log.at(first_put)
+                term = log.term(index) if log else None
+                if type(term) is int and (index, term) in self.history.started_entries:
+                    return term
+        return None
+
+    def command_in(self, log: Log, index: int) -> Value:
+        """Return the command at an index of a log; None if the log or the lab lacks it."""
+        for message_fields in self.history.classes.values():
+            if message_fields.entry:  # the entries in the messages show under which name or key it is
+                key = message_fields.entry.keys.get("command")
+                return log.part(index, key if isinstance(key, str) else Key(key))
+        return None
 
     # --- lines of the solution ---
 

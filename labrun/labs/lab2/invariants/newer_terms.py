@@ -12,6 +12,7 @@ from labrun.labs.lab2.model.history import HANDLERS
 from labwatch import journal as j
 from labwatch.findings.finding import STRICT, Certainty, Finding
 from labwatch.findings.handlers import decisions_in_handler
+from labwatch.findings.sources import request_built
 from labwatch.findings.state_index import Transition
 from labwatch.state.recording import Change, Decision
 
@@ -29,7 +30,7 @@ def leader_steps_down(server: Instance) -> Iterator[Finding]:
     """
     for term, act in _first_acts_as_leader(server).items():
         adoption = _first_change_to_term(server, term)
-        if adoption is None or _may_have_asked_for_votes(server, term):
+        if adoption is None or server.may_have_asked_for_votes(term):
             continue
         if _has_received_term(server, term, adoption):
             yield _describe_leading_on(server, term, adoption, act)
@@ -58,15 +59,6 @@ def _first_change_to_term(server: Instance, term: int) -> Change | None:
         if edit.after == term:
             return edit.change
     return None
-
-
-def _may_have_asked_for_votes(server: Instance, term: int) -> bool:
-    """Whether any incarnation of a server has sent a request in a term, other than the requests of a leader."""
-    for call in server.history.calls.values():
-        is_own_in_term = call.sent.server == server.me and call.term == term
-        if is_own_in_term and call.method.kind not in ("append", "install"):
-            return True
-    return False
 
 
 def _has_received_term(server: Instance, term: int, change: Change) -> bool:
@@ -106,6 +98,7 @@ def _describe_leading_on(server: Instance, term: int, adoption: Change, request:
                 observation,
                 "does it read its role and its term together, under the lock, each time that it acts as leader?",
                 event=request,
+                fact=next(request_built(server.state, request), None) if isinstance(request, j.Sent) else None,
                 line=server.line_of(request),
                 context=[adoption, role_change],
             )

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labrun.labs.lab2.invariants.instances import Instance
-from labrun.labs.lab2.invariants.named_fields import RecordedFields
 from labrun.labs.lab2.invariants.wrong_step import wrong_step
 from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import concerns
@@ -57,7 +56,7 @@ def next_is_reset(server: Instance) -> Iterator[Finding]:
 
 def _field_for_next_index(server: Instance) -> Variable | None:
     """Return the only field with a usual name of nextIndex, if it is an attribute of the server itself."""
-    fields = RecordedFields(server.state).named("next")
+    fields = server.candidates["next"]
     if len(fields) != 1:
         return None
     field = fields[0]

@@ -6,9 +6,8 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple, TypeVar
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance, Log
+from labrun.labs.lab2.invariants.instances import SETTLING_TIME, Instance, Log, commands_differ
 from labrun.labs.lab2.invariants.wrong_step import wrong_step
-from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
@@ -19,7 +18,7 @@ from labwatch.findings.track import Track
 from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Decision, Origin
-from labwatch.state.values import ABSENT, Key, value_text
+from labwatch.state.values import ABSENT, value_text
 
 T = TypeVar("T")
 
@@ -144,32 +143,20 @@ def _check_log(restart: Restart) -> Iterator[Finding]:
             before = f"had one up to index {saved_log.last}"
         yield _describe_loss("log", restart, after, before)
     elif saved_log == log_at_crash:  # the log has not changed since, so the commands in the Save are certain
-        index = _first_changed_command(old.history, saved_log, restored_logs[-1])
+        index = _first_changed_command(old, saved_log, restored_logs[-1])
         if index:
             yield _describe_loss("log", restart, f"with a command at index {index}", "had another one")
 
 
-def _first_changed_command(history: History, saved_log: Log, restored_log: Log) -> int | None:
-    """Return the first index at which two logs have the same term, but different numbers or strings as commands."""
-    command_part = _part_for_command(history)
+def _first_changed_command(server: Instance, saved_log: Log, restored_log: Log) -> int | None:
+    """Return the first index at which two logs have the same term, but different commands."""
     first_index = max(saved_log.first, restored_log.first) + 1  # a log's first item may be a placeholder
     last_index = min(saved_log.last, restored_log.last)
     for index in range(first_index, last_index + 1):
-        saved_command = saved_log.part(index, command_part)
-        restored_command = restored_log.part(index, command_part)
-        is_comparable = type(saved_command) is type(restored_command) and type(saved_command) in (int, str)
-        if is_comparable and saved_command != restored_command and saved_log.term(index) == restored_log.term(index):
+        has_changed = commands_differ(server.command_in(saved_log, index), server.command_in(restored_log, index))
+        if has_changed and saved_log.term(index) == restored_log.term(index):
             return index
     return None
-
-
-def _part_for_command(history: History) -> str | Key:
-    """Return the attribute or key under which the entries in the messages have their command; Key(None) if unknown."""
-    for message_fields in history.classes.values():
-        if message_fields.entry:
-            key = message_fields.entry.keys.get("command")
-            return key if isinstance(key, str) else Key(key)
-    return Key(None)
 
 
 def _saved_value(restart: Restart, track: Track[T]) -> T:
@@ -270,6 +257,18 @@ def _describe_loss(name: Name, restart: Restart, after: str, before: str, *, has
     new_track: Track[Any] = getattr(server, name)
     initial_change = new_track.made
     readers = _lines_that_read_state(server)
+    observation = f"{server} restarted at {time_of(restart.start)} {after}, but {before} at its last Save"
+
+    if overwriting := _save_before_reading(restart, readers):
+        return wrong_step(
+            "saves before restoring",
+            f"{observation}: Make overwrote the saved state before it read it",
+            "does Make restore the state before it calls any function that saves?",
+            event=restart.start,
+            fact=overwriting,
+            lines=readers[:1],
+            has_effect=has_effect,
+        )
 
     # Usually the line that gave the field its value in Make is to blame, or else Make itself.
     kind = KINDS[name]
@@ -305,7 +304,7 @@ def _describe_loss(name: Name, restart: Restart, after: str, before: str, *, has
 
     return wrong_step(
         kind,
-        f"{server} restarted at {time_of(restart.start)} {after}, but {before} at its last Save",
+        observation,
         question,
         event=restart.start,
         change=blamed_change,
@@ -315,6 +314,21 @@ def _describe_loss(name: Name, restart: Restart, after: str, before: str, *, has
         lines=further_lines,
         has_effect=has_effect,
     )
+
+
+def _save_before_reading(restart: Restart, readers: list[Line]) -> Fact | None:
+    """Return the line that has led to a Save of another state, if its function reads the state only further down."""
+    server = restart.new
+    if not server.saves or server.saves[0].digest == restart.save.digest:
+        return None
+    save = server.saves[0]
+    stack = server.state.recording.origins[save.number].stack
+    for depth, line in enumerate(stack):
+        ways = [server.places.way_from(line, reader) for reader in readers]
+        reading_lines = [way[0].number for way in ways if way]
+        if reading_lines and line.number < min(reading_lines):
+            return Fact(save.time, server.owner, f"saved a new state at {stack[0]}", stack[depth:])
+    return None
 
 
 def _why_unchanged(restart: Restart, field: Variable) -> Fact | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
@@ -81,7 +82,8 @@ def _uses_of_vote(server: Instance) -> Iterator[UseOfVote]:
     for term, first_request in server.candidacies.items():
         deadline = first_request.time + SETTLING_TIME
         saves_soon = any(first_request.time <= save.time <= deadline for save in server.saves)
-        if term not in server.led and not saves_soon and deadline < server.end:
+        could_save = deadline < server.end and not server.is_stalled(first_request.time, deadline)
+        if term not in server.led and could_save and not saves_soon:
             yield UseOfVote(first_request, term, "asked for votes", "warning")
 
 
@@ -155,7 +157,7 @@ def _unsafe_commits_of_leaders(follower: Instance) -> Iterator[UseOfEntry]:
         for edit in leader.commit.edits:
             index = edit.after
             log = leader.log.after(edit.change)
-            event = _event_after(edit.change)
+            event = leader.event_after(edit.change)
             if not index or log is None:
                 continue
             if event.time >= follower.end:
@@ -186,11 +188,12 @@ def _commits_with_own_copy(leader: Instance) -> Iterator[UseOfEntry]:
         term = leader.possible_terms(edit.change)[-1]
         if not index or term not in leader.led:
             continue
-        event = _event_after(edit.change)
+        event = leader.event_after(edit.change)
         followers = [peer for peer in leader.peers if highest_acknowledged(leader, peer, term, event) >= index]
         if len(followers) > leader.history.n // 2:
             continue  # the followers alone are a majority
-        if not _saves_within(leader, event, SETTLING_TIME):
+        could_save = not leader.is_stalled(event.time, event.time + SETTLING_TIME)
+        if could_save and not _saves_within(leader, event, SETTLING_TIME):
             yield UseOfEntry(event, index, "committed")
 
 
@@ -249,6 +252,40 @@ def _unsaved_change_to_term(server: Instance, term: int, event: j.Event) -> Chan
     return change
 
 
+# --- the order of Saves ---
+
+
+def saves_keep_their_order(server: Instance) -> Iterator[Finding]:
+    """No Save replaces a newer state by an older one.
+
+    The recording does not show when a thread has encoded its state. But a thread that stalls inside Save has done so.
+    """
+    origins = server.state.recording.origins
+    for newer, save in itertools.pairwise(server.saves):
+        origin = origins[save.number]
+        stalls = [stall for stall in server.state.stalls.get(origin.ident, ()) if stall.number < save.number]
+        if not stalls or save.digest == newer.digest:
+            continue
+        stall = stalls[-1]
+        is_inside_save = origins[stall.number].stack == origin.stack
+        if not is_inside_save or server.state.time_since(stall.time, origin) > MAX_TRANSITION_TIME:
+            continue
+        for change in (*server.log.changes, *server.vote.changes, *server.term.changes):
+            is_of_newer_save = change.origin.ident == origins[newer.number].ident != origin.ident
+            if is_of_newer_save and stall.number <= change.origin.event < newer.number:
+                yield wrong_step(
+                    "older state saved",
+                    f"at {time_of(save)} {server} saved its state of {time_of(stall)}, and so overwrote a change of "
+                    f"{change.field} that it had saved at {time_of(newer)}",
+                    "does it hold its lock from encoding the state until Save returns?",
+                    event=save,
+                    fact=next(server.state.save(save, "saved without a lock")),
+                    context=[change],
+                    has_effect=save is server.saves[-1] and server.crash <= server.end,
+                )
+                return
+
+
 # --- the Saves of a server ---
 
 
@@ -298,13 +335,8 @@ def _line_saves_ahead(server: Instance, change: Change, track_of: Callable[[Inst
 
 def _follows_a_save(server: Instance, change: Change) -> bool:
     """Whether the last Save before a change comes from the same thread, at most MAX_TRANSITION_TIME earlier."""
-    save = server.last_save(_event_after(change))
+    save = server.last_save(server.event_after(change))
     if save is None:
         return False
     is_same_thread = server.state.recording.origins[save.number].ident == change.origin.ident
-    return is_same_thread and change.time <= save.time + MAX_TRANSITION_TIME
-
-
-def _event_after(change: Change) -> j.Event:
-    """Return a stand-in for the first event after a change, with the time of the change."""
-    return j.Event(change.origin.event + 1, change.time)
+    return is_same_thread and server.state.time_since(save.time, change.origin) <= MAX_TRANSITION_TIME

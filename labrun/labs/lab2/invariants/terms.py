@@ -104,6 +104,8 @@ def older_request_changes_nothing(server: Instance) -> Iterator[Finding]:
     """A request of an older term changes no variable: "Reply false if term < currentTerm" (Figures 2 and 13, rule 1).
 
     The invariant does not judge a request without a term, or a request that the paper does not have, such as a PreVote.
+    If the term ends while a handler waits between two critical sections, that handler may still commit entries and
+    install a snapshot, because what is committed stays so.
     """
     for track in (server.term, server.log, server.vote, server.role, server.commit):
         for edit in track.edits:
@@ -114,6 +116,8 @@ def older_request_changes_nothing(server: Instance) -> Iterator[Finding]:
                 continue
             own_term = server.term.at(call.began)
             if call.term >= own_term:
+                if track is server.vote or (track is server.log and call.kind == "append"):
+                    yield from _check_late_change(server, call, edit.changes[0])
                 continue
 
             # Even an old leader's snapshot has only committed entries. It is safe to install it, and keep the term.
@@ -129,6 +133,24 @@ def older_request_changes_nothing(server: Instance) -> Iterator[Finding]:
                 change=change,
                 context=[server.term.last_change(call.began)],
             )
+
+
+def _check_late_change(server: Instance, request: RaftCall, change: Change) -> Iterator[Finding]:
+    """Yield a finding if a handler has begun in its request's term, but makes a change well after that term's end.
+
+    With separate locks, a correct handler may complete its change while another thread adopts a term.
+    """
+    own_term = server.term.at_time(change.time - SETTLING_TIME)
+    if request.term < own_term <= server.term.after(change):
+        yield wrong_step(
+            "obeys an older term",
+            f"{server} entered term {own_term} while it handled {request.sent.method_name} of term {request.term}, and "
+            f"at {change.time:.3f} s that handler still changed its {change.field}",
+            "does the handler check the term and act in one critical section?",
+            event=server.event_before(change),
+            change=change,
+            context=[server.term.last_change(server.event_after(change))],
+        )
 
 
 def older_vote_does_not_count(server: Instance) -> Iterator[Finding]:
@@ -148,7 +170,7 @@ def older_vote_does_not_count(server: Instance) -> Iterator[Finding]:
         if call.term >= term or server.role.before(first_change) != server.roles.candidate:
             continue
 
-        is_prompt = first_change.time < call.delivered.time + SETTLING_TIME
+        is_prompt = server.state.time_since(call.delivered.time, first_change.origin) < SETTLING_TIME
         keeps_term = server.term.after(transition.changes[-1]) == term
         if not is_prompt or not keeps_term:
             continue  # the transition is other work of the thread, and no reaction to the vote

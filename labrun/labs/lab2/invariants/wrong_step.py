@@ -19,6 +19,7 @@ def wrong_step(
     event: j.Event,
     change: Change | None = None,
     decision: Decision | None = None,
+    fact: Fact | None = None,
     line: Line | None = None,
     context: Iterable[Change | j.Saved | Fact | None] = (),
     places: Sequence[Line | None] = (),
@@ -29,10 +30,10 @@ def wrong_step(
     """Return the finding of a wrong change, or of the lack of a change.
 
     `event` is the last one before the transition, or the one that shows that the transition was wrong. The finding
-    blames the line of `change`, or else the line of `decision`, or else `line`. The report shows the items of `context`
+    blames the first that it gets of `change`, `decision`, `fact` and `line`. The report shows the items of `context`
     with the transition; an item may be None. The other parameters are fields of Finding.
     """
-    stack = _blamed_stack(change, decision, line)
+    stack = _blamed_stack(change, decision, fact, line)
 
     culprit: Change | Decision | Fact | None = change or decision
     servers: Sequence[int]
@@ -41,7 +42,7 @@ def wrong_step(
     else:
         # The recording has nothing to show for a missing change, so a fact stands for it.
         server_name = j.name_of(event.server) if isinstance(event, j.OfServer) else None
-        culprit = Fact(event.time, server_name, kind, stack)
+        culprit = fact or Fact(event.time, server_name, kind, stack)
         servers = ()  # a Finding then takes the server from its event
 
     # Prefer the functions that the student has named to frames such as <listcomp> and <lambda>.
@@ -65,12 +66,16 @@ def wrong_step(
     )
 
 
-def _blamed_stack(change: Change | None, decision: Decision | None, line: Line | None) -> tuple[Line, ...]:
+def _blamed_stack(
+    change: Change | None, decision: Decision | None, fact: Fact | None, line: Line | None
+) -> tuple[Line, ...]:
     """Return the line to blame and its known callers, innermost first. A change that was found later has no stack."""
     if change and change.origin.stack:
         return change.origin.stack
     if decision:
         return (decision.line,)
+    if fact and fact.stack:
+        return fact.stack
     if line:
         return (line,)
     return ()

@@ -109,6 +109,11 @@ class History(ClusterModel):
         """Whether a field with an unknown meaning may limit what a success acknowledges."""
         return any(call.reply.unexplained for call in self.calls.values())
 
+    @functools.cached_property
+    def started_entries(self) -> set[tuple[int | None, int | None]]:
+        """The index and the term of each command that Start has accepted."""
+        return {(took.index, took.term) for took in self.accepted}
+
     def as_sent(self, name: str, index: int | None) -> int:
         """Return the value that the solution sends for an index in one of the paper's fields."""
         return self.conventions.numbering(name).to_value(index or 0)

@@ -11,6 +11,7 @@ from labrun.hunt.plan import Pattern
 from labrun.hunt.search import Hunt
 from labrun.labs.lab2.hunt import extensions, patterns
 from labrun.labs.lab2.hunt.plan import RaftPlan
+from labrun.labs.lab2.invariants import Invariant
 from support.changes import REFERENCE, changed, write_raft
 from support.rare_mistakes import MISTAKES, STYLES
 from support.solutions import solutions
@@ -118,6 +119,6 @@ def test_commit_is_not_judged_by_replies_that_the_lab_cannot_read(tmp_path):
 
 
 def test_scenario_whose_inspection_breaks_does_not_look_clean(monkeypatch, tmp_path):
-    monkeypatch.setattr("labrun.labs.lab2.invariants.INVARIANTS", [lambda server: 1 / 0])
+    monkeypatch.setattr("labrun.labs.lab2.invariants.INVARIANTS", [Invariant(lambda server: 1 / 0, False)])
     (found,) = symptoms(write_raft(tmp_path, REFERENCE), "2B", patterns.minority, seeds=1)
     assert found.startswith("not checked: the servers' steps, because of an internal error")

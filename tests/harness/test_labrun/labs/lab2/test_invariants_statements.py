@@ -1,0 +1,172 @@
+"""Tests of the invariants about what a server says, and of all invariants in scenarios with stalls."""
+
+import re
+
+import pytest
+
+from labrun.hunt.execute import execute
+from labrun.hunt.steps import Scenario
+from labrun.trials.world_run import no_output
+from tools.correct_rafts.generator import named
+from tools.correct_rafts.variation import Variation, write_raft
+from tools.traps.finding import target_for
+
+
+def steps_in(target, name, seed=1):
+    """Run a fixed scenario, and return its wrong steps and warnings as "proved: KIND" or "warning: KIND"."""
+    with no_output():
+        outcome = execute(target, Scenario.of_fixed("2D", name), seed, depth="steps")
+    assert not any("internal error" in symptom for symptom in outcome.symptoms)
+    return [
+        symptom.partition(" at myraft")[0] for symptom in outcome.symptoms if symptom.startswith(("proved", "warning"))
+    ]
+
+
+# --- wrong fields ---
+
+LAST_ENTRY = "self.me, self.last_index(), self.term_at(self.last_index()))"
+WRONG_FIELDS = {  # by finding: a fixed scenario, and the edits
+    "proved: wrong last entry": ("commits_again", {LAST_ENTRY: "self.me, self.last_index(), term)"}),
+    "warning: wrong last entry": ("commits_again", {LAST_ENTRY: "self.me, self.last_index(), 0)", "not self.is_up_to_date(args)": "False"}),
+    "proved: vote for an older log": ("crash_in_an_append", {"(args.LastLogTerm, args.LastLogIndex) >= (self.term_at(self.last_index()), self.last_index())": "args.LastLogIndex >= self.last_index()"}),
+    "proved: sends another log": ("commits_again", {"previous, self.term_at(previous), entries": "previous, self.term_at(previous) and self.term_at(self.last_index()), entries"}),
+    "proved: wrong LastIncludedTerm": ("passed_on_snapshot", {"self.base, self.term_at(self.base), self.snapshot)": "self.base, self.currentTerm, self.snapshot)"}),
+    "proved: acknowledges an entry that it lacks": ("restart_after_a_conflict", {" or self.term_at(index) != entry.Term": ""}),
+    "proved: Start returns another entry": ("commits_again", {"self.currentTerm, True": "self.currentTerm - 1, True"}),
+    "proved: saves before restoring": ("restarted_followers", {"    rf = Raft(": "    persister.Save(b'', b'')\n    rf = Raft("}),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("finding", WRONG_FIELDS)
+def test_wrong_statement_is_the_first_finding(finding, tmp_path):
+    scenario, edits = WRONG_FIELDS[finding]
+    target = target_for("2D", write_raft(tmp_path, [Variation("wrong", edits=edits)]))
+    assert steps_in(target, scenario)[:1] == [finding]
+
+
+UNDERSTATEMENTS = {
+    "lower LeaderCommit": {"entries, self.commitIndex)": "entries, min(self.commitIndex, self.matchIndex[peer]))"},
+    "one entry at a time": {"self.entries_from(previous + 1)": "self.entries_from(previous + 1)[:1]"},
+    "LastLogIndex from 0": {
+        LAST_ENTRY: "self.me, max(0, self.last_index() - 1), self.term_at(self.last_index()))",
+        "()), self.last_index())": "()), max(0, self.last_index() - 1))",
+    },
+}
+
+
+@pytest.mark.parametrize("name", UNDERSTATEMENTS)
+def test_safe_understatement_is_correct(name, tmp_path):
+    target = target_for("2D", write_raft(tmp_path, [Variation(name, edits=UNDERSTATEMENTS[name])]))
+    assert steps_in(target, "commits_again") == []
+
+
+# --- split critical sections ---
+
+APPENDS = "            self.put_entries(self.last_index() + 1, [Entry(self.currentTerm, command)])\n"
+RETURNS = "            return self.last_index(), self.currentTerm, True\n"
+AGAIN = "        with self.mu:  # again\n"
+
+
+def reads_late(code: str) -> Variation:
+    return Variation("reads-late", first={"send_entries": f"with self.mu:  # again\n    {code}"})
+
+
+SPLIT = {
+    "creates an entry without leading": Variation("appends-late", edits={APPENDS: AGAIN + APPENDS}),
+    "Start returns another entry": Variation("returns-late", edits={RETURNS: AGAIN + RETURNS}),
+    "wrong LeaderCommit": reads_late("args.LeaderCommit = self.commitIndex"),
+    "sends another log": reads_late(
+        "if args.PrevLogIndex >= self.base: args.Entries = self.entries_from(args.PrevLogIndex + 1)"
+    ),
+    "wrong last entry": Variation(
+        "describes-late",
+        first={"ask_for_vote": "with self.mu:  # again\n    args = self.vote_request(args.Term)"},
+    ),
+    "obeys an older term": Variation(
+        "takes-entries-late",
+        methods="""
+            def AppendEntries(self, args, reply):
+                with self.mu:
+                    if not self.accepts_leader(args, reply):
+                        return
+                with self.mu:  # again
+                    self.take_entries(args, reply)
+        """,
+    ),
+    "vote changes": Variation(
+        "steps-down-late",
+        methods="""
+            def still_leads(self, peer, args, reply):
+                if reply.Term > self.currentTerm:
+                    self.spawn(self.step_down, reply.Term)
+                    return False
+                return self.role == LEADER and self.currentTerm == args.Term
+
+            def step_down(self, term):
+                with self.mu:  # again
+                    if term >= self.currentTerm:
+                        self.currentTerm, self.votedFor, self.role = term, NOBODY, FOLLOWER
+                        self.reset_timer()
+                        self.persist()
+        """,
+    ),
+    "older state saved": Variation(
+        "saves-late",
+        methods="""
+            def Snapshot(self, index, snapshot):
+                with self.mu:
+                    if index <= self.base:
+                        return
+                    self.reset_log(index, self.term_at(index), self.entries_from(index + 1))
+                    self.snapshot = snapshot
+                    state = self.encode((self.currentTerm, self.votedFor, index, self.term_at(index), self.log[1:]))
+                self.persister.Save(state, snapshot)  # again
+        """,
+    ),
+}
+"""In each Raft, the comment `again` marks the line before which another thread can get in between."""
+
+
+def with_stalls(raft, pattern, monkeypatch):
+    """Return a target whose fixed scenario changes leaders, while threads stall at the lines that match a pattern."""
+    stalls = []
+    for function, body in re.findall(r"(?m)^    def (\w+)\(.*\n((?:        .*\n)+)", raft.read_text()):
+        seen = []
+        for line in body.splitlines():
+            seen.append(line.partition(" #")[0].strip())
+            if re.search(pattern, line):
+                stalls.append((f"Raft.{function}", seen[-1], seen.count(seen[-1])))
+    assert stalls
+
+    def changing_leaders(make_config):
+        with make_config(3, snapshot=True) as cfg:
+            for function, code, nth in stalls:
+                cfg.stalls.before(function, code, 1.5, nth=nth)
+            cfg.random_commands.start(cfg.rng.choice([0.2, 3]))
+            for turn in range(12):
+                server, neighbour = turn % 3, (turn + 1) % 3
+                cfg.delays.drop_requests([server], [neighbour])
+                cfg.delays.delay_requests([neighbour], [server], 0.4)
+                cfg.sleep(0.7)
+                cfg.delays.stop_holding()
+                cfg.sleep(0.3)
+            cfg.random_commands.stop()
+            cfg.stalls.stop()
+
+    target = target_for("2D", raft)
+    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: changing_leaders)
+    return target
+
+
+@pytest.mark.parametrize("kind", SPLIT)
+def test_stall_shows_a_split_critical_section(kind, tmp_path, monkeypatch):
+    target = with_stalls(write_raft(tmp_path, [SPLIT[kind]]), "# again", monkeypatch)
+    assert any(f"proved: {kind}" in steps_in(target, "changing_leaders", seed) for seed in range(20))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("design", ["pipelining", "prevote-method", "saves-before-assigning"])
+@pytest.mark.parametrize("lines", [r"\.Call\(", "with self.mu"])
+def test_late_requests_and_reactions_are_correct(design, lines, tmp_path, monkeypatch):
+    target = with_stalls(write_raft(tmp_path, named([design])), lines, monkeypatch)
+    assert steps_in(target, "changing_leaders") == []
