@@ -14,7 +14,7 @@ A new rule gets "all" or "never", so that the policies of earlier releases keep 
 class Rule(NamedTuple):
     """A rule or a kind of warning."""
 
-    counts_from: CountsFrom = "off"
+    counts_from: CountsFrom
     variables: tuple[str, ...] = ()  # of the paper, the main one first; a report shows their changes
     is_joint: bool = False  # whether several servers break it together, as an effect of one server's decision
     is_about_time: bool = False  # whether it expects a thread to act promptly; it then ends with a trial's first stall
@@ -31,6 +31,7 @@ RULES: dict[str, Rule] = {
     "older term": Rule("off", ("term",)),
     "accepts an older term": Rule("off", ("term",)),
     "ignores a newer term": Rule("off", ("term",), is_about_time=True),
+    "no term in replies": Rule("off"),
     "commits too early": Rule("off", ("commit", "match")),
     "applies too early": Rule("off", ("commit", "applied")),
     "installs an old snapshot": Rule("off", ("applied", "commit", "base")),
@@ -52,5 +53,6 @@ RULES: dict[str, Rule] = {
     "snapshot saved alone": Rule("never", ("base", "log")),
     "held back by refused votes": Rule("never", ("timer",), is_about_time=True),
     "nearly constant timeout": Rule("never", is_about_time=True),
+    "election at restart": Rule("never", ("timer",)),
 }
-"""A kind that is missing here has the defaults of Rule."""
+"""Each rule and each warning needs a row. Hints have none."""

@@ -43,6 +43,7 @@ class _Timer:
     first_timeouts: list[float] = field(default_factory=list)  # s, from there to an election
 
     # As a candidate.
+    restart: j.Start | None = None  # unless this is the server's first instance
     election: j.Sent | None = None  # the last one, until a request or a reply may have reset the timer
     timeouts: list[float] = field(default_factory=list)  # s, between such elections
     hasty: int = 0  # how many of them in a row were too short for a timeout
@@ -52,6 +53,7 @@ class _Timer:
     # As a leader.
     last_sent: j.Sent | None = None
     untroubled_since: float = 0.0  # since then, all its Calls have succeeded at once
+    successes: dict[int, float] = field(default_factory=dict)  # by follower: the time (s) of its last success
 
 
 class Timers:
@@ -59,12 +61,13 @@ class Timers:
         self._cluster = cluster
         self._findings = findings
         self._timers: dict[int, _Timer] = defaultdict(_Timer)  # of the running servers
+        self._challenges: set[int] = set()  # the RequestVotes that have brought a newer term to a healthy leader
         self._timeouts: list[Timeouts] = []  # of all instances
         self._refused_votes = RefusedVotes(cluster, self._timeouts, findings)
 
     def see_start(self, e: j.Start) -> None:
         self._refused_votes.see_start(e)
-        self._timers[e.server] = timer = _Timer(reset=e.time)
+        self._timers[e.server] = timer = _Timer(reset=e.time, restart=e if e.incarnation > 1 else None)
         self._timeouts.append(Timeouts(e.server, timer.first_timeouts, timer.timeouts))
 
     def see_end(self) -> None:
@@ -92,6 +95,8 @@ class Timers:
         timer = self._timers[e.server]
         timer.reset = None
         if call.term > timer.newest_term:
+            if call.known_kind == "vote" and self._is_healthy_leader(timer, e):
+                self._challenges.add(e.call)
             timer.newest_term = call.term
         if 0 < call.term < timer.term:
             timer.outdated += 1
@@ -105,6 +110,8 @@ class Timers:
         timer = self._timers[began.server]
         if reply.term is None or reply.term > call.term or call.term < timer.newest_term:
             return
+        if began.call in self._challenges and reply.term == call.term:
+            self._check_restart(call)
         if reply.votegranted and call.known_kind == "vote" and call.sent.server != began.server:
             timer.last_vote = call, began
         elif call.leader is not None and call.sent.server != began.server:
@@ -121,6 +128,8 @@ class Timers:
             timer.election = timer.reset = None
             if reply.term and reply.term > timer.newest_term:
                 timer.newest_term = reply.term
+            if reply.success:
+                timer.successes[call.sent.to] = e.time
         if reply is None or not reply.success or e.time > call.sent.time + MAX_REPLY_TIME:
             timer.untroubled_since = e.time
 
@@ -177,6 +186,24 @@ class Timers:
             )
             question = "does a vote reset the timer, and does an election wait for the newest timeout?"
             self._findings.warn("needless election", text, vote, e, question=question, is_certain=self._cluster.virtual)
+
+    def _is_healthy_leader(self, timer: _Timer, e: j.Event) -> bool:
+        """Whether a server leads the newest term that it knows, and a majority has just accepted its requests."""
+        followers = sum(time > e.time - STEADY for time in timer.successes.values())
+        return timer.last_sent is not None and timer.term == timer.newest_term and followers >= self._cluster.n // 2
+
+    def _check_restart(self, request: RaftCall) -> None:
+        """A server starts as a follower (section 5.2), and so waits for an election timeout."""
+        sent = request.sent
+        restart = self._timers[sent.server].restart
+        if restart is not None and restart.time <= sent.time < restart.time + MIN_TIMEOUT:
+            text = (
+                f"server {sent.server} restarted at {time_of(restart)}, started an election "
+                f"{1000 * (sent.time - restart.time):.0f} ms later, and so deposed a healthy leader; "
+                "a server begins as a follower, with a whole election timeout (section 5.2)"
+            )
+            question = "does Make start the election timer before a thread first looks at it?"
+            self._findings.warn("election at restart", text, sent, question=question)
 
     def _check_leader(self, timer: _Timer, action: str, e: j.OfServer) -> None:
         """A leader goes on until it sees a newer term (section 5.2, Figure 4), or loses contact with its followers."""

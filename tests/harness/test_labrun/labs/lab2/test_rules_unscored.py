@@ -1,9 +1,11 @@
 """Tests of the warnings that cost no points, and of the fixed scenarios about timers."""
 
+import re
 from random import Random
 
 import pytest
 
+from labrun import HOME
 from labrun.labs.lab2.rules import RULES
 from labrun.labs.lab2.tools import RaftTools
 from labrun.watchers.rule_check import RuleCheck
@@ -92,3 +94,32 @@ def test_scenario_warns_only_of_the_broken_timer(tmp_path_factory, name):
     correct = write_raft(tmp_path_factory.mktemp("correct"), variations=[RESTARTS_IN_EACH_TERM])
     assert finding.run(finding.target_for(planted.part, broken), planted.found_by, 1).finding.startswith("warning")
     assert finding.run(finding.target_for(planted.part, correct), planted.found_by, 1) == ("", True)
+
+
+@pytest.mark.parametrize(
+    ("silence", "wait", "is_warned"),
+    [(0, 0.1, True), (0, 0.15, False), (1, 0.1, False)],
+    ids=["at once", "after a timeout", "leader without a majority"],
+)
+def test_restarted_follower_must_not_depose_a_healthy_leader(silence, wait, is_warned):
+    trial = FakeTrial()
+    trial.step = 0.0001
+    trial.vote(0, 1, 1)
+    trial.append(0, 1, 1)
+    trial.now += silence
+    trial.restart(2)
+    trial.now += wait
+    trial.vote(2, 0, 2)
+    assert warned(trial) == ["election at restart"] * is_warned
+
+
+def test_each_rule_and_warning_has_a_row_in_the_table_and_in_the_manual():
+    kinds = set()
+    for file in (HOME / "labrun/labs/lab2/rules").glob("*.py"):
+        source = file.read_text()
+        kinds.update(re.findall(r'(?:\.report|\.warn|_check_one_leader)\(\s*"(.+?)"', source))
+        for constant in re.findall(r"(?:\.report|\.warn)\(\s*([A-Z_]+),", source):
+            kinds.update(re.findall(rf'^{constant} = "(.+?)"', source, re.MULTILINE))
+    assert kinds == RULES.keys()
+    manual = (HOME / "docs/rules.md").read_text()
+    assert [kind for kind in RULES if f"*{kind}*" not in manual] == []
