@@ -129,12 +129,13 @@ def _is_broken_by(broken_rule: Occurrence, known: Occurrence) -> bool:
     assert broken_rule.proof is not None
     has_same_kind_and_line = bool(broken_rule.finding.place) and broken_rule.finding.key == known.finding.key
 
-    if known.proof is None or known.proof.source != "step":
-        # A rule about one server's own decision is a mistake of its own, unlike two leaders in one term.
-        return has_same_kind_and_line and not broken_rule.stands_alone
-
-    if has_same_kind_and_line:
+    is_step = known.proof is not None and known.proof.source == "step"
+    if is_step and has_same_kind_and_line:
         return True  # the trial has the same step, but only suspects it, as after a stall
+    if broken_rule.stands_alone:
+        return False  # a rule about one server's own decision is a mistake of its own, unlike two leaders in one term
+    if not is_step:
+        return has_same_kind_and_line
     # In a failed trial, the step has come before the first broken rule, and is that rule's cause.
     return known.level == "failure" and broken_rule.proof.name in known.record.broken_rules[:1]
 

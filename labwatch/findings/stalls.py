@@ -50,10 +50,13 @@ def explain_by_stall(trial: AnyModel, findings: Sequence[Finding]) -> Iterator[F
     needs_stalls = trial.evidence.needs_stalls
     if state is None or not trial.evidence.has_stalls or needs_stalls is False:
         return
-    moments = [*_moment_of_background_failure(state), *_moments_of([*findings, *trial.evidence.of_rules])]
+    findings = [*findings, *trial.evidence.of_rules]
+    moments = [*_moment_of_background_failure(state), *_moments_of(findings)]
 
     suspects = []
     for stall in _stalls_in(state):
+        if not all(_may_have_caused(stall, finding) for finding in findings if finding.certainty == "proved"):
+            continue
         # --check does not try a scenario without its many stalls. Then a stall needs the strongest link to the failure.
         if needs_stalls is None and not stall.ends_just_before(moments):
             continue
@@ -61,6 +64,13 @@ def explain_by_stall(trial: AnyModel, findings: Sequence[Finding]) -> Iterator[F
             suspects.append(stall)
     if suspects:
         yield _closest_to_failure(suspects, moments).as_finding()
+
+
+def _may_have_caused(stall: _Stall, proved: Finding) -> bool:
+    """Whether a stall began before a broken rule, or ended right before a wrong step of its own server."""
+    if proved.recorded:
+        return stall.ends_just_before(list(_moments_of([proved])))
+    return proved.period is None or stall.begin <= proved.period[1]
 
 
 def _closest_to_failure(stalls: Sequence[_Stall], moments: Sequence[Moment]) -> _Stall:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from dataclasses import replace
 from pathlib import Path
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
@@ -17,6 +19,10 @@ from labrun.hunt.steps import LEADER, Scenario, Step, all_but
 from labrun.trials.stalls import StallLine
 from labrun.trials.virtual_time import Window
 from labwatch import journal as j
+from labwatch.findings import stalls
+from labwatch.findings.finding import Finding
+from labwatch.source import Line
+from labwatch.state.recording import Origin
 from raft.raft import AppendEntriesArgs, AppendEntriesReply, RequestVoteArgs, RequestVoteReply
 from support.changes import MARK, PLAIN, changed, edit, marked_line, write_raft
 from support.fake_raft_trial import FakeTrial
@@ -266,6 +272,20 @@ def test_stall_at_the_first_line_of_a_handler_is_listed_and_not_blamed(tmp_path)
     assert "the term has changed" in output
     assert re.search(r"threads wait, as a busy machine can make them; they waited at myraft.py:\d+", output)
     assert "check again" not in output
+
+
+@pytest.mark.parametrize(
+    ("server", "begin", "causes_rule", "causes_step"),
+    [(0, 1.5, True, True), (1, 1.5, True, False), (0, 1.0, True, False), (0, 2.1, False, False)],
+    ids=["right before", "another server", "long before", "afterwards"],
+)
+def test_stall_is_blamed_only_if_it_can_have_caused_the_violation(server, begin, causes_rule, causes_step):
+    origin = Origin(begin, 1, "ticker", 1, (Line("myraft.py", 1),))
+    stall = stalls._Stall(j.Stalled(1, begin, server, 0.5, "myraft.py:1"), origin, SimpleNamespace(end=9), {})
+    violation = j.Saved(2, 2.0, 0, 1, 0, 0, 0)
+    rule = Finding(certainty="proved", events=[violation])
+    assert stalls._may_have_caused(stall, rule) == causes_rule
+    assert stalls._may_have_caused(stall, replace(rule, recorded=[violation])) == causes_step
 
 
 def test_hunt_finds_a_second_section(tmp_path):
