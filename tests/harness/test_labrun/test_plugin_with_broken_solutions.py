@@ -127,22 +127,33 @@ def test_blocking_make_is_ended_by_timeout(lab: Lab) -> None:
     fails(lab, "E *Failed: Timeout (>1.0s) from pytest-timeout.", args=["--timeout=1", "-o=timeout_func_only=true"])
 
 
+DEADLOCKS_AT_THE_TIMEOUT = """\
+    def GetState(self):
+        import signal
+        with self.mu:
+            signal.setitimer(signal.ITIMER_REAL, 0.5)
+            with self.mu:
+                return 0, False
+"""
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no setitimer")
 def test_timeout_in_deadlocked_getstate_shows_threads(lab: Lab) -> None:
-    lab.solution(
-        changed(
-            INHERITED,
-            methods="    def GetState(self):\n        with self.mu:\n            with self.mu:\n                return 0, False\n",
-        )
-    )
+    """GetState brings pytest-timeout's alarm forward.
+
+    A fixed time may end before GetState on a busy machine. On an idle one, it lets so many threads pile up that the
+    report leaves out most stacks.
+    """
+    lab.solution(changed(INHERITED, methods=DEADLOCKS_AT_THE_TIMEOUT))
     fails(
         lab,
         "raft.py:*: in GetState",
         "    with self.mu:",
-        "E *Failed: Timeout (>4.0s) from pytest-timeout.",
+        "E *Failed: Timeout (>300.0s) from pytest-timeout.",
         "the threads at the end:",
         "server 0 ticker: in Raft.*, */raft/raft.py:*",
         "Stack of server * ticker*",
-        args=["--timeout=4", "-o=timeout_func_only=true"],
+        args=["--timeout=300", "-o=timeout_func_only=true"],
     )
 
 
