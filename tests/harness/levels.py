@@ -4,7 +4,7 @@ Each case gets exactly one of three markers, so `pytest tests/harness -m LEVEL` 
 
     quick      the unit tests in QUICK_FILES, and the whole runs in QUICK_RUNS
     ci         all other cases, except most cases of a function with the marker `slow`
-    release    the remaining cases of slow functions
+    release    the remaining cases of slow functions, and the tests in ONLY_IN_RELEASE
 
 An entry of the tables is a folder, a file, a function or a case, written as a node id of pytest, relative to tests/harness.
 """
@@ -109,7 +109,6 @@ QUICK_RUNS = (
 
 EVERY_CASE_IN_CI = (
     "test_labrun/layout/test_sections_stored_screens.py::test_last_screen_is_the_stored_one",
-    "test_labgrade/commands/test_gallery.py",
     "test_project/test_docs.py",
     # each case is another way to cheat or to disturb the grader
     "test_labrun/guards/test_integrity.py",
@@ -120,6 +119,22 @@ EVERY_CASE_IN_CI = (
     f"test_project/test_released_folders.py::test_handout_is_updated[{RELEASES[-1]}]",  # the oldest is its first case
 )
 """Slow cases that must pass before any change lands."""
+
+ONLY_IN_RELEASE = (
+    "test_tools/test_compare_modes.py::test_tool_prints_the_rates_of_both_modes",
+    "test_tools/test_correct_rafts.py::test_command_shows_a_finding_with_its_cause",
+    "test_tools/test_correct_rafts.py::test_generated_raft_gets_all_points",
+    "test_tools/test_mutation.py::test_cause_in_a_hunt_points_to_the_changed_function",
+    "test_tools/test_mutation.py::test_sample_of_changes_is_caught_or_listed",
+    "test_tools/test_mutation_variations.py::test_command_measures_a_change_of_the_sample",
+    "test_tools/test_retake_pictures.py::test_picture_shows_two_leaders_of_one_term_and_the_wrong_line",
+    "test_tools/test_retake_pictures.py::test_tool_writes_only_the_named_picture",
+    "test_tools/test_traps.py::test_each_scenario_finds_a_mistake",
+    "test_tools/test_traps.py::test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes",
+    "test_tools/test_traps.py::test_mistake_inside_a_group_has_the_same_cause_in_each_service",
+    "test_tools/test_verdict_mutants.py::test_mutant_meets_only_the_passing_tests_that_reach_it",
+)
+"""Whole runs of the contributors' tools, in which a case takes several seconds."""
 
 STRIDE = 13
 """The level `ci` has the first case of a slow function, and each 13th after it.
@@ -133,6 +148,8 @@ def level_of(case: pytest.Function, position: int) -> str:
     name = f"{case.path.relative_to(HARNESS).as_posix()}::{case.nodeid.partition('::')[2]}"
     is_slow = case.get_closest_marker("slow") is not None
     starts_pytest = "pytester" in case.fixturenames
+    if is_listed(name, ONLY_IN_RELEASE):
+        return "release"
     if is_listed(name, QUICK_RUNS) and (not is_slow or position == 0):
         return "quick"
     if is_listed(name, QUICK_FILES) and not is_slow and not starts_pytest:

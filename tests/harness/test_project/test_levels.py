@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from levels import EVERY_CASE_IN_CI, QUICK_FILES, QUICK_RUNS, is_listed
+from levels import EVERY_CASE_IN_CI, ONLY_IN_RELEASE, QUICK_FILES, QUICK_RUNS, is_listed
 from tools.public_names import RELEASES
 
 KEEP_LEVELS = """
@@ -53,9 +53,9 @@ def function_of(case):
     return case.partition("[")[0]
 
 
-def test_each_function_has_a_case_that_runs_before_a_change_lands(levels):
+def test_each_unlisted_function_has_a_case_that_runs_before_a_change_lands(levels):
     before_landing = {function_of(case) for case, level in levels.items() if level != "release"}
-    assert before_landing == {function_of(case) for case in levels}
+    assert before_landing == {function_of(case) for case in levels if not is_listed(case, ONLY_IN_RELEASE)}
 
 
 def test_run_that_is_killed_has_named_its_failed_tests(tmp_path):
@@ -70,14 +70,14 @@ def test_run_that_is_killed_has_named_its_failed_tests(tmp_path):
 
 def test_each_entry_of_the_tables_names_existing_cases(levels):
     quick = [case for case, level in levels.items() if level == "quick"]
-    for entries, cases in ((QUICK_FILES + QUICK_RUNS, quick), (EVERY_CASE_IN_CI, levels)):
+    for entries, cases in ((QUICK_FILES + QUICK_RUNS, quick), (EVERY_CASE_IN_CI + ONLY_IN_RELEASE, levels)):
         assert [entry for entry in entries if not any(is_listed(case, [entry]) for case in cases)] == []
 
 
-def test_screens_gallery_names_and_oldest_and_newest_folders_are_not_left_to_the_release(levels):
+def test_screens_names_and_oldest_and_newest_folders_are_not_left_to_the_release(levels):
     left = [case for case, level in levels.items() if level == "release"]
     assert left
-    for words in ("test_last_screen_is_the_stored_one", "test_gallery.py", "test_public_names.py"):
+    for words in ("test_last_screen_is_the_stored_one", "test_public_names.py"):
         assert any(words in case for case in levels)
         assert [case for case in left if words in case] == []
     folders = [case for case in left if "test_released_folders.py" in case]

@@ -132,6 +132,7 @@ def check_shows(student: Path, *messages: str) -> bool:
     return False
 
 
+@pytest.mark.slow
 @each_release
 def test_seed_failed_repeats_only_the_failed_trials(tmp_path: Path, release: str) -> None:
     output = failing_run(student_with(release, "trials", tmp_path), "--sim", "--seed=failed", "-v")
@@ -146,6 +147,7 @@ def test_seed_last_repeats_the_run(tmp_path: Path, release: str) -> None:
     assert failed_trials(output) == FAILED_TRIALS[release]
 
 
+@pytest.mark.slow
 @each_release
 def test_hunt_starts_with_the_saved_scenario(tmp_path: Path, release: str) -> None:
     assert "ValueError: rare in hunts" in failing_run(student_with(release, "hunt", tmp_path), "--hunt=1x")
