@@ -8,7 +8,7 @@ its own.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Protocol
 
@@ -85,9 +85,9 @@ def joined(words: Iterable[object], last_word: str = "and") -> str:
     return f"{', '.join(most)} {last_word} {last}" if most else last
 
 
-def listed(names: Sequence[str], most: int = MAX_LISTED) -> str:
-    """List the first names, each shortened and escaped, and count the others: "a, b and 7 more"."""
-    first = ", ".join(map(one_line, names[:most]))
+def listed(names: Sequence[str], most: int = MAX_LISTED, show: Callable[[str], str] = one_line) -> str:
+    """List the first names, each shortened and escaped by `show`, and count the others: "a, b and 7 more"."""
+    first = ", ".join(map(show, names[:most]))
     return f"{first} and {len(names) - most} more" if len(names) > most else first
 
 

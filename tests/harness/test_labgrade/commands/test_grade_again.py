@@ -124,8 +124,9 @@ def test_missing_path_is_rejected_and_keeps_all_grades(
     ann = course.hand_in("ann.py", GOOD)
     assert course.grade(ann) == 0
     os.rename(ann, f"{ann}.old")
-    assert course.grade(f"{ann}.old", ann, "nothing/*") == 2
-    assert f"there is no file or folder {ann}, nothing/*: check the paths" in capsys.readouterr().err
+    long_path = "nothing/" * 20 + "*"
+    assert course.grade(f"{ann}.old", ann, long_path) == 2
+    assert f"there is no file or folder {ann}, {long_path}: check the paths" in capsys.readouterr().err
     assert grades_of(course.out)["ann"]["score"] == 10
     os.rename(f"{ann}.old", ann)
     assert course.grade(ann) == 0
