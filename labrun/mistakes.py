@@ -132,10 +132,11 @@ def _is_broken_by(broken_rule: Occurrence, known: Occurrence) -> bool:
     is_step = known.proof is not None and known.proof.source == "step"
     if is_step and has_same_kind_and_line:
         return True  # the trial has the same step, but only suspects it, as after a stall
-    if broken_rule.stands_alone:
-        return False  # a rule about one server's own decision is a mistake of its own, unlike two leaders in one term
+    # A rule about one server's own decision is a mistake of its own, unlike two leaders in one term.
     if not is_step:
-        return has_same_kind_and_line
+        return has_same_kind_and_line and not broken_rule.stands_alone
+    if broken_rule.stands_alone and broken_rule.finding.code:
+        return False  # its trial was recorded, and has shown a line of its own in place of the step
     # In a failed trial, the step has come before the first broken rule, and is that rule's cause.
     return known.level == "failure" and broken_rule.proof.name in known.record.broken_rules[:1]
 

@@ -23,7 +23,7 @@ PERIOD = 3.0  # s over which a rate is measured
 MIN_GROWTH = 3  # requests a second, from one period to the next
 GROWING_PERIODS = 4
 # The seconds until a lost Call returns. This paces a single thread that retries at once, as the lab's own network does.
-LOSS_TIME = 0.2
+LOST_CALL_TIME = 0.2
 MAX_CALLERS = 2  # lines in a warning. The innermost one is often only a wrapper around Call
 
 Callers = tuple[tuple[str, int], ...]
@@ -46,7 +46,7 @@ class IdleTraffic:
         self._requests[sender][tuple(callers[:MAX_CALLERS])] += 1
         if self._away not in (sender, receiver):
             return True
-        time.sleep(LOSS_TIME)
+        time.sleep(LOST_CALL_TIME)
         return False
 
     def end_period(self) -> str:
@@ -58,7 +58,8 @@ class IdleTraffic:
                 [(callers, _)] = requests.most_common(1)
                 return (
                     f"while server {self._away} was cut off and no command arrived, server {sender} sent {excess}"
-                    f"{_describe_callers(callers)}. Let at most one thread for each peer repeat a lost Call"
+                    f"{_describe_callers(callers)}. Send to a silent peer only once for each heartbeat, or from one "
+                    "thread that waits for each Call"
                 )
         return ""
 
@@ -66,7 +67,7 @@ class IdleTraffic:
 def describe_excess(rates: list[float]) -> str:
     """Describe a server's last rates if they keep growing, or stay above the limit. Otherwise return ""."""
     if len(rates) >= 2 and min(rates[-2:]) > MAX_RATE:
-        return f"{rates[-2]:.0f} and then {rates[-1]:.0f} RPCs a second, where the lab allows {MAX_RATE}"
+        return f"{rates[-1]:.0f} RPCs a second, where the lab allows {MAX_RATE}"
     last = rates[-GROWING_PERIODS:]
     keeps_growing = all(later >= earlier + MIN_GROWTH for earlier, later in itertools.pairwise(last))
     if len(last) == GROWING_PERIODS and keeps_growing:

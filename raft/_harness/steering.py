@@ -229,7 +229,11 @@ class Steering:
                 stop_in_save(self._cluster, instance)
 
         persister._observer = wait_for_crash
-        self.wait_until(f"server {server} saves a change", lambda: has_saved)
+        try:
+            self.wait_until(f"server {server} saves a change", lambda: has_saved)
+        except _NotReached:
+            persister._observer = observer  # no crash follows, and the server must be free for a liveness check
+            raise
         group.crash1(i)
 
     def _place_of(self, server: int) -> tuple[RaftGroup, int]:
@@ -260,7 +264,7 @@ class RaftSteering(Steering):
         return super().__exit__(kind, error, traceback)
 
     def _check_owed_action(self) -> None:
-        """End the faults of the network, and fail if a server still does not do what Figure 2 demands.
+        """End the scenario's own faults, and fail if a server still does not do what Figure 2 demands.
 
         Only one check runs, because each can wake a server that the other would find stuck.
         """
@@ -269,7 +273,8 @@ class RaftSteering(Steering):
         if not self._awaits_commit:
             self._delays.drop_requests(group._numbers, group._numbers)  # no request may restart a timer
         self._delays.lose()
-        group.partition(group._running, [])
+        for i in group._running:
+            group.connect(i)
         if not self._awaits_commit:
             self._duties.check_timeouts()
             self._delays.stop_holding()

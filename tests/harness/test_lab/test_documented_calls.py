@@ -42,6 +42,8 @@ def TestElections(make_config):
         assert not scenario.happens(lambda: False, 0.05)
         scenario.restart(leader)
         cfg.duties.check_leader(leader, 1)
+        cfg.duties.check_timeouts()
+        assert cfg.duties.check_idle_traffic(0, 3)
     assert not scenario.missed
 
 

@@ -281,7 +281,8 @@ def test_stall_at_the_first_line_of_a_handler_is_listed_and_not_blamed(tmp_path)
 )
 def test_stall_is_blamed_only_if_it_can_have_caused_the_violation(server, begin, causes_rule, causes_step):
     origin = Origin(begin, 1, "ticker", 1, (Line("myraft.py", 1),))
-    stall = stalls._Stall(j.Stalled(1, begin, server, 0.5, "myraft.py:1"), origin, SimpleNamespace(end=9), {})
+    state = SimpleNamespace(end=9, start_of=lambda origin: None)
+    stall = stalls._Stall(j.Stalled(1, begin, server, 0.5, "myraft.py:1"), origin, state, {})
     violation = j.Saved(2, 2.0, 0, 1, 0, 0, 0)
     rule = Finding(certainty="proved", events=[violation])
     assert stalls._may_have_caused(stall, rule) == causes_rule

@@ -11,7 +11,7 @@ def test_burst_or_steady_rate_is_allowed(rates):
 
 
 def test_rate_must_not_stay_above_the_limit():
-    assert describe_excess([20, 61, 62]).startswith("61 and then 62 RPCs a second")
+    assert describe_excess([20, 61, 62]).startswith("62 RPCs a second")
 
 
 def test_rate_must_not_keep_growing():

@@ -32,7 +32,7 @@ def findings_of(
     """Return the first failure, the first warning of each kind, and the wrong steps that --inspect would list."""
     symptoms = []
     inspect = (lambda outcome, number: symptoms.extend(outcome.symptoms)) if is_inspected else None
-    hunt = Hunt(target, seed, Amount(scenarios=scenarios), inspect=inspect)
+    hunt = Hunt(target, seed, Amount(scenarios=max(1, scenarios)), inspect=inspect)
     with no_output():
         hunt.try_fixed([function for function in target.plan.fixed if function.__name__ in fixed])
         for number in range(1, scenarios + 1):

@@ -52,7 +52,7 @@ def wrong_return_value(trial: RaftModel) -> Iterator[Finding]:
             )
 
 
-@detects("wrong term from Start", DEFECT, explains=("Start on a follower", SYMPTOM))
+@detects("wrong term from Start", DEFECT, explains=("Start on a follower", "Start returns another entry", SYMPTOM))
 def wrong_term_from_start(trial: RaftModel) -> Iterator[Finding]:
     """Start accepted a command and returned a term in which its server has never been."""
     if trial.has_other_methods:
@@ -123,7 +123,7 @@ def placeholder_sent(trial: RaftModel) -> Iterator[Finding]:
             )
 
 
-@detects("wrong first index", DEFECT, explains=(SYMPTOM,))
+@detects("wrong first index", DEFECT, explains=("Start returns another entry", SYMPTOM))
 def wrong_first_index(trial: RaftModel) -> Iterator[Finding]:
     """The first command of a failed test of the Raft did not get index 1."""
     for took in trial.accepted[:1]:

@@ -44,6 +44,8 @@ from labwatch.state.recording import Change
 
 
 class Invariant(NamedTuple):
+    """A check. Any check may expect a critical section to be short, because no thread stalls while it holds a lock."""
+
     check: Callable[[Instance], Iterable[Finding]]
     is_about_time: bool  # whether it expects a thread to act promptly; in a trial with stalls, it then proves nothing
 

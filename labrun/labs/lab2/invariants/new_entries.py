@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -66,10 +67,12 @@ def _has_led(server: Instance, term: int, change: Change) -> bool:
 def start_returns_its_entry(server: Instance) -> Iterator[Finding]:
     """Start returns the index and the term of the entry that it has created.
 
-    A correct Start may leave the entry to another thread, and may append the commands of other calls.
+    A correct Start may leave the entry to another thread, and may append the commands of other calls. Its index
+    is lower than the entry's if the Raft hides no-ops from its service, but then no two calls return the same one.
     """
     origins = server.state.recording.origins
     creations = [creation for creation in _creations(server) if creation.is_in_start]
+    answers = Counter((took.index, took.term) for took in server.commands)
     for took in server.commands:
         thread = origins[took.number].ident
         own = []
@@ -83,7 +86,8 @@ def start_returns_its_entry(server: Instance) -> Iterator[Finding]:
         if len(own) != 1 or took.index is None:
             continue
         change, term, _, log, _ = own[0]
-        if (took.index, took.term) == (log.last, term):
+        may_hide_entries = 0 < took.index < log.last and answers[took.index, took.term] == 1
+        if took.term == term and (took.index == log.last or may_hide_entries):
             continue
         if commands_differ(took.command, server.command_in(log, log.last)):
             continue

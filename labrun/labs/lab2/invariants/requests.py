@@ -40,11 +40,13 @@ def candidate_describes_its_log(server: Instance) -> Iterator[Finding]:
 
     A correct candidate may understate its log: it may name an earlier entry, or a lower index with its last term. Any
     other understatement is safe, too, but describes no log that the candidate has had. It gets a warning.
+
+    A server that has left the request's term may describe any log, because it counts no vote of that term.
     """
     for call in _distinct_requests(server, "vote"):
         claim = _claimed_end(server, call)
         ends = _ends_of_log(server, call.term, call.sent)
-        if claim is None or not ends:
+        if claim is None or not ends or server.term.at(call.sent) != call.term:
             continue
         is_overstated = claim > max(ends)
         if not is_overstated:

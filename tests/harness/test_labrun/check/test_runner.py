@@ -560,10 +560,12 @@ def test_rule_that_is_always_broken_after_a_listed_one_has_an_entry() -> None:
 @pytest.mark.parametrize(("rule", "entries"), [("vote for an older log", 2), ("two leaders", 1)])
 def test_own_decision_keeps_its_entry_beside_a_wrong_step_of_the_same_trial(rule, entries) -> None:
     part, results = replace(PARTS[0], joint_rules=frozenset({"two leaders"})), Results("version", 1)
-    broken = record_of("TestY2A", cause="paper", broken_rules=(rule,), mistake_kind=rule, mistake_place="my.py:9")
-    after_step = broken.with_findings([*broken.all_findings, replace(VOTE, found_by="diagnosis")])
-    for record in (after_step.changed(mistake_kind=VOTE.kind, mistake_place=VOTE.place), broken):
-        results.add_entries(part, TESTS, Outcome(record))
+    broken = {"cause": "paper", "broken_rules": (rule,)}
+    at_own_line = {"mistake_kind": rule, "mistake_place": "my.py:9", "code": "my.py:9 | grant()"}
+    after_step = {"mistake_kind": VOTE.kind, "mistake_place": VOTE.place, "code": VOTE.code}
+    after_step["all_findings"] = (replace(VOTE, found_by="diagnosis"),)
+    for fields in (after_step, at_own_line):
+        results.add_entries(part, TESTS, Outcome(record_of("TestY2A", **broken, **fields)))
     assert len(results.mistakes([part])) == entries
 
 

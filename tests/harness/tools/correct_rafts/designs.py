@@ -131,6 +131,12 @@ ELECTIONS = [
         },
         last={"follow": "self.votedFor = leader"},
     ),
+    # A candidate's log changes only after it has lost. From then on, it counts no vote of that term.
+    Variation(
+        "late-vote-requests",
+        "prevote",
+        first={"ask_for_vote": "with self.mu:  # late\n    args = self.vote_request(args.Term)"},
+    ),
     # Only the candidate counts its own vote, and as a follower it no longer counts.
     Variation(
         "withdrawn-vote",

@@ -16,7 +16,7 @@ def long_outage(make_config: Callable[..., Config]) -> None:
         scenario.elect(successor)
         cfg.duties.check_idle_traffic(away, 12)
         scenario.heal()
-        cfg.duties.check_leader(away)
+        cfg.checkOneLeader()
 
 
 def long_outage_with_entries(make_config: Callable[..., Config]) -> None:

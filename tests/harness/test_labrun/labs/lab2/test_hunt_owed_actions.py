@@ -2,6 +2,7 @@
 
 import pytest
 
+from support.paths import SOLUTIONS
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft
 from tools.traps import finding, lab2
@@ -53,6 +54,11 @@ def test_wait_in_vain_for_a_commit_fails_although_a_server_is_down(tmp_path):
     needs_all = Variation("needs-all", edits={"matches[len(matches) // 2]": "matches[0]"})
     target = finding.target_for("2C", write_raft(tmp_path, [needs_all]))
     assert "leads, but gets no agreement" in finding.run(target, "late_success", 1).finding
+
+
+def test_crash_that_never_came_does_not_block_the_liveness_check():
+    target = finding.target_for("2C", SOLUTIONS / "right/leases.py")
+    assert finding.run(target, "crash_in_a_new_term", 1) == ("", False)
 
 
 def test_one_sender_for_each_peer_may_retry_at_once(tmp_path):

@@ -78,10 +78,6 @@ SPLIT = {
     "sends another log": reads_late(
         "if args.PrevLogIndex >= self.base: args.Entries = self.entries_from(args.PrevLogIndex + 1)"
     ),
-    "wrong last entry": Variation(
-        "describes-late",
-        first={"ask_for_vote": "with self.mu:  # again\n    args = self.vote_request(args.Term)"},
-    ),
     "obeys an older term": Variation(
         "takes-entries-late",
         methods="""
@@ -170,3 +166,8 @@ def test_stall_shows_a_split_critical_section(kind, tmp_path, monkeypatch):
 def test_late_requests_and_reactions_are_correct(design, lines, tmp_path, monkeypatch):
     target = with_stalls(write_raft(tmp_path, named([design])), lines, monkeypatch)
     assert steps_in(target, "changing_leaders") == []
+
+
+def test_former_candidate_may_describe_a_later_log(tmp_path, monkeypatch):
+    target = with_stalls(write_raft(tmp_path, named(["late-vote-requests"])), "with self.mu:  # late", monkeypatch)
+    assert [step for seed in range(4) for step in steps_in(target, "changing_leaders", seed)] == []

@@ -1,0 +1,1 @@
+"""Tests of the invariants of Figure 2."""
