@@ -190,7 +190,10 @@ class Forked:
 
 
 def _function(target: str, arguments: list[str]) -> Any:
-    __import__("linecache").clearcache()  # Python 3.13 shows this text in tracebacks of all code that has no file
+    # From 3.13 on, Python shows this text in tracebacks of all code that has no file. Newer versions keep it apart.
+    linecache = __import__("linecache")
+    linecache.clearcache()
+    getattr(linecache, "_interactive_cache", {}).clear()
     sys.argv = [target, *arguments]
     module, _, function = target.partition(":")
     return getattr(__import__(module, fromlist=["_"]), function)

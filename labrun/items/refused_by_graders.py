@@ -85,7 +85,7 @@ def _receiver_lacks(cls: type, run: TrialRun, me: int, servers: int) -> bool:
     solutions = run.solutions
     fresh = [*LAB, *solutions.folders]
     world = World("receiver", fresh=fresh, keep=run.harness, stateless=STATELESS, sources=pinned_files.PINNED)
-    of_others = set(all_classes())
+    of_others = {other for other in all_classes() if other.__qualname__ == cls.__qualname__}
     role = run.lab.subject.entry_points[0].role
     is_missing = False
 

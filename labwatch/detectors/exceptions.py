@@ -39,7 +39,7 @@ def exception(trial: AnyModel) -> Iterator[Finding]:
     starts = _starts_of_thread(source, died) if died else []
     facts = list(_state_at(state, raised, error.text)) if state and raised else []
     found = Finding(facts=facts, quoted=line or source.first(starts), lines=[error.caller], explains=(STAGE,))
-    if starts and line is None and "argument after * must be an iterable" in error.text:
+    if starts and line is None and "after * must be an iterable" in error.text:
         question = "is `args` a tuple, which with one argument needs a comma, as in `args=(peer,)`?"
         observation = f"the thread was started at {joined(starts[:MAX_LINES], 'or')}"
         found = replace(found, observation=observation, question=question, lines=starts[:MAX_LINES])

@@ -131,7 +131,7 @@ def _assigned_attributes(method: str) -> Iterator[str]:
 
 def _signature(thing: object, *, is_member: bool) -> Signature | None:
     """Return the signature of one of this project's functions or classes, without a member's `self`."""
-    if not _is_ours(thing) or not (inspect.isroutine(thing) or inspect.isclass(thing)):
+    if not (_is_ours(thing) and callable(thing)) or not (inspect.isroutine(thing) or inspect.isclass(thing)):
         return None
     if inspect.isclass(thing) and not any(map(_is_ours, (thing.__init__, thing.__new__))):
         fields = getattr(thing, "_fields", None) or getattr(thing, "__struct_fields__", None)

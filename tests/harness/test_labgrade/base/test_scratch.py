@@ -16,12 +16,13 @@ from conftest import REPOSITORY
 from labgrade.base.scratch import SIGNATURE, remove_abandoned, scratch_folder
 
 PROGRAM = """
-import sys
+import select, sys
 from labgrade.base.scratch import scratch_folder, stopping_on_signals
 with stopping_on_signals(), scratch_folder() as folder:
     (folder / "raft.py").write_text("a submission")
     print(folder, flush=True)
-    sys.stdin.read()
+    while not select.select([sys.stdin], [], [], 0.05)[0]:  # a signal just before a blocking read would not end it
+        pass
 """
 
 
