@@ -91,11 +91,14 @@ def start_returns_its_entry(server: Instance) -> Iterator[Finding]:
             continue
         if commands_differ(took.command, server.command_in(log, log.last)):
             continue
+        question = "does it compute both in the critical section in which it appends the entry?"
+        if log.first > 1 and took.index <= len(log.items):
+            question = "does the index count the entries in the snapshot?"
         yield wrong_step(
             "Start returns another entry",
             f"Start of {server} created entry {log.last} with term {term}, and at {time_of(took)} returned index "
             f"{took.index} and term {took.term}",
-            "does it compute both in the critical section in which it appends the entry?",
+            question,
             event=took,
             fact=next(answer_to_harness(server.state, took, "Start"), None),
             line=server.state.source.head("Start"),
