@@ -37,10 +37,10 @@ def unpin(paths: Iterable[str]) -> None:
         linecache.cache.pop(path, None)
 
 
-def read(file: Path | str) -> bytes:
+def read(file: Path) -> bytes:
     """Return a file's pinned content, or else its content on the disk. Raises OSError."""
     content = PINNED.get(str(file))
-    return Path(file).read_bytes() if content is None else content
+    return file.read_bytes() if content is None else content
 
 
 def exists(file: Path | str) -> bool:

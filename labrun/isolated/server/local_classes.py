@@ -14,6 +14,7 @@ import importlib.util
 import sys
 from collections.abc import Callable, Container, Iterator
 from operator import attrgetter
+from pathlib import Path
 from types import ModuleType
 
 from labrpc.harness.stacks.source_files import parse
@@ -58,7 +59,7 @@ def create_local_class(module: ModuleType, qualname: str) -> type | None:
     file = str(module.__file__)
     *path, name = qualname.replace(".<locals>", "").split(".")
     try:
-        nodes: list[ast.AST] = [parse(importlib.util.decode_source(pinned_files.read(file)))]
+        nodes: list[ast.AST] = [parse(importlib.util.decode_source(pinned_files.read(Path(file))))]
     except (OSError, SyntaxError, ValueError):
         return None
     for part in path:  # several functions may have the same name

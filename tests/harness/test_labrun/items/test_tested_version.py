@@ -1,7 +1,6 @@
 """Tests that a run tests one version of the solution, although the user edits it meanwhile."""
 
 import json
-import os
 from pathlib import Path
 
 import pytest
@@ -24,12 +23,12 @@ NOTE = "lab: mine.py*helper.py changed during this run.*"
 
 
 @pytest.fixture
-def edited(lab, monkeypatch):
-    monkeypatch.setenv("PYTHONPATH", os.getcwd(), prepend=os.pathsep)  # for the workers of xdist
+def edited(lab):
     lab.solution(RAFT, "mine.py")
     lab.solution(HELPER, "helper.py")
     lab.solution(EDITOR, "editor.py")
-    return lambda *options: lab.run("--raft=mine.py", "-p", "editor", "--seed=1", *options)
+    lab.solution('pytest_plugins = ["editor"]', "conftest.py")
+    return lambda *options: lab.run_as_given("--raft=mine.py", "--seed=1", *options)
 
 
 @pytest.mark.parametrize("way", ["--sim", "--race", "-n2", ISOLATE])
