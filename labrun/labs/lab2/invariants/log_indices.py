@@ -18,7 +18,7 @@ from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.variables.log_layout import find_log
 from labrun.labs.lab2.variables.names import is_name_of_index
 from labwatch.findings.state_index import concerns
-from labwatch.findings.track import Track
+from labwatch.findings.track import Edit, Track
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change
 from labwatch.state.values import Key, Value, parts_of
@@ -246,7 +246,16 @@ def _is_only_the_tail(instance: Instance, container: Track[Any]) -> bool:
         old_items = _items_or_empty(edit.before)
         new_items = _items_or_empty(edit.after)
         keeps_only_its_end = 0 < len(new_items) < len(old_items) and old_items[-len(new_items) :] == new_items
-        if keeps_only_its_end and edit.change.time < until and not instance.requests_in(edit.transition):
+        has_lost_its_start = keeps_only_its_end or (not new_items and _is_added_elsewhere(old_items, edit))
+        if has_lost_its_start and edit.change.time < until and not instance.requests_in(edit.transition):
+            return True
+    return False
+
+
+def _is_added_elsewhere(items: Sequence[Value], edit: Edit[Any]) -> bool:
+    """Whether the transition of an edit puts the last of these items into another list."""
+    for change in edit.transition.changes:
+        if items and change not in edit.changes and change.start is not None and items[-1] in change.new:
             return True
     return False
 

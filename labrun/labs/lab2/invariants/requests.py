@@ -17,6 +17,7 @@ from labwatch import journal as j
 from labwatch.findings.finding import Certainty, Finding
 from labwatch.findings.handlers import decision_to_accept
 from labwatch.findings.sources import request_built
+from labwatch.source import Line
 from labwatch.state.recording import Change
 
 TOGETHER = "does it read all fields of a request, and its role, in one critical section?"
@@ -93,8 +94,18 @@ def vote_needs_an_up_to_date_log(server: Instance) -> Iterator[Finding]:
             decision=decision_to_accept(server.state, call, str(call.method.reply.keys["votegranted"])),
             line=server.handler_of(call),
             context=[server.log.last_change(ended)],
+            places=_comparing_functions(server, vote) if vote else (),
             has_effect=call.term in candidate.led,
         )
+
+
+def _comparing_functions(server: Instance, vote: Change) -> list[Line]:
+    """Return the functions that the conditions before a vote have called, such as one that compares the logs."""
+    state = server.state
+    functions: list[Line] = []
+    for decision in state.guards_passed(server.owner, vote.origin, state.position[vote]):
+        functions += state.code.computing(decision.line)
+    return functions
 
 
 def _claimed_end(server: Instance, request: RaftCall) -> LogEnd | None:

@@ -171,3 +171,16 @@ def test_late_requests_and_reactions_are_correct(design, lines, tmp_path, monkey
 def test_former_candidate_may_describe_a_later_log(tmp_path, monkeypatch):
     target = with_stalls(write_raft(tmp_path, named(["late-vote-requests"])), "with self.mu:  # late", monkeypatch)
     assert [step for seed in range(4) for step in steps_in(target, "changing_leaders", seed)] == []
+
+
+def test_list_that_hands_all_its_entries_to_another_is_not_the_log(tmp_path, monkeypatch):
+    def one_commit(make_config):
+        with make_config(3) as cfg:
+            leader = cfg.checkOneLeader()
+            cfg.stalls.before("Raft.applier", "self.applyCh.put(message)", 1.5)  # an applied entry would tell, too
+            cfg.rafts[leader].Start(1)
+            cfg.sleep(0.02)
+
+    target = target_for("2D", write_raft(tmp_path, named(["log-in-two-parts", "heartbeat-rpc"])))
+    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: one_commit)
+    assert [step for seed in range(6) for step in steps_in(target, "one_commit", seed)] == []
