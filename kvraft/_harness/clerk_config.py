@@ -214,6 +214,8 @@ class ClerkConfig(Cluster):
 
     def check_answers(self) -> None:
         """Fail the test if an open operation does not return. A majority of each group must be up and connected."""
+        while any(user.is_about_to_call for user in self._clerk_users):
+            self.sleep(POLL)
         operations = [(user, user.call) for user in self._clerk_users]
         began = self.seconds()
         deadline = began + MAX_DELAY
@@ -280,7 +282,13 @@ class ClerkUser(Generic[OperationType]):
         self.ends: dict[int, str] = {}  # the name of the clerk's end to each server, if they are one group
         self.call: OperationType | None = None  # the operation that has not returned yet
         self._begun = 0  # operations in other threads than the main one
+        self._thread: threading.Thread | None = None  # of the last `scenario.begin`
         cfg._clerk_users.append(self)
+
+    @property
+    def is_about_to_call(self) -> bool:
+        """Whether a scenario has begun an operation whose thread has not reached the clerk yet."""
+        return self.call is None and self._thread is not None and self._thread.is_alive()
 
     def _supervise(self, name: str, function: Callable[[], Any]) -> Any:
         """Call a function that uses the clerk, and return its result. `name` is for the log of checks.
