@@ -76,12 +76,12 @@ class Target:
         function, sweep = self.plan.fixed_of(scenario), self.plan.sweep
         if function is None or sweep is None or function not in sweep.functions or scenario.fixed_arguments:
             return [scenario]
-        cases = sweep.cases_of(function, self._learned)
+        cases = sweep.cases_of(function, self.learned)
         return [Scenario.of_fixed(self.part, function.__name__, *arguments) for arguments in cases]
 
     @functools.cached_property
-    def _learned(self) -> Sequence[str]:
-        """The cases of a sweep must be the same in each process, so the seed is fixed."""
+    def learned(self) -> Sequence[str]:
+        """The result of `Sweep.learn`. The cases must be the same in each process, so the seed is fixed."""
         assert self.plan.sweep is not None
         return execute(self, Scenario.of_fixed(self.part, self.plan.sweep.learn.__name__), seed=1).learned
 

@@ -27,7 +27,14 @@ from labrun.items.item_runner import ItemRunner
 from labrun.items.trial.explaining import diagnose
 from labrun.items.unexplained import plain_failure
 from labrun.known_failures.old_releases import OldFailures
-from labrun.known_failures.store import KnownFailure, SavedScenario, StoredSolution, digest, has_tried_enough
+from labrun.known_failures.store import (
+    KnownFailure,
+    SavedScenario,
+    StoredSolution,
+    digest,
+    has_tried_enough,
+    lasting_doubt,
+)
 from labrun.solution.locate import SolutionError
 from labrun.trial_id import TrialId, hunt_of
 from labrun.trials.examination import Examination
@@ -89,11 +96,12 @@ class UserHunt(HuntRunner):
 
     def _try_known_failures(self) -> bool:
         """Run the scenario that the command names, and those of earlier hunts. Return whether the hunt is over."""
-        lost_stall = ""
+        doubt = ""
         for failure in self._known_failures():
             saved = failure.scenario
             assert saved is not None
             self.origin = saved
+            self.doubts.clear()
             if saved.is_listed:
                 if self._try_listed(saved):
                     return True
@@ -102,11 +110,11 @@ class UserHunt(HuntRunner):
                 return saved.is_shrunk
             elif saved.is_shrunk:  # --check repeats the original scenario, too
                 self._store.drop(failure)
-            lost_stall = lost_stall or self.lost_stall
-        if lost_stall:
+            doubt = doubt or lasting_doubt(self.doubts)
+        if doubt:
             self.print_line(
-                f"  cannot repeat the scenario that failed in the last hunt: it stalls threads before {lost_stall}, "
-                "which your code no longer has. Only a new search can show whether the mistake is gone"
+                f"  cannot repeat the scenario that failed in the last hunt: {doubt}. "
+                "Only a new search can show whether the mistake is gone"
             )
         elif self.hunt.last and not (self.hunt.warned or self.explained.findings):
             self.print_line("  the scenario that failed in the last hunt passes now")

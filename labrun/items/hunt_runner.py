@@ -87,7 +87,7 @@ class HuntRunner(ItemRunner):
         self.hunt = Hunt(self.target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
         self.hunt.inspect = self.inspect_scenario if s.inspect else None
         self.origin: SavedScenario | None = None  # the known failure that ran last
-        self.lost_stall = ""  # a line at which the last known failure stalls, and which the solution no longer has
+        self.doubts: list[str] = []  # for each run of a known failure: why a pass proves nothing, or ""
         self.error: Exception | None = None  # of `execution`
         self._has_kept_failure = False
         self._has_named_failure = False
@@ -208,17 +208,31 @@ class HuntRunner(ItemRunner):
     def try_saved(self, saved: SavedScenario) -> Outcome:
         """Run a stored scenario. One that a sweep has replaced has several cases, which run until one of them fails."""
         stored = from_saved(saved, self.hunt.target.plan)
-        outcome = Outcome(stored, saved.seed, waited_for_calls=False)  # if it has no case
+        outcomes = []
         for scenario in self.target.cases_of(stored):
             self.hunt.try_scenario(scenario, saved.seed)
             self._progress(self.hunt)
             assert self.hunt.last is not None
-            outcome = self.hunt.last
-            if outcome.kind:
+            outcomes.append(self.hunt.last)
+            if self.hunt.last.kind:
                 break
+        self.doubts.append(self._doubt_about(outcomes))
+        return outcomes[-1] if outcomes else Outcome(stored, saved.seed, waited_for_calls=False)
+
+    def _doubt_about(self, outcomes: Sequence[Outcome]) -> str:
+        """Return why the cases of a stored scenario have not tested what they once did, or "" if they have."""
+        if not outcomes:
+            return "it disturbs the messages of a transfer, and no group called another"
         files = self.target.solutions.modules()
-        self.lost_stall = next((shown(str(line)) for line in outcome.unreached_stalls if not line.exists_in(files)), "")
-        return outcome
+        for outcome in outcomes:
+            for line in outcome.unreached_stalls:
+                if not line.exists_in(files):
+                    return f"it stalls threads before {shown(str(line))}, which your code no longer has"
+            # A generated scenario has no situation, and many of its waits were in vain when it failed, too.
+            situation = self.target.plan.situation_of(outcome.scenario)
+            if situation and outcome.has_missed_a_state:
+                return f"it did not reach its situation ({shown(situation)})"
+        return ""
 
     def save(self, outcome: Outcome, number: int) -> SavedScenario:
         """Return the stored form of a scenario. `number` is 0 for a known failure, which keeps its command."""
@@ -311,7 +325,7 @@ class HuntRunner(ItemRunner):
     def _unchecked(self) -> list[str]:
         """Return the rules that do not apply to the solution, and a sweep that has no cases, each with its reason."""
         unchecked, sweep = list(self.target.profile.unchecked), self.target.plan.sweep
-        if sweep and not all(self.hunt.cases.values()):
+        if sweep and not all(self.hunt.cases.values()) and not self.target.learned:
             unchecked.append(sweep.unchecked)
         return unchecked
 

@@ -68,7 +68,7 @@ class Outcome(msgspec.Struct, frozen=True, tag=True):
     recorded: dict[str, Answer] = {}  # as in Task
     scenario: SavedScenario | None = None  # if the record describes a single scenario of a hunt that goes on
     reported_rules: tuple[str, ...] = ()  # those of the Task that were broken, which the record leaves out
-    lost_stall: str = ""  # a line at which the Task's scenarios stall, and which the solution no longer has
+    doubts: tuple[str, ...] = ()  # for each of the Task's scenarios: why its pass proves nothing, or ""
 
     @property
     def key(self) -> Key:

@@ -206,6 +206,6 @@ def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
             failures=hunt.failures,
             coverage=hunt.coverage,
             cases=hunt.cases,
-            lost_stall=getattr(runner, "lost_stall", ""),
+            doubts=tuple(getattr(runner, "doubts", ())),
         )
     return outcome

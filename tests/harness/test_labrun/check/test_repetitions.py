@@ -280,15 +280,25 @@ def test_generated_scenario_gets_several_seeds_after_an_edit(tmp_path, kind, get
 
 
 def test_scenario_whose_stall_matches_no_line_is_named_and_not_called_gone(tmp_path):
-    lost = {"lost_stall": "`with self.mu:` in Raft.Start"}
+    lost = {"doubts": ("it stalls threads before a line that is gone",)}
     machine = with_scenario_from_before_an_edit(
         tmp_path, (("stall",),), details=lambda job: lost if job.repeats else {}
     )
     text = " ".join(text_of(machine.check(60)).split())
-    assert "cannot repeat a scenario of 2A: it stalls threads before `with self.mu:` in Raft.Start, and" in text
+    assert "cannot repeat a scenario of 2A: it stalls threads before a line that is gone" in text
     assert "earlier failure gone" not in text
     assert "Done" not in text
     assert text.endswith("--hunt")
+
+
+def test_scenario_that_misses_its_situation_gets_further_seeds(tmp_path):
+    def misses_with_its_own_seed(job):
+        return {"doubts": tuple("it missed" if each.seed == 1000 else "" for each in job.scenarios)}
+
+    machine = with_scenario_from_before_an_edit(tmp_path, (("fixed",),), details=misses_with_its_own_seed)
+    assert "cannot repeat" not in text_of(machine.check(60))
+    (repetition,) = machine.screen.runner.repetitions.gone
+    assert not replace(repetition, passes=Passes([1000], 5.0), doubts=["it missed"]).is_tried_enough
 
 
 @pytest.fixture
