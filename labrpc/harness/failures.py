@@ -21,7 +21,7 @@ FailureKind = Literal[
     "RPCs for entries",  # too many
     "RPCs while idle",  # too many
     "RPC bytes",  # too many
-    "flood",  # in a scenario: two peers repeat the same exchange without a pause
+    "flood",  # in a scenario: two servers repeat the same exchange without a pause
     "log too large",
     "snapshot too large",
 ]

@@ -1,16 +1,20 @@
-"""End a scenario in which two peers repeat the same exchange without a pause.
+"""End a scenario in which two servers repeat the same exchange without a pause.
 
 A leader that answers each refusal with the same request sends thousands of RPCs a second. Simulating them until the
 scenario's last check would take most of a hunt's time.
 
 A repetition proves that the earlier answers have changed nothing. But a correct leader may repeat a request while the
 follower waits for its service or for a stalled thread, so repetitions do not count during these faults.
+
+Between groups, a server may retry at once while the other group elects a leader or learns a configuration. So a flood
+counts there only if it lasts for a whole PERIOD.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Hashable, Iterable
+from dataclasses import dataclass
 from typing import Any
 
 from labrpc import Request
@@ -23,6 +27,9 @@ __tracebackhide__ = True
 # still reach the limit.
 MAX_REPETITIONS = 500
 PERIOD = 3.0  # s, after which counting begins again
+MIN_PAUSE = 0.1  # s without a repetition, which end a flood between groups
+
+Exchange = tuple[int, int, int]  # the sender, the receiver, and a hash of the messages
 
 
 def first_flood(events: Iterable[Event]) -> tuple[float, float] | None:
@@ -37,8 +44,17 @@ def first_flood(events: Iterable[Event]) -> tuple[float, float] | None:
     return None
 
 
+@dataclass
+class _Burst:
+    """Repetitions of an exchange without a pause. Times are in s."""
+
+    first: float
+    last: float
+    count: int = 0
+
+
 class FloodWatch:
-    """Counts the exchanges between the peers of a trial in virtual time. It has no scheduling point until it fails.
+    """Counts the exchanges between the servers of a trial in virtual time. It has no scheduling point until it fails.
 
     `cfg` is the trial's Config, and `now` reads the world's clock.
     """
@@ -47,19 +63,47 @@ class FloodWatch:
         self._cfg = cfg
         self._stalls = stalls
         self._now = now
-        self._exchanges: Counter[tuple[int, int, int]] = Counter()  # by sender, receiver, and hash of both messages
+        self._exchanges: Counter[Exchange] = Counter()  # between peers
         self._since = now()
+        self._bursts: dict[Exchange, _Burst] = {}  # between groups
 
     def see_reply(self, request: Request, reply: bytes, sender: int, receiver: int) -> None:
         """Count a request whose reply has arrived. A sender may repeat the others as often as it likes."""
+        if self._stalls.is_stalling or self._cfg.delays.delays_a_service:
+            self._exchanges.clear()
+            self._bursts.clear()
+            self._since = self._now()
+        groups = self._cfg._numbers_of_groups
+        if any(sender in group and receiver in group for group in groups):
+            is_flood = self._count_between_peers((sender, receiver, hash((request.args, reply))))
+        elif receiver in groups[0]:  # the controller, whose clerk may give each Query a new number
+            is_flood = self._count_between_groups((sender, receiver, hash(reply)))
+        else:
+            is_flood = self._count_between_groups((sender, receiver, hash((request.args, reply))))
+        if is_flood:
+            self._fail(request.method.rpartition(".")[2], sender, receiver)
+
+    def _count_between_peers(self, exchange: Exchange) -> bool:
+        """Count an exchange, and return whether it has reached the limit."""
         now = self._now()
-        if now > self._since + PERIOD or self._stalls.is_stalling or self._cfg.delays.delays_a_service:
+        if now > self._since + PERIOD:
             self._exchanges.clear()
             self._since = now
-        exchange = sender, receiver, hash((request.args, reply))
         self._exchanges[exchange] += 1
-        if self._exchanges[exchange] == MAX_REPETITIONS:
-            self._fail(request.method.rpartition(".")[2], sender, receiver)
+        return self._exchanges[exchange] == MAX_REPETITIONS
+
+    def _count_between_groups(self, exchange: Exchange) -> bool:
+        """Count an exchange, and return whether it has gone on for a whole PERIOD, and has reached the limit."""
+        now = self._now()
+        burst = self._bursts.get(exchange)
+        if burst is None or now > burst.last + MIN_PAUSE:
+            burst = self._bursts[exchange] = _Burst(first=now, last=now)
+        if now > burst.first + PERIOD:
+            del self._bursts[exchange]
+            return burst.count >= MAX_REPETITIONS
+        burst.last = now
+        burst.count += 1
+        return False
 
     def _fail(self, method: str, sender: int, receiver: int) -> None:
         cfg = self._cfg

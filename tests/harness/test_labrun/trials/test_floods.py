@@ -12,6 +12,7 @@ from support.paths import BROKEN
 from support.solutions import solutions
 
 FLOODING_RAFT = BROKEN / "sends_without_pause.py"
+CONTROLLER, GROUP, OTHER_GROUP = range(3), range(3, 6), range(6, 9)
 
 
 class Cluster:
@@ -20,6 +21,7 @@ class Cluster:
     def __init__(self):
         self.failures = []
         self.now = 0.0
+        self._numbers_of_groups = [CONTROLLER, GROUP, OTHER_GROUP]
         self.is_stalling = False
         self.delays = SimpleNamespace(delays_a_service=False)
         self._trial = SimpleNamespace(failure=None, fail_later=self.failures.append)
@@ -31,10 +33,10 @@ class Cluster:
     def fail(self, message, facts, **details):
         raise AssertionError(message)
 
-    def exchange(self, times, *, args=b"request", reply=b"reply", receiver=1, gap=0.001):
+    def exchange(self, times, *, args=b"request", reply=b"reply", sender=0, receiver=1, gap=0.001):
         for _ in range(times):
             self.now += gap
-            self._watch.see_reply(SimpleNamespace(method="Raft.AppendEntries", args=args), reply, 0, receiver)
+            self._watch.see_reply(SimpleNamespace(method="Raft.AppendEntries", args=args), reply, sender, receiver)
 
 
 def test_flood_fails_at_its_limit():
@@ -57,6 +59,31 @@ def test_frequent_heartbeats_are_no_flood():
     cluster = Cluster()
     cluster.exchange(10 * MAX_REPETITIONS, gap=1.1 * PERIOD / MAX_REPETITIONS)
     assert not cluster.failures
+
+
+@pytest.mark.parametrize("called", [CONTROLLER, OTHER_GROUP])
+def test_flood_between_groups_must_last_longer_than_an_election(called):
+    cluster, route = Cluster(), {"sender": GROUP[0], "receiver": called[0]}
+    cluster.exchange(2900, **route)
+    cluster.now += 0.2
+    cluster.exchange(2900, **route)
+    assert not cluster.failures
+    cluster.exchange(200, **route)
+    assert cluster.failures
+
+
+def test_retries_between_groups_may_come_every_10_ms():
+    cluster = Cluster()
+    cluster.exchange(1000, sender=GROUP[0], receiver=OTHER_GROUP[0], gap=0.01)
+    assert not cluster.failures
+
+
+@pytest.mark.parametrize(("called", "is_flood"), [(CONTROLLER, True), (OTHER_GROUP, False)])
+def test_new_numbers_hide_no_flood_of_queries(called, is_flood):
+    cluster = Cluster()
+    for number in range(3100):
+        cluster.exchange(1, args=b"%d" % number, sender=GROUP[0], receiver=called[0])
+    assert bool(cluster.failures) == is_flood
 
 
 def test_repetitions_count_only_after_a_stall_and_a_delay_of_a_service():
