@@ -11,17 +11,21 @@ valid. Therefore a scenario may wait for an operation only where the servers hav
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from typing import Any, cast
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
+from kvraft._harness.service_group import ServiceGroup
+from kvraft._harness.similar_operations import PlannedOperation, similar_pairs
 from labrpc.harness.cluster import TIME_LIMIT
 from raft._harness.delays import Delays, Message
-from raft._harness.steering import MAX_WAIT, Steering
+from raft._harness.steering import HANDLING_TIME, MAX_WAIT, Steering
 
 __tracebackhide__ = True
 
 LAST_MISS = TIME_LIMIT / 2  # s since the test began. A later wait in vain ends the scenario, before the time limit does
+MAX_GROWTH_TIME = 0.5  # s after which `fill_log` concludes that a design does not log a kind of entry
+MAX_FILLINGS = 200  # entries of 40 bytes exceed the limit of 8,000 bytes by then
 
 
 class ServiceSteering(Steering):
@@ -100,6 +104,42 @@ class ServiceSteering(Steering):
         self._delays.drop_requests(one, other)
         self._delays.drop_requests(other, one)
 
+    # --- a deposed leader ---
+
+    def depose(self, group: Collection[int]) -> list[int]:
+        """Separate a leader from its followers, and wait for its successor. Return both, and then the other servers."""
+        deposed, *followers = self.wait_for_leader(group)
+        self.separate([deposed], followers)
+        return [deposed, *self.wait_for_leader(followers)]
+
+    def hold_entries(self, successor: int, deposed: int) -> None:
+        """Hold one request with the entries that a new leader has now, and lose its further ones.
+
+        `deliver([successor])` then replaces the deposed leader's entries at once, before a handler's timeout.
+        """
+        self._delays.hold_requests([successor], [deposed])
+        self.wait_until_held([successor], [deposed])
+        self._delays.drop_requests([successor], [deposed])
+
+    def similar_operations(self) -> tuple[list[PlannedOperation], list[PlannedOperation]]:
+        """Return two lists for `send_in_order`. Operations at the same position differ in only one respect."""
+        pairs = list(similar_pairs(self.new_client, suffix=str(len(self._open))))  # each call gets new keys
+        return [earlier for earlier, _ in pairs], [later for _, later in pairs]
+
+    def send_in_order(self, server: int, operations: Sequence[PlannedOperation]) -> None:
+        """Begin operations of different clerks, and let a server get them in this order. Its peers get none."""
+        clerks = self.numbers_of(*(operation.client for operation in operations))
+        self._delays.drop_requests(clerks, self._place_of(server)[0]._numbers)
+        self._delays.hold_requests(clerks, [server])
+        for operation in operations:
+            self.begin(*operation.call)
+        self.wait_until(
+            "the requests are held", lambda: all(self._delays.count_held([clerk], [server]) for clerk in clerks)
+        )
+        self._delays.delay_requests(clerks, [server], HANDLING_TIME)  # retries pass
+        for clerk in clerks:
+            self._delays.release([clerk], in_order=True)
+
     # --- clients ---
 
     def new_client(self, avoiding: int | None = None) -> Any:
@@ -118,7 +158,7 @@ class ServiceSteering(Steering):
     def begin(self, operation: Callable[..., Any], *args: Any) -> None:
         """Call a client's method, such as `client.Append`, in a thread of its own."""
         client = _client_of(operation)
-        self._open[client] = self._cfg.spawn(f"client {client.number}", operation, *args)
+        self._open[client] = client._thread = self._cfg.spawn(f"client {client.number}", operation, *args)
 
     def aim_at(self, server: int, operation: Callable[..., Any], *args: Any) -> None:
         """Begin an operation, and wait until its request to a server is held. Those to the server's peers are lost."""
@@ -158,6 +198,27 @@ class ServiceSteering(Steering):
 
     def wait_for_snapshots(self, servers: Collection[int], text: str) -> None:
         self.wait_until(f"{text!r} is in a snapshot", lambda: self.has_snapshots(servers, text))
+
+    def fill_log(self, servers: range, add_entry: Callable[..., object] | None = None, *args: Any) -> None:
+        """Let one kind of entry fill a group's log until the servers trim it. Fail the test if they never do.
+
+        Without `add_entry`, the entries come by themselves, as those of a clerk that retries.
+        """
+        group = cast(ServiceGroup, self._place_of(servers[0])[0])
+        limit = self._cfg._trial.maxraftstate
+
+        def size_after_entry(before: int) -> int:
+            if add_entry:
+                add_entry(*args)
+            self.happens(lambda: group._state_size_of_majority() != before, MAX_GROWTH_TIME)
+            return group._state_size_of_majority()
+
+        size = size_after_entry(group._state_size_of_majority())  # an earlier kind may still cause this snapshot
+        for _ in range(MAX_FILLINGS):
+            before, size = size, size_after_entry(size)
+            if not before < size <= 8 * limit:
+                break
+        self._cfg._check_sizes([group], limit)
 
     # --- checks ---
 

@@ -170,7 +170,15 @@ class Delays:
 
     def count_held(self, senders: Collection[int], receivers: Collection[int]) -> int:
         """Return the number of held messages from these senders to these receivers."""
-        return sum(held.sender in senders and held.receiver in receivers for held in self._held)
+        return len(self.held_requests(senders, receivers))
+
+    def held_requests(self, senders: Collection[int], receivers: Collection[int]) -> list[labrpc.Request]:
+        """Return the held messages from these senders to these receivers. A reply appears as its request."""
+        return [
+            held.request
+            for held in self._held
+            if held.request and held.sender in senders and held.receiver in receivers
+        ]
 
     def hold_service(self, server: int, index: int) -> None:
         """Stop a server's service when it has received the entry at `index`, before it applies that entry (lab 2).

@@ -16,7 +16,7 @@ Servers are numbers in the trial. The waits read no field of a message, so they 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Hashable, Sequence
 from typing import Any, Self, cast
 
 from labrpc.harness.cluster import Cluster
@@ -51,7 +51,7 @@ class Steering:
         self._groups = cast("list[RaftGroup]", cluster._groups)
         self._delays = delays
         self._replies: list[Message] = []  # that servers have sent, whether or not they arrive
-        self._next_reply: dict[tuple[int, int], float] = {}  # by sender and receiver: its earliest time
+        self._next_reply: dict[Hashable, float] = {}  # by `_lane_of`: its earliest time
 
     def __enter__(self) -> Self:
         self._cluster.net.LongDelays(False)  # only the scenario delays a Call for seconds
@@ -70,9 +70,14 @@ class Steering:
         self._replies.append(reply)
         if len(self._replies) > MAX_QUICK_REPLIES:
             now = time.monotonic()
-            due = max(now, self._next_reply.get((reply.sender, reply.receiver), now))
-            self._next_reply[reply.sender, reply.receiver] = due + REPLY_GAP
+            lane = self._lane_of(reply)
+            due = max(now, self._next_reply.get(lane, now))
+            self._next_reply[lane] = due + REPLY_GAP
             time.sleep(due - now)
+
+    def _lane_of(self, reply: Message) -> Hashable:
+        """Return a value that is equal for the replies that wait for each other during a flood."""
+        return reply.sender, reply.receiver
 
     # --- any state ---
 

@@ -1,4 +1,4 @@
-"""A shard that moves back and forth between two groups, for scenarios that disturb the messages of its transfers.
+"""Shards that move back and forth between two groups, for scenarios that disturb the messages of their transfers.
 
     with make_config(3) as cfg, cfg.scenario as scenario:
         shard = scenario.moving_shard()
@@ -11,20 +11,21 @@ Students design the RPCs of a transfer themselves. So a message is named by its 
 its method: "old owner's PushShard" is a request, and "reply to the old owner's PushShard" is its reply.
 
 Each wait is for a state, and has a limit. After a wait in vain the scenario goes on (kvraft._harness.steering). It has
-missed its situation only if a message was not sent, or was held for too long.
+missed its situation if a message was not sent or was held for too long, or if a move has not ended in time.
 """
 
 from __future__ import annotations
 
+import contextlib
 import re
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple, Protocol
 
 import labrpc
 from kvraft._harness.client import Client
 from kvraft._harness.steering import ServiceSteering
-from raft._harness.delays import Delays, Message
+from raft._harness.delays import Message
 from raft._harness.steering import HANDLING_TIME
 
 __tracebackhide__ = True
@@ -33,6 +34,7 @@ REPLY_TO = "reply to the "
 MAX_MOVE = 3.0  # s until a group sends a message of a transfer. The tests allow 1 s, and more for a deletion
 MAX_ANSWER = 1.0  # s for a handler that waits for its entry, and for a clerk's round through a group
 MAX_RETRY = 0.4  # s. A caller that has not tried again by then probably waits for its Call
+FILLING_SHARDS = 3  # of the five that `MovingShard.splitting` divides between two leaders
 
 
 class Route(NamedTuple):
@@ -60,23 +62,32 @@ class Shards(Protocol):
     """The calls of part 4B's `cfg.scenario` that concern configurations (shardkv._harness.steering)."""
 
     def key_of(self, group: range, unlike: str = "") -> str: ...
-    def move(self, key: str, group: range) -> None: ...
     def wait_for_configuration(self, *groups: range) -> None: ...
 
 
 class MovingShard:
-    """A key, and its owners `old` and `new` before and after the newest move."""
+    """A key for each shard that moves, and their owners `old` and `new` before and after the newest move."""
 
-    def __init__(self, scenario: ServiceSteering, shards: Shards, delays: Delays, owner: range, other: range) -> None:
+    def __init__(
+        self,
+        scenario: ServiceSteering,
+        shards: Shards,
+        owner: range,
+        other: range,
+        keys: list[str],
+        give_to: Callable[[range], None],
+    ) -> None:
         self.old, self.new = other, owner
-        self.key = shards.key_of(owner)
+        self.keys = keys
+        self.key = keys[0]
+        self._give_to = give_to
         self._shards = shards
         self._scenario = scenario
-        self._delays = delays
+        self._delays = scenario._delays
         self._requests: list[Message] = []  # between the groups, whether or not they arrive
-        self._writer: Client | None = None
+        self._writers: dict[str, Client] = {}  # by key
         self._writes = 0
-        delays.follow_requests(self._note_request)
+        self._delays.follow_requests(self._note_request)
 
     def _note_request(self, request: Message) -> None:
         for callers, called in (self.old, self.new), (self.new, self.old):
@@ -89,13 +100,13 @@ class MovingShard:
         """Give the shard to the other group. With `losing`, lose these messages, and wait until they hold it up."""
         self.old, self.new = self.new, self.old
         if not losing:
-            self._shards.move(self.key, self.new)
+            self._give_to(self.new)
             return
 
         route = self._route(losing)
         self._lose(route)
         since = len(self._requests)
-        self._shards.move(self.key, self.new)
+        self._give_to(self.new)
         self._shards.wait_for_configuration(self.old, self.new)
         self._scenario.happens(lambda: self._is_called(route, since), MAX_ANSWER)  # its caller may be in a Call
 
@@ -120,14 +131,9 @@ class MovingShard:
             scenario.wait_for_heartbeats(route.called)
 
         caller = scenario.wait_for_leader(route.callers)[0]
-        callee, *followers = scenario.wait_for_leader(route.called)
+        callee = scenario.wait_for_leader(route.called)[0]
         delays.stop_holding()
-        hold = delays.hold_replies if route.is_reply else delays.hold_requests
-        hold(route.senders, route.receivers, route.method)
-        delays.drop_requests(route.callers, followers, route.method)
-        scenario.wait_until(
-            f"the {message} is held", lambda: delays.count_held(route.senders, route.receivers), MAX_MOVE
-        )
+        self._hold(message, route.receivers, callee)
         delays.stop_holding()
         delays.drop_requests(route.callers, route.called, route.method)
         return HeldMessage(self, route, caller, callee)
@@ -136,18 +142,63 @@ class MovingShard:
         """From now on, lose such messages of the newest move, until `cfg.delays.stop_holding`."""
         self._lose(self._route(message))
 
+    @contextlib.contextmanager
+    def splitting(self, message: str) -> Iterator[tuple[range, range, int]]:
+        """Move the shards, and depose the receiver of this message. Yield the two groups, and the new leader.
+
+        The new leader has then committed these messages for some shards. Those for the other shards are held on their
+        way to the deposed leader, and reach no other server until the block ends.
+        """
+        scenario, delays = self._scenario, self._delays
+        self.move(losing=message.removeprefix(REPLY_TO))
+        route = self._route(message)
+        scenario.wait_for_heartbeats(route.senders, route.receivers)
+        deposed, *others = scenario.depose(route.receivers)
+        successor = others[0]
+        for_successor: set[bytes] = set()  # the arguments of a request stand for its shard
+
+        def may_pass(sent: Message) -> bool:
+            if sent.is_reply or not route.has(sent):
+                return True
+            if deposed in (sent.sender, sent.receiver):
+                return sent.request.args not in for_successor
+            if len(for_successor) < FILLING_SHARDS:
+                for_successor.add(sent.request.args)
+            return sent.request.args in for_successor
+
+        with delays.filtering(may_pass):
+            delays.stop_holding()
+            scenario.separate([deposed], [*others, *route.senders])
+            scenario.wait_until(
+                "other shards reach the new leader", lambda: len(for_successor) == FILLING_SHARDS, MAX_MOVE
+            )
+            scenario.happens(lambda: False, MAX_RETRY)  # the caller tries each server
+            scenario.hold_entries(successor, deposed)
+
+            delays.stop_holding()
+            scenario.separate([deposed], others)
+            callee = scenario.wait_for_leader(route.called)[0] if route.is_reply else deposed
+            self._hold(message, [deposed], callee)
+            # The first message may get the index of the new leader's empty entry.
+            scenario.happens(lambda: delays.count_held(route.senders, [deposed]) > 1, MAX_RETRY / 2)
+            yield route.senders, route.receivers, successor
+
     def watch_move(self) -> list[str]:
         """Move the shard without a fault, and return the names of the requests between the groups, in their order."""
+        return list(dict.fromkeys(self.watch_requests()))
+
+    def watch_requests(self) -> list[str]:
+        """Like `watch_move`, but repeat a name for each request with other arguments, as for another shard."""
         self._scenario.wait_for_heartbeats(self.old, self.new)
         since = len(self._requests)
         self.move()
         self.write()
         self._scenario.happens(lambda: False, MAX_MOVE)  # no state shows that a deletion will never come
-        names = []
+        requests = []
         for request in self._requests[since:]:
             owner = "old" if request.sender in self.old else "new"
-            names.append(f"{owner} owner's {request.method}")
-        return list(dict.fromkeys(names))
+            requests.append((f"{owner} owner's {request.method}", request.request.args))
+        return [name for name, _ in dict.fromkeys(requests)]
 
     def _route(self, message: str) -> Route:
         found = re.fullmatch(rf"({REPLY_TO})?(old|new) owner's (\S+)", message)
@@ -161,23 +212,38 @@ class MovingShard:
         drop = self._delays.drop_replies if route.is_reply else self._delays.drop_requests
         drop(route.senders, route.receivers, route.method)
 
+    def _hold(self, message: str, receivers: Sequence[int], callee: int) -> None:
+        """Wait until such a message to one of `receivers` is held. Lose the requests to the peers of `callee`."""
+        route, delays = self._route(message), self._delays
+        hold = delays.hold_replies if route.is_reply else delays.hold_requests
+        hold(route.senders, receivers, route.method)
+        self._lose_at_peers(route, callee)
+        self._scenario.wait_until(
+            f"the {message} is held", lambda: delays.count_held(route.senders, receivers), MAX_MOVE
+        )
+
+    def _lose_at_peers(self, route: Route, callee: int) -> None:
+        self._delays.drop_requests(route.callers, [server for server in route.called if server != callee], route.method)
+
     def _is_called(self, route: Route, since: int) -> bool:
         return any(map(route.has, self._requests[since:]))
 
     # --- clerks ---
 
     def write(self) -> None:
-        """Append a new value to the key, and wait until that has returned."""
-        writer = self._begin_write()
-        self._scenario.happens(lambda: self._scenario.has_returned(writer), MAX_MOVE)
+        """Append a new value to each key, and wait until that has returned."""
+        writers = list(map(self._begin_write, self.keys))
+        self._scenario.wait_until("the owner executes a write", lambda: self._scenario.has_returned(*writers), MAX_MOVE)
 
     def try_to_write(self) -> None:
-        """Begin such an Append, and wait only until the new owner's leader has answered it, perhaps with a refusal."""
+        """Begin such Appends, and wait only until the new owner's leader has answered them, perhaps with a refusal."""
         scenario = self._scenario
         leader = scenario.wait_for_leader(self.new)[0]
-        writer = self._begin_write()
-        has_answered = scenario.watch_replies([leader], scenario.numbers_of(writer))
-        scenario.happens(lambda: scenario.has_returned(writer) or has_answered(), MAX_ANSWER)
+        writers = list(map(self._begin_write, self.keys))
+        answers = {writer: scenario.watch_replies([leader], scenario.numbers_of(writer)) for writer in writers}
+        scenario.happens(
+            lambda: all(scenario.has_returned(writer) or answers[writer]() for writer in writers), MAX_ANSWER
+        )
 
     def write_without_reply(self) -> None:
         """Let the owner execute an Append whose clerk hears nothing. Its repetition later tests the duplicate table."""
@@ -185,13 +251,14 @@ class MovingShard:
         scenario.lose_reply(scenario.wait_for_leader(self.new)[0], scenario.new_client().Append, self.key, "apple")
         self._delays.stop_holding()
 
-    def _begin_write(self) -> Client:
-        """Use the last clerk again if it is free, because it first tries the owner that it knows."""
-        if self._writer is None or not self._scenario.has_returned(self._writer):
-            self._writer = self._scenario.new_client()
+    def _begin_write(self, key: str) -> Client:
+        """Use the key's last clerk again if it is free, because it first tries the owner that it knows."""
+        writer = self._writers.get(key)
+        if writer is None or not self._scenario.has_returned(writer):
+            writer = self._writers[key] = self._scenario.new_client()
         self._writes += 1
-        self._scenario.begin(self._writer.Append, self.key, f"({self._writes})")
-        return self._writer
+        self._scenario.begin(writer.Append, key, f"({self._writes})")
+        return writer
 
     def other_key_of(self, group: range) -> str:
         """Return a key of a group in another shard, which does not move."""
@@ -199,10 +266,10 @@ class MovingShard:
 
     def finish_and_check(self) -> None:
         """Call `scenario.finish_and_check`, also after one further move, which a group that is stuck cannot make."""
-        self._scenario.finish_and_check(self.key)
+        self._scenario.finish_and_check(*self.keys)
         self.move()
         self._scenario.new_client().Append(self.key, "end")
-        self._scenario.finish_and_check(self.key)
+        self._scenario.finish_and_check(*self.keys)
 
 
 class HeldMessage:
@@ -215,16 +282,31 @@ class HeldMessage:
         self._scenario, self._delays = shard._scenario, shard._delays
         self._route = route
         self._caller = caller
+        self._callee = callee
         self._has_answered: Callable[[], int] = lambda: 0
         self._requests_before_release = 0
         self._deadline = time.monotonic() + labrpc.LONG_DELAY_MS / 1000
 
     def let_retry_overtake(self) -> None:
-        """End the other faults, and let the transfer go on. A caller that waits for its Call gets a successor."""
-        self._delays.stop_holding()
+        """End the other faults, and let the transfer go on. A caller that waits for its Call gets a successor.
+
+        A Call to another server or about another shard is no retry: the caller may have a thread for each of these.
+        """
+        route = self._route
         since = len(self._shard._requests)
-        if not self._scenario.happens(lambda: self._shard._is_called(self._route, since), MAX_RETRY):
-            self._scenario.elect(next(server for server in self._route.callers if server != self._caller))
+        held = {request.args for request in self._delays.held_requests(self.senders, self.receivers)}
+
+        def is_retried() -> bool:
+            return held <= {
+                each.request.args for each in self._shard._requests[since:] if each.receiver == self._callee
+            }
+
+        self._delays.stop_holding()
+        self._shard._lose_at_peers(route, self._callee)
+        has_retried = self._scenario.happens(is_retried, MAX_RETRY)
+        self._delays.stop_holding()
+        if not has_retried:
+            self._scenario.elect(next(server for server in route.callers if server != self._caller))
 
     def elect_caller(self) -> None:
         """If this is a reply, let its caller lead again, so that it can act on it."""

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import string
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 
 from kvraft._harness.clerk_config import ClerkConfig
 from kvraft._harness.client import Client
 from kvraft._harness.steering import ServiceSteering
-from raft._harness.delays import Delays
+from raft._harness.delays import Delays, Message
 from shardctrler._harness.client import ControllerClient
 from shardkv._harness.groups import ShardGroup
 from shardkv._harness.moving_shard import MovingShard
-from shardkv.api import key2shard
+from shardkv.api import NShards, key2shard
 
 __tracebackhide__ = True
 
@@ -33,39 +33,80 @@ class ShardSteering(ServiceSteering):
         self._mck = mck
         self._replies_before_change = 0
 
+    def _lane_of(self, reply: Message) -> Hashable:
+        """Give each shard's transfer a lane. In a shared one, no request would be repeated often enough for a flood."""
+        is_between_groups = sum(reply.sender in group or reply.receiver in group for group in self._shard_groups) == 2
+        return reply.sender, reply.receiver, reply.request.args if is_between_groups else b""
+
     def one_group(self) -> range:
         """Let a single group join, and return it when it serves all keys. The other groups crash."""
-        return self._join_alone(1)[0]
+        self._crash_spare_groups(1)
+        return self.join(1)[0]
 
     def moving_shard(self) -> MovingShard:
         """Let two groups join, and return a shard that can move between them. The third group crashes."""
-        return MovingShard(self, self, self._delays, *self._join_alone(2))
+        self._crash_spare_groups(2)
+        owner, other = self.join(2)
+        key = self.key_of(owner)
+        return MovingShard(self, self, owner, other, [key], give_to=lambda group: self.move(key, group))
 
-    def _join_alone(self, count: int) -> list[range]:
-        """Like `join`. The other groups crash for good, because their heartbeats would only cost processor time."""
+    def moving_shards(self) -> MovingShard:
+        """Like `moving_shard`, but half of the shards move at once, because their first owner leaves and joins again.
+
+        A Move could not do this: it makes a configuration for each shard.
+        """
+        self._crash_spare_groups(2)
+        resident, visitor = list(self._shard_groups)[:2]
+        self._join(resident)
+        self._join(visitor)  # in a configuration of its own, so that it probably gets the same shards each time
+        keys = self._keys_of(visitor)
+        client = self._make_client()
+        for key in keys:
+            client.Get(key)
+
+        def give_to(group: range) -> None:
+            if group == resident:
+                self.leave(visitor)
+                return
+            self._join(visitor)
+            for key in sorted(set(keys) - set(self._keys_of(visitor))):
+                self.move(key, visitor)
+
+        return MovingShard(self, self, visitor, resident, keys, give_to)
+
+    def _crash_spare_groups(self, count: int) -> None:
+        """Crash all groups but the first ones for good, because their heartbeats would only cost processor time."""
         for spare in list(self._shard_groups.values())[count:]:
             self._groups = [group for group in self._groups if group is not spare]  # `heal` must not start it
             for i in spare.All():
                 spare.crash1(i)
-        return self.join(count)
 
     def join(self, count: int) -> list[range]:
         """Let the first groups join, wait until they serve their shards, and return them."""
-        groups = list(self._shard_groups.values())[:count]
-        self._mck.Join({group.gid: group.names for group in groups})
+        groups = list(self._shard_groups)[:count]
+        self._join(*groups)
         client = self._make_client()
         for group in groups:
-            client.Get(self.key_of(group.numbers))
-        return [group.numbers for group in groups]
+            client.Get(self.key_of(group))
+        return groups
+
+    def _join(self, *groups: range) -> None:
+        self._replies_before_change = len(self._replies)
+        self._mck.Join({self._shard_groups[group].gid: self._shard_groups[group].names for group in groups})
 
     def key_of(self, group: range, unlike: str = "") -> str:
         """Return a key that belongs to a group in the newest configuration, in another shard than the key `unlike`."""
+        return self._keys_of(group, unlike)[0]
+
+    def _keys_of(self, group: range, unlike: str = "") -> list[str]:
+        """Return one such key for each shard."""
         owners = self._mck.Query(-1).Shards
-        keys = [key for key in string.ascii_lowercase if owners[key2shard(key)] == self._shard_groups[group].gid]
+        gid = self._shard_groups[group].gid
+        keys = [key for key in string.ascii_lowercase[:NShards] if owners[key2shard(key)] == gid]
         if unlike:
             keys = [key for key in keys if key2shard(key) != key2shard(unlike)]
         self._require("the group has a shard", lambda: keys, 0)
-        return keys[0]
+        return keys
 
     def move(self, key: str, group: range) -> None:
         """Give a key's shard to a group in a new configuration. Do not wait until it has moved."""

@@ -42,6 +42,32 @@ def replaced_operations(make_config: Callable[..., Config]) -> None:
         scenario.finish_and_check("a")
 
 
+def similar_entries(make_config: Callable[..., Config]) -> None:
+    """A deposed leader's indices get operations that differ from its own only in the clerk, key, value or kind."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        group = scenario.one_group()
+        for has_empty_entry in (False, True):  # a new leader may begin its term with one
+            committed, waiting = scenario.similar_operations()
+            deposed, successor, _ = scenario.depose(group)
+            scenario.wait_for_heartbeats([server for server in group if server != deposed])
+            scenario.send_in_order(successor, committed)
+            if not scenario.happens(scenario.has_returned):
+                scenario.finish()
+            scenario.hold_entries(successor, deposed)
+
+            writers = [scenario.new_client(avoiding=deposed) for _ in waiting]
+            for writer, operation in zip(writers, waiting, strict=True):  # makes a wrong answer visible
+                scenario.begin(writer.overwrite, operation.key, f"banana-{operation.key}")
+            scenario.wait_until("the new leader has answered", scenario.has_returned)
+            if has_empty_entry:
+                filler = scenario.new_client()
+                scenario.aim_at(deposed, filler.write, "z", "cherry")
+                scenario.deliver(scenario.numbers_of(filler))
+            scenario.send_in_order(deposed, waiting)
+            scenario.deliver([successor])
+            scenario.finish_and_check(*(operation.key for operation in waiting))
+
+
 def old_data(make_config: Callable[..., Config]) -> None:
     """A read reaches a leader that is cut off, and another one a leader that has just restarted."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -214,6 +240,20 @@ def snapshot_within_a_batch(make_config: Callable[..., Config]) -> None:
             scenario.finish_and_check(*clients)
 
 
+def log_of_one_operation(make_config: Callable[..., Config]) -> None:
+    """Only Gets fill the log, then only Puts, only Appends, and only the repetitions of one Append."""
+    with make_config(3, maxraftstate=1000) as cfg, cfg.scenario as scenario:
+        group, client, key = scenario.one_group(), scenario.new_client(), "a" * 60
+        scenario.fill_log(group, client.read, key)  # the key does not exist yet
+        scenario.fill_log(group, client.overwrite, key, "apple")
+        scenario.fill_log(group, client.read, key)
+        scenario.fill_log(group, client.write, key, "banana")
+        cfg.delays.drop_replies(group, scenario.numbers_of(client))
+        scenario.begin(client.write, key, "cherry" * 20)
+        scenario.fill_log(group)
+        scenario.finish_and_check(key)
+
+
 WITHOUT_SNAPSHOTS = [
     replaced_operations,
     old_data,
@@ -222,5 +262,12 @@ WITHOUT_SNAPSHOTS = [
     repeats_at_next_leader,
     repeats_at_same_leader,
     late_request,
+    similar_entries,
 ]
-WITH_SNAPSHOTS = [repeats_at_latecomer, repeats_after_restart, skipped_index, snapshot_within_a_batch]
+WITH_SNAPSHOTS = [
+    repeats_at_latecomer,
+    repeats_after_restart,
+    skipped_index,
+    snapshot_within_a_batch,
+    log_of_one_operation,
+]

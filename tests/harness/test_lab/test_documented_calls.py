@@ -101,6 +101,17 @@ def TestService(make_config):
         scenario.finish_and_check("a")
 
 
+def TestDeposedLeader(make_config):
+    with make_config(3, maxraftstate=1000) as cfg, cfg.scenario as scenario:
+        group = scenario.one_group()
+        scenario.fill_log(group, scenario.new_client().read, "a")
+        committed, _ = scenario.similar_operations()
+        deposed, successor, _ = scenario.depose(group)
+        scenario.send_in_order(successor, committed[:2])
+        scenario.hold_entries(successor, deposed)
+        scenario.finish_and_check(committed[0].key)
+
+
 def TestClients(make_config):
     with make_config(3) as cfg:
         cfg.start_clients(1)
@@ -155,6 +166,15 @@ def TestMovingShard(make_config):
         shard.finish_and_check()
         assert scenario.has_returned()
     assert not scenario.missed
+
+
+def TestMovingShards(make_config):
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        shards = scenario.moving_shards()
+        assert len(shards.keys) == 5
+        with shards.splitting(shards.watch_requests()[0]) as (senders, receivers, successor):
+            assert successor in receivers != senders
+        shards.finish_and_check()
 """
 
 VIRTUAL_WAYS = ["--sim --inspect", "--race"]

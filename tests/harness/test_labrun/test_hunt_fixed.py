@@ -97,6 +97,19 @@ def test_waits_in_vain_never_reach_the_time_limit(tmp_path, monkeypatch):
     assert (outcome.kind, outcome.has_missed_a_state) == (None, True)
 
 
+def test_check_of_answers_waits_for_operations_that_have_just_begun(tmp_path, monkeypatch):
+    def checks_at_once(make_config):
+        with make_config(3) as cfg, cfg.scenario as scenario:
+            scenario.wait_for_leader()
+            for _ in range(20):  # the scheduler decides whether the new thread runs first
+                client = scenario.new_client()
+                scenario.begin(client.read, "a")
+                cfg.check_answers()
+                assert scenario.has_returned(client)
+
+    assert run_with_a_service(checks_at_once, tmp_path, monkeypatch).kind is None
+
+
 @pytest.fixture
 def truncates(lab):
     return PLANTED["always-truncates"].designs["with-heartbeats"](lab.pytester.path)

@@ -262,6 +262,29 @@ def crossing_transfers(make_config: Callable[..., Config]) -> None:
         scenario.finish_and_check(*keys)
 
 
+def log_of_one_change(make_config: Callable[..., Config]) -> None:
+    """Only configurations fill a group's log, then only refused operations, and then only arriving shards."""
+    with make_config(3, maxraftstate=1000) as cfg, cfg.scenario as scenario:
+        shards = scenario.moving_shards()
+        client = cfg.makeClient()
+        for key in shards.keys:
+            client.Put(key, "pear" * 450)
+        scenario.fill_log(shards.new, scenario.move, shards.key, shards.new)  # no shard moves
+
+        scenario.separate(shards.old, shards.new)
+        shards.move()
+        scenario.wait_for_configuration(shards.old, shards.new)
+        scenario.begin(client.Append, shards.key, "apple" * 30)
+        scenario.happens(scenario.watch_replies(shards.new, scenario.numbers_of(client)), 1)
+        scenario.fill_log(shards.new)
+
+        cfg.delays.stop_holding()
+        cfg.delays.drop_requests(scenario.numbers_of(client), shards.new)
+        if not scenario.happens(lambda: scenario.has_snapshots(shards.new, "pear"), 3):
+            cfg.check_sizes()  # not after a snapshot: a Raft may keep its last entry, which may have all shards
+        scenario.finish_and_check(*shards.keys)
+
+
 SCENARIOS: list[FixedScenario] = [
     replayed_arrival,  # first, because a hunt with --inspect always records its first scenario
     operations_around_configuration,
@@ -277,6 +300,7 @@ SCENARIOS: list[FixedScenario] = [
     same_leaders_again,
     restart_without_clerks,
     crossing_transfers,
+    log_of_one_change,
     *SWEEP.functions,
     *WITHOUT_SNAPSHOTS,
     *WITH_SNAPSHOTS,

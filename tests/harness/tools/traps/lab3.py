@@ -69,6 +69,18 @@ def snapshot_without(field: str) -> Edit:
     return {"Encode(self.state)": f"Encode(dataclasses.replace(self.state, {field}=type(self.state)().{field}))"}
 
 
+def compares_only(*fields: str) -> Edit:
+    differs = f"any(getattr(waiter.executed, name, None) != getattr(op, name, None) for name in {fields})"
+    return {"if waiter.executed != op:": f"if {differs}:"}
+
+
+def no_snapshot_if(condition: str) -> Edit:
+    return {"self.trim_log(index)": f"if not ({condition}):\n            self.trim_log(index)"}
+
+
+WITHOUT_THE_CLERK = compares_only("Kind", "Key", "Value", "Number", "Num", "Shard")
+WITHOUT_THE_NUMBER = compares_only("Kind", "Key", "Clerk", "Num", "Shard")
+
 PLANTED = [
     plant("3A", "A lost reply", "no-duplicate-table", NO_TABLE, ONE_DESIGN, found_by="TestUnreliableOneKey3A"),
     # A leader cannot commit until the clerk has repeated its Append there. Then it commits both entries.
@@ -123,6 +135,21 @@ PLANTED = [
         ONLY_INDEX_AND_OFFICE,
         PATIENT,
         found_by="replaced_operations",
+    ),
+    # Both: the successor's entry at that index agrees in the fields that the handler compares.
+    plant(
+        "3A",
+        "A different operation at the index",
+        "entry-of-another-clerk",
+        WITHOUT_THE_CLERK,
+        found_by="similar_entries",
+    ),
+    plant(
+        "3A",
+        "A different operation at the index",
+        "earlier-entry-of-the-clerk",
+        WITHOUT_THE_NUMBER,
+        found_by="similar_entries",
     ),
     # A leader accepts an operation and loses office. No other clerk fills the index.
     plant(
@@ -206,6 +233,21 @@ PLANTED = [
         LIST_OF_OPERATIONS,
         ONE_DESIGN,
         found_by="TestSnapshotSize3B",
+    ),
+    plant(
+        "3B",
+        "Entries that change nothing",
+        "no-snapshot-after-get",
+        no_snapshot_if('op.Kind == "Get"'),
+        found_by="log_of_one_operation",
+    ),
+    plant(
+        "3B",
+        "Entries that change nothing",
+        "no-snapshot-after-repetition",
+        no_snapshot_if("is_repeated")
+        | {"result = self.execute(op)": "is_repeated = not self.is_new(op)\n        result = self.execute(op)"},
+        found_by="log_of_one_operation",
     ),
     # An Append causes the last snapshot before a restart. An index that is too low would be harmless: the duplicate
     # table skips the entries that come again.

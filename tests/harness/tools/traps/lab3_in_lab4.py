@@ -4,7 +4,7 @@ Left out are the traps that no check of lab 4 concerns: the speed of an operatio
 """
 
 from . import lab3
-from .lab3 import ONE_DESIGN
+from .lab3 import ONE_DESIGN, no_snapshot_if
 from .services import DESIGNS, plant
 from .services.sharded_designs import MIXED, designs
 
@@ -35,6 +35,7 @@ TABLE_ONLY_ON_LEADER = {"table[op.Clerk] = op.Number": "if self.leads():\n      
 LOST_REPLY = "A lost reply"
 OTHER_OPERATION = "A different operation at the index"
 CUT_OFF = "Staying with a leader that is cut off"
+NO_CHANGE = "Entries that change nothing"
 REPEATED = "A repeated request"
 
 # trap, name, edit, designs, test or scenario
@@ -49,6 +50,7 @@ OF_CONTROLLER = [
     (LOST_REPLY, "controller-new-number", lab3.NEW_NUMBER_FOR_EACH_TRY, DESIGNS, "repeats_at_same_leader"),
     (OTHER_OPERATION, "controller-waits-only-for-index", lab3.ONLY_THE_INDEX, DESIGNS, "replaced_operations"),
     (OTHER_OPERATION, "controller-waits-for-office", lab3.ONLY_INDEX_AND_OFFICE, lab3.PATIENT, "replaced_operations"),
+    (OTHER_OPERATION, "controller-entry-of-another-clerk", lab3.WITHOUT_THE_CLERK, DESIGNS, "similar_entries"),
     (OTHER_OPERATION, "controller-waits-for-ever", lab3.WAITS_FOR_EVER, DESIGNS, "cut_off_leader"),
     ("Old data", "query-without-the-log", lab3.READS_WITHOUT_THE_LOG, DESIGNS, "old_data"),
     (CUT_OFF, "controller-waits-until-term-changes", lab3.UNTIL_TERM_CHANGES, DESIGNS, "cut_off_leader"),
@@ -69,6 +71,7 @@ OF_GROUP = [
     (LOST_REPLY, "group-new-number", lab3.NEW_NUMBER_FOR_EACH_TRY, MIXED, "repeats_at_same_leader"),
     (OTHER_OPERATION, "group-waits-only-for-index", lab3.ONLY_THE_INDEX, MIXED, "replaced_operations"),
     (OTHER_OPERATION, "group-waits-for-office", lab3.ONLY_INDEX_AND_OFFICE, lab3.PATIENT, "replaced_operations"),
+    (OTHER_OPERATION, "group-entry-of-another-clerk", lab3.WITHOUT_THE_CLERK, MIXED, "similar_entries"),
     (OTHER_OPERATION, "group-waits-for-ever", lab3.WAITS_FOR_EVER, MIXED, "cut_off_leader"),
     ("Old data", "group-reads-without-the-log", lab3.READS_WITHOUT_THE_LOG, MIXED, "old_data"),
     (CUT_OFF, "group-waits-until-term-changes", lab3.UNTIL_TERM_CHANGES, MIXED, "cut_off_leader"),
@@ -79,6 +82,16 @@ OF_GROUP = [
     ("An incomplete snapshot", "group-keeps-its-own-table", lab3.KEEPS_ITS_OWN_TABLE, MIXED, "repeats_at_latecomer"),
     ("The wrong index", "group-snapshot-too-early", lab3.SNAPSHOT_BEFORE_EXECUTING, MIXED, "snapshot_within_a_batch"),
     ("The wrong index", "group-snapshot-with-index-of-raft", lab3.INDEX_OF_RAFT, MIXED, "snapshot_within_a_batch"),
+    (NO_CHANGE, "group-no-snapshot-after-get", no_snapshot_if('op.Kind == "Get"'), MIXED, "log_of_one_operation"),
+    (NO_CHANGE, "no-snapshot-after-configuration", no_snapshot_if('op.Kind == "Config"'), MIXED, "log_of_one_change"),
+    (NO_CHANGE, "no-snapshot-after-shard", no_snapshot_if('op.Kind == "Install"'), MIXED, "log_of_one_change"),
+    (
+        NO_CHANGE,
+        "no-snapshot-after-refusal",
+        no_snapshot_if("result[0] != OK"),
+        ONE_SHARDED_DESIGN,
+        "log_of_one_change",
+    ),
     ("Skipped indices", "group-confirms-skipped-index", lab3.CONFIRMS_SKIPPED_INDEX, MIXED, "skipped_index"),
 ]
 

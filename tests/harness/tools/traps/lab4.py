@@ -4,7 +4,7 @@ The comment above a mistake gives a sequence that shows its harm. A and B are gr
 """
 
 from . import lab3_in_lab4
-from .lab3 import ONE_DESIGN, snapshot_without
+from .lab3 import ONE_DESIGN, compares_only, snapshot_without
 from .services import CLERK_TIMEOUT, QUEUES, SHORT_TIMEOUT, plant, unchanged
 from .services.sharded_designs import FETCHED, MIXED, OFFERED, ONE_TABLE, OVERLAPPING, PUSHED, designs
 from .trap import Harmless
@@ -277,6 +277,23 @@ PLANTED = [
         {"reply.Err, _ = self.submit(args)": "reply.Err = OK if self.rf.Start(args)[2] else ErrWrongLeader"},
         PUSHED,
         found_by="at_deposed_leader",
+    ),
+    # The same, and that leader's successor has committed another shard at the index.
+    plant(
+        "4B",
+        "A confirmation that comes too early",
+        "confirms-another-shard",
+        compares_only("Kind", "Clerk", "Number", "Num"),
+        PUSHED,
+        found_by="other_shard_at_index",
+    ),
+    plant(
+        "4B",
+        "",
+        "polls-without-pause",
+        {"time.sleep(POLL)": "time.sleep(0 if is_settled and self.leads() else POLL)"},
+        MIXED,
+        found_by="lost_for_long",
     ),
     # The groups do not reach each other for some seconds.
     plant(

@@ -9,7 +9,7 @@ import pytest
 from labrun import HOME
 from labrun.hunt.execute import execute
 from labrun.hunt.steps import Scenario
-from labrun.labs.lab4.hunt.sweep import SWEEP
+from labrun.labs.lab4.hunt.sweep import SWEEP, cases_of, other_shard_at_index
 from support.paths import SOLUTIONS
 from tools.traps import finding, lab4
 from tools.traps.__main__ import PLANTED
@@ -59,6 +59,26 @@ def test_failure_names_the_rpc_and_is_printed_stored_and_repeated(lab):
     assert "fails again" in lab.run_as_given(*shlex.split(record["repeat"])[1:]).stdout.str()
     lab.solution(record["story"], "test_scenario.py")
     assert record["message"] in lab.run_as_given("test_scenario.py", f"--shardkv={solution}").stdout.str()
+
+    server = solution / "server.py"
+    server.write_text(server.read_text().replace("Push", "Send"))
+    output = lab.run_as_given(*shlex.split(record["repeat"])[1:]).stdout.str()
+    assert "cannot repeat the scenario that failed in the last hunt: it did not reach its situation" in output
+    assert "passes now" not in output
+
+
+def test_other_shard_needs_a_request_for_each_shard():
+    requests = ["new owner's Fetch", *["new owner's Delete"] * 5]
+    assert list(cases_of(other_shard_at_index, requests)) == [
+        ("new owner's Delete",),
+        ("reply to the new owner's Delete",),
+    ]
+
+
+def test_late_transfer_is_found_if_the_sender_calls_all_servers_at_once(tmp_path):
+    solution = PLANTED["installs-shard-of-old-configuration"].designs["queues+pushed+calls-all"](tmp_path)
+    case = Scenario.of_fixed("4B", "late_in_later_move", "old owner's Push", "old owner's Push")
+    assert execute(finding.target_for("4B", solution), case, 1).message == "history is not linearizable"
 
 
 def test_hunt_says_if_no_group_calls_another(lab):

@@ -14,6 +14,7 @@ PUSHES = False  # the old owner sends a shard and deletes it; a fetched shard is
 ONE_TABLE = False  # a group has one duplicate table, not one for each shard
 CHECKS_EARLY = False  # the handler checks the key's owner, too
 OVERLAPS = False  # a leader begins further attempts at a transfer while the earlier ones wait for their replies
+CALLS_ALL = False  # a leader has a thread for each server of the other group
 WAITS_FOR_OFFER = False  # a group logs a configuration only when it can fetch its new shards
 POLL = 0.1  # s between two Queries
 
@@ -179,7 +180,8 @@ class ShardKV(Replica):
         for transfer, names in self.open_transfers().items():
             if OVERLAPS or transfer not in self.busy:
                 self.busy.add(transfer)
-                go(self.move_shard, transfer, list(names))
+                for called in [[name] for name in names] if CALLS_ALL else [list(names)]:
+                    go(self.move_shard, transfer, called)
 
     # --- the leader's threads ---
 

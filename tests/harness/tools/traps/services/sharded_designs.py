@@ -10,6 +10,7 @@ TRAITS = {
     "pushed": {"PUSHES": True},
     "one-table": {"ONE_TABLE": True},
     "overlapping": {"OVERLAPS": True},
+    "calls-all": {"CALLS_ALL": True},
     "offered": {"WAITS_FOR_OFFER": True},
 }
 
@@ -20,7 +21,9 @@ def designs(*names: str) -> dict[str, Design]:
 
 
 MIXED = designs("queues+fetched", "short-timeout+pushed+one-table", "clerk-timeout+fetched+one-table")
-PUSHED = designs("queues+pushed+one-table", "short-timeout+pushed+one-table", "clerk-timeout+pushed")
+PUSHED = designs(
+    "queues+pushed+one-table", "short-timeout+pushed+one-table", "clerk-timeout+pushed", "queues+pushed+calls-all"
+)
 FETCHED = designs("queues+fetched", "short-timeout+fetched", "clerk-timeout+fetched+one-table")
 ONE_TABLE = designs("queues+pushed+one-table", "short-timeout+pushed+one-table", "clerk-timeout+fetched+one-table")
 OVERLAPPING = designs("queues+fetched+overlapping", "short-timeout+fetched+overlapping")
