@@ -53,6 +53,7 @@ MIN_RESERVE = 10.0  # but at least as many s
 
 def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int = MEMORY) -> None:
     """Write the autograder's zip, for a container with this time limit and this many MB. Raises GradingError."""
+    scripts = {"setup.sh": _setup_script(grading), "run_autograder": (TEMPLATES / "run_autograder").read_text()}
     try:
         with scratch_folder() as scratch:
             lab = scratch / "lab"
@@ -60,10 +61,10 @@ def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int =
             copy_files(grading.course_files(), scratch / "course")  # only for the check
             check_not_revealed(grading, scratch, "the autograder")
             with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as whole:
-                for name in ("setup.sh", "run_autograder"):
+                for name, script in scripts.items():
                     runnable = zipfile.ZipInfo(name)
                     runnable.external_attr = 0o100755 << 16
-                    whole.writestr(runnable, (TEMPLATES / name).read_bytes())
+                    whole.writestr(runnable, script)
                 policy = asdict(grading.without_solutions().moved_to(Path()))
                 whole.writestr("course/policy.json", json.dumps(policy, indent=1))
                 whole.writestr("course/container.json", json.dumps({"seconds": seconds, "memory": memory}))
@@ -73,6 +74,12 @@ def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int =
                     whole.write(path, path.relative_to(scratch))
     except OSError as e:
         raise GradingError(f"{e.filename or file}: {e.strerror or e}") from None
+
+
+def _setup_script(grading: Grading) -> str:
+    """Return the text of setup.sh, which installs the course's Python."""
+    script = (TEMPLATES / "setup.sh").read_text().replace("@PYTHON@", grading.python_in_effect)
+    return script.replace("@IS_REQUIRED@", "true" if grading.python else "false")
 
 
 def main(root: Path) -> int:

@@ -1,4 +1,4 @@
-"""The version of the lab, and digests of solutions, for records."""
+"""The versions of the lab and of Python, and digests of solutions, for records."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import functools
 import hashlib
 import json
 import os
+import sys
 from pathlib import Path
 
 from labrun import pinned_files
@@ -14,6 +15,16 @@ from labrun.lab_files import HOME, MANIFEST, TESTS, harness_files
 
 RELEASE = "1.9.0"
 """The version in pyproject.toml. An installation's metadata is outdated after `git pull` or a handout's update."""
+
+
+def running_python() -> str:
+    """The version of this Python, as a policy names it: "3.14"."""
+    return f"{sys.version_info.major}.{sys.version_info.minor}"
+
+
+def version_numbers(python: str) -> tuple[int, ...]:
+    """Convert "3.14" to (3, 14), for comparisons. Raises ValueError."""
+    return tuple(map(int, python.split(".")))
 
 
 @functools.cache

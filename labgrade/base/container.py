@@ -35,8 +35,9 @@ class Container:
         fitted = self.fit(policy)
         late = "count as failed" if policy.not_run == "fail" else "are left out, and a test without any gives no points"
         hunt = " There is no hunt." if policy.hunt and policy.hunt_cost else ""
+        python = "" if policy.python else f" Its Python may be newer than {policy.python_in_effect}."
         return (
             f"If your course grades on Gradescope, a trial may take {fitted.limit:g} s, and all its servers together "
             f"{fitted.memory_in_all} MB. The whole grading has {self.seconds} s there: trials that do not fit "
-            f"{late}.{hunt}"
+            f"{late}.{hunt}{python}"
         )

@@ -4,6 +4,7 @@
     lab = ""                              # or the folder of a lab of your own, with its lab.toml
     parts = "2A or 2B"                    # as for pytest's -m
     mode = "race"                         # "real" (threads), "sim" (virtual time), "race" (with the race detector)
+    python = "3.14"                       # the version that grades; by default the one that runs the command
     trials = 50                           # of each test
     rule = "all"                          # points only if all trials pass; or "share": in proportion
     points = {TestReElection2A = 20}      # of a test; 10 for all others, except optional ones
@@ -54,6 +55,7 @@ from labrun.hunt.search import MAX_SHRINK_RUNS
 from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
 from labrun.solution.lab_of_tests import lab_of_name
 from labrun.toml_text import parse_toml
+from labrun.version import running_python
 
 Mode = Literal["real", "sim", "race"]
 Kind = Literal["auto", "bwrap", "user", "none"]  # of sandbox (labgrade.sandbox)
@@ -62,6 +64,7 @@ Count = Annotated[int, Meta(ge=0)]
 Positive = Annotated[int, Meta(ge=1)]
 Amount = Annotated[float, Meta(ge=0, le=1e9)]
 Share = Annotated[float, Meta(ge=0, le=1)]
+PythonVersion = Annotated[str, Meta(pattern=r"^(3\.(1[1-9]|[2-9][0-9]))?\Z")]  # "3.11" or newer, or ""
 
 MAX_MEGABYTES = 1  # of a policy's file
 MODES: dict[Mode, str] = {"real": "real time", "sim": "virtual time", "race": "virtual time with the race detector"}
@@ -100,6 +103,7 @@ class Grading:
     solutions: dict[str, str] = field(default_factory=dict)  # the course's own by Piece.key, absolute
     broken: str = ""  # the folder with the course's broken solutions, absolute
     solution_outlines: dict[str, list[str]] = field(default_factory=dict)  # to notice copies after `solutions` moved
+    python: PythonVersion = ""  # the only version that may grade; "" for the one that runs each command
 
     @property
     def syllabus(self) -> Syllabus:
@@ -136,6 +140,17 @@ class Grading:
     def limit(self) -> float:
         """The timeout in effect, in seconds."""
         return self.timeout or TIMEOUTS[self.mode]
+
+    @property
+    def python_in_effect(self) -> str:
+        return self.python or running_python()
+
+    @property
+    def python_mismatch(self) -> str:
+        """Say that the policy names another Python than the running one; "" if it does not."""
+        if self.python_in_effect == running_python():
+            return ""
+        return f"the policy names Python {self.python}, and this is Python {running_python()}"
 
     @property
     def counts_extended_rules(self) -> bool:
@@ -270,6 +285,8 @@ def _converted(name: str, value: Any, source: str) -> Any:
     choices = " or ".join(map(repr, get_args(hint))) if get_origin(hint) is Literal else ""
     if name == "solutions":
         choices = 'a table with a path for each piece, as in solutions = {KEY = "PATH"}'
+    elif name == "python":
+        choices = 'a version from 3.11 on, with two numbers and in quotes, as in python = "3.14"'
     try:
         return msgspec.convert(value, hint)
     except msgspec.ValidationError as e:

@@ -9,6 +9,7 @@ have gone, and the folder must not lack a decision that the output confirms.
 
 from __future__ import annotations
 
+import shlex
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -18,6 +19,7 @@ from pathlib import Path
 from labgrade.base.course_solutions import find_solution, named_pieces
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
+from labgrade.base.program import PROGRAM
 from labgrade.platforms.common import HandedInFile
 from labgrade.results.changes import WrittenScores, open_history, read_scores
 from labgrade.results.grades import read_grades
@@ -44,6 +46,7 @@ from labgrade.students.score_column import ScoreColumn
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import outlines_of_solution
 from labgrade.submissions.submission import Submission, unexamined
+from labrpc.harness.wording import counted, joined, shown_path
 
 
 def grade_class(
@@ -55,6 +58,11 @@ def grade_class(
     notes: Sequence[str] = (),
 ) -> None:
     """Run the missing trials of some submissions with `run`, and write the class's results. Raises GradingError."""
+    if mismatch := grading.python_mismatch:
+        raise GradingError(
+            f"{mismatch}: install the lab with Python {grading.python} and repeat the command there, "
+            "or change the key python and pass the policy to `grade`"
+        )
     load_templates()  # errors come now, and not after hours
     if roster:
         ScoreColumn(roster, grading.assignment)
@@ -76,7 +84,29 @@ def grade_class(
     results = _publish(graded_class, folder, scores)
     shown_rows = {graded.name for graded in (batch.graded if folder.anew else graded_class)}
     table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
-    print(*news, *table, *return_grades(out, results, scores, shown_rows if folder.anew else ()), sep="\n")
+    next_steps = return_grades(out, results, scores, shown_rows if folder.anew else ())
+    print(*news, *table, *_notes_on_other_pythons(graded_class), *next_steps, sep="\n")
+
+
+def _notes_on_other_pythons(graded_class: GradedClass) -> list[str]:
+    """Say how to regrade the submissions whose failed trials are known to come from another version of Python."""
+    python = graded_class.grading.python_in_effect
+    names = []
+    other_pythons: set[str] = set()
+    for graded in graded_class:
+        others = graded.pythons_of_failures - {python, ""}
+        if others and graded.name not in graded_class.matches.replaced:
+            names.append(graded.name)
+            other_pythons |= others
+    if not names:
+        return []
+    command = shlex.join(["regrade", shown_path(graded_class.out), *names])
+    return [
+        "",
+        f"Python {joined(sorted(other_pythons))} judged failed trials of {counted(len(names), 'submission')}, "
+        f"and this is Python {python}. These failures still count",
+        f"To run the trials again with Python {python}: `{PROGRAM} {command}`",
+    ]
 
 
 def _has_missing_trials(batch: Batch) -> bool:

@@ -39,7 +39,7 @@ from labrun.catalog import LABS
 from labrun.catalog.own import FILE_NAME
 from labrun.catalog.record import Lab
 from labrun.lab_files import MANIFEST, TESTS, TOOLS
-from labrun.version import digests_of_harness, digests_of_tests, lab_version
+from labrun.version import digests_of_harness, digests_of_tests, lab_version, running_python
 
 GRADERS_DEPENDENCIES = ("jinja2", "pyyaml")  # a handout does not need them
 TESTS_OF_HARNESS = {  # by their names in a handout. They need no helper, and pyproject.toml puts them into the wheel
@@ -227,7 +227,10 @@ class Handout:
 
     def _write(self, to: Path, earlier: Rules | None = None) -> None:
         """Write the handout. Without a policy, its README has the rules of an `earlier` one."""
-        rules = Rules.of(self.grading, self.names, self.container) if self.grading else earlier or Rules()
+        if self.grading:
+            rules = Rules.of(self.grading, self.names, self.container)
+        else:
+            rules = earlier or Rules(python=running_python())
         if lab := self.syllabus.own_lab:
             self._write_own_lab(to, self._up_to_last_part(lab))
             readme = readme_of_own_lab(self.syllabus, self.parts, rules, TOOLS)
@@ -239,7 +242,7 @@ class Handout:
             if not (to / name).exists():
                 shutil.copyfile(lab_copy.TEMPLATES / template, to / name)
         if self.workflow:
-            lab_copy.copy_files(workflow_files.PROGRAMS, to)
+            workflow_files.write_programs(to, rules.workflow_python)
             if self.grading:
                 workflow_files.write_policy(to, self.tests_folder, self.grading, self.names)
         if self.grading:

@@ -10,14 +10,14 @@ from string import Template
 
 from labgrade.base.container import Container
 from labgrade.base.paths import DOCS
-from labgrade.base.policy import Grading, in_words
+from labgrade.base.policy import Grading, PythonVersion, in_words
 from labgrade.base.syllabus import Syllabus
 from labgrade.handout.handout_pages import only_parts
 from labgrade.handout.lab_copy import fill_in, template
 from labrpc.harness.wording import joined
 from labrun.catalog import with_parts
 from labrun.scoring import Policy
-from labrun.version import lab_version
+from labrun.version import lab_version, version_numbers
 
 README = "README.md"
 GRADED = "## How you are graded"
@@ -32,6 +32,13 @@ OWN_INTRODUCTION = """# {title}
 
 The lab runs several copies of your server on a simulated network, which may lose and delay messages, and tests them.
 """
+COURSE_PYTHON = """\
+**Your course grades with Python {python},** so code that needs a newer version fails there. To work with the same
+version, install it, and write `python{python}` for `python3` below, or on Windows `py -{python}` for the first
+`python`.
+
+"""
+WORKFLOW_PYTHON = "3.12"  # up to version 1.8, every workflow had it. Students may rely on it, so no default is older
 ROW_OF_PAGE = re.compile(r"^\| \[[^]]+\]\(docs/(?P<page>[\w-]+\.md)\) \|.*\n", re.MULTILINE)
 
 
@@ -42,6 +49,8 @@ class Rules:
     text: str = ""  # the section of the README
     tests: Sequence[str] = ()  # that are graded
     policy: Policy | None = None  # for the estimate of --check; earlier releases did not store it
+    python: PythonVersion = ""  # the version that grades; "" if the rules come from an earlier release
+    workflow_python: PythonVersion = WORKFLOW_PYTHON  # the version that GitHub installs
 
     @classmethod
     def of(cls, g: Grading, tests: Mapping[str, str], container: Container | None) -> Rules:
@@ -49,7 +58,9 @@ class Rules:
         hunt_cost = g.hunt_cost if g.hunt else 0
         duties = g.extended_rules == "all"
         policy = Policy(g.mode, g.paper, g.scoring, points, hunt_cost, g.counts_extended_rules, dict(tests), duties)
-        return cls(in_words(g, tests, container.in_words(g) if container else ""), list(tests), policy)
+        text = in_words(g, tests, container.in_words(g) if container else "")
+        workflow_python = g.python or max(g.python_in_effect, WORKFLOW_PYTHON, key=version_numbers)
+        return cls(text, list(tests), policy, g.python_in_effect, workflow_python)
 
     @classmethod
     def in_readme(cls, folder: Path) -> Rules:
@@ -113,12 +124,13 @@ def _section_of(page: Path, heading: str) -> str:
 
 
 def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: Rules) -> dict[str, str]:
-    """The values of a template for the version, the table of parts, and the sentences that say which are graded."""
+    """The values of a template for the versions, the table of parts, and the sentences that say which are graded."""
     rows = [f"| {part} | {syllabus.parts[part].subject} | `pytest -m {part} --sim` |" for part in parts]
     return {
         "parts": "\n".join(rows),
         "graded": _describe_graded_parts(syllabus, parts, rules),
         "version": lab_version(),
+        "course_python": COURSE_PYTHON.format(python=rules.python) if rules.python else "",
     }
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from labgrade.base.policy import Grading
 from labgrade.base.selection import files_of_lab
+from labgrade.handout.lab_copy import copy_files
 from labgrade.handout.readme import Rules
 from labgrade.handout.updates import digest_of
 
@@ -30,6 +31,13 @@ RELEASED_DIGESTS = {  # of the releases whose manifests omit the workflow
 def parts_of_labs(grading: Grading, names: Mapping[str, str]) -> list[str]:
     """Return the parts, in their order, whose files of tests the workflow needs to score the tests `names`."""
     return grading.syllabus.in_order(part for name, part in names.items() if grading.lab_of(name, part).part(part))
+
+
+def write_programs(folder: Path, python: str) -> None:
+    """Write the workflow's script, and its job, which installs this version of Python. Raises OSError."""
+    copy_files(PROGRAMS, folder)
+    job = folder / JOB
+    job.write_text(job.read_text().replace("@PYTHON@", python))
 
 
 def write_policy(folder: Path, tests_folder: str, grading: Grading, names: Mapping[str, str]) -> None:

@@ -120,6 +120,7 @@ class Grade:
     choices: list[str] = field(
         default_factory=list
     )  # for each piece with several files: the graded one, and the others
+    pythons: list[str] = field(default_factory=list)  # the versions that have judged it; "" for an unknown one
 
     @property
     def lateness(self) -> str:
@@ -198,6 +199,7 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
         hunted=hunted,
         withheld=why_withheld(graded_class, graded),
         choices=choices,
+        pythons=sorted(graded.pythons),
     )
     # An upgrade takes no score away, so the question about an earlier release's choice holds nothing back
     if not (result.withheld or s.release):

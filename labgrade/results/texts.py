@@ -28,7 +28,7 @@ from labgrade.results.upload_history import UploadHistory
 from labgrade.students.matching import Matches, joined_names
 from labgrade.students.roster import Roster
 from labgrade.students.student import Student
-from labrpc.harness.wording import counted, listed, shown_seeds
+from labrpc.harness.wording import counted, joined, listed, shown_seeds
 from labrun.catalog.record import Piece
 from labrun.command_line import shell
 from labrun.trials_table import table
@@ -129,9 +129,20 @@ def first_failure(g: Grade) -> str:
     return next((t.failures[0].message.partition("\n")[0] for t in g.tests if t.failures), "")
 
 
+def _describe_judge(g: Grade) -> str:
+    """Name the versions of the lab and of Python that have judged a submission, as far as they are known."""
+    pythons = [f"Python {version}" for version in g.pythons if version]
+    if not pythons:
+        return f"lab {g.lab}"
+    if "" in g.pythons:
+        pythons.append("an unknown version")
+    return f"lab {g.lab} with {joined(pythons)}"
+
+
 def describe_submission(g: Grade) -> list[str]:
     """The lines that a student reads above the results of the tests."""
-    judged = f"judged by lab {g.lab}; the digest of the submission begins with {g.digest[:12]}" if g.lab else ""
+    digest = f"the digest of the submission begins with {g.digest[:12]}"
+    judged = f"judged by {_describe_judge(g)}; {digest}" if g.lab else ""
     graded = f"graded: {g.solution}" if g.solution else ""
     unchecked = [f"paper: {rule}" for rule in _unchecked(g)]
     return list(filter(None, [g.lateness, g.reason, graded, *g.choices, *g.notes, *unchecked, judged]))

@@ -160,9 +160,11 @@ class Runner:
     def _collect(self, block: Block, run: RunFolder) -> int:
         """Count the records that a run has written since the last call, and return how many are new."""
         new = 0
+        plan = run.plan()
+        python = plan.python if plan else ""
         with self._lock:
             for record in run.new_records():
-                new += block.graded.add(block.stage, record)
+                new += block.graded.add(block.stage, record, python)
                 if record.cause == "load":
                     block.busy.add(record.key)
         return new

@@ -221,6 +221,8 @@ def run_block(data: bytes) -> bytes:
 
 
 def _run(job: RemoteBlock, done: Done) -> Done:
+    if mismatch := job.grading.python_mismatch:
+        return replace(done, error=mismatch)
     with scratch_folder() as scratch:
         for name, content in job.files.items():
             file = scratch / os.fsdecode(name)

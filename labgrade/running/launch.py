@@ -32,7 +32,7 @@ from labrun.catalog.record import Lab
 from labrun.lab_files import SOLUTIONS
 from labrun.record import Mode
 from labrun.trial_id import Key
-from labrun.version import lab_version
+from labrun.version import lab_version, running_python
 from labrun.worker.exchange import Task, worker_arguments
 
 __all__ = ["Processes", "collect"]
@@ -81,7 +81,17 @@ class Processes:
         g, stage, submission = self.grading, block.stage, block.graded.submission
         isolated = g.isolated(stage)
         mode: Mode = "virtual" if g.virtual(stage) else "isolated" if isolated else "real"
-        plan = Plan(stage, mode, g.seed, copy, lab_version(), submission.digest, trials, isolated=isolated)
+        plan = Plan(
+            stage,
+            mode,
+            g.seed,
+            copy,
+            lab_version(),
+            submission.digest,
+            trials,
+            isolated=isolated,
+            python=running_python(),
+        )
         run.prepare(plan, Task(trials, submission.called, servers))
 
     def start(

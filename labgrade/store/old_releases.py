@@ -137,7 +137,7 @@ class _GradedEarlier(Graded):
 
     def read_runs(self) -> None:
         for plan, record in self._read():
-            is_new = self.add(plan.stage, record)
+            is_new = self.add(plan.stage, record, plan.python)
             if is_new and plan.stage == "trials" and plan.isolated is None and record.cause != "load":
                 self.unconfirmed.add(record.key)
 

@@ -62,6 +62,8 @@ class Graded:
     trouble: str = ""  # why it cannot be graded now
     not_judged: bool = False  # whether the trouble is not the submission's fault, so that it has no score yet
     outdated: str = ""  # what has changed since its trials ran (labgrade.store.outdated_results)
+    pythons: set[str] = field(default_factory=set)  # the versions that have judged its trials; "" for an unknown one
+    pythons_of_failures: set[str] = field(default_factory=set)  # the same for its failed trials
 
     @property
     def name(self) -> str:
@@ -71,14 +73,17 @@ class Graded:
     def runs(self) -> Path:
         return self.folder / "runs"
 
-    def add(self, stage: Stage, record: Record) -> bool:
-        """Count a record, and return whether it was new."""
+    def add(self, stage: Stage, record: Record, python: str = "") -> bool:
+        """Count a record that this version of Python has judged, and return whether it was new."""
         if not self.tally[stage].add(record):
             return False
         if record.cause == "load":
             return True
         self.lab = self.lab or record.lab
         if record.cause != "not_run":
+            self.pythons.add(python)
+            if not record.passed:
+                self.pythons_of_failures.add(python)
             costly = record.costly or record.cause in COSTLY
             number = self.costly.get(record.test, CostlyFailures()).number
             self.costly[record.test] = CostlyFailures(number + 1, record.message) if costly else CostlyFailures()
@@ -98,7 +103,7 @@ class Graded:
     def read_runs(self) -> None:
         """Count the trials that the submission's runs have recorded."""
         for plan, record in self._read():
-            self.add(plan.stage, record)
+            self.add(plan.stage, record, plan.python)
 
     def trials_wanted(self, test: str, g: Grading) -> int:
         """The number of trials that a test needs in the stage `trials`."""

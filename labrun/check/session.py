@@ -46,7 +46,7 @@ from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.needed_files import files_of_test
 from labrun.trial_id import hunt_of
 from labrun.trials.tools import tools_of
-from labrun.version import lab_version
+from labrun.version import lab_version, running_python
 
 CODE = (".py", ".toml")  # the suffixes of files that are no data
 CONFTEST = "conftest.py"
@@ -185,9 +185,11 @@ class CheckSession:
         return files | _files_of_tests({item.path for item in items}, self._config.rootpath)
 
     def _version(self, files: Iterable[Path]) -> str:
-        """Return a digest of these files, the lab, pytest's settings and the way of grading."""
+        """Return a digest of these files, the lab, Python, pytest's settings and the way of grading."""
         mode = self._policy.mode if self._policy else ""
-        return digest([lab_version(), mode, setting_words(self._config), list(_digests(files).values())])
+        return digest(
+            [lab_version(), running_python(), mode, setting_words(self._config), list(_digests(files).values())]
+        )
 
     def _part_after(self, parts: Sequence[Part], items: Sequence[pytest.Item]) -> str:
         """Return the part that follows the selected ones in their lab, if the student has its tests and needs it."""

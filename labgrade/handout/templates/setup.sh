@@ -5,40 +5,61 @@ set -euo pipefail
 root=${AUTOGRADER_ROOT:-/autograder}
 export DEBIAN_FRONTEND=noninteractive # otherwise tzdata, which Python needs, asks for a region and waits
 
-# Python 3.11 or newer. Ubuntu 22.04 offers a release candidate of 3.11, which can crash.
-is_suitable() {
-    "$1" -c 'import sys, venv, ensurepip as _; v = sys.version_info; sys.exit(v < (3, 11) or v.releaselevel != "final")' 2>/dev/null
+version=@PYTHON@ # of the course's Python
+is_required=@IS_REQUIRED@ # whether the policy names it
+
+# Print a program's version, such as 3.14, if it is a final release of Python with the module venv.
+# Ubuntu 22.04 offers a release candidate of 3.11, which can crash.
+version_of() {
+    "$1" -c 'import sys, venv, ensurepip; v = sys.version_info; assert v[3] == "final"; print("%d.%d" % v[:2])' 2>/dev/null
 }
 
+# Print the first Python whose version compares as the arguments say: `-eq 3.14`, or `-ge 3.11`.
 find_python() {
-    for python in python3 python3.15 python3.14 python3.13 python3.12 python3.11; do
-        if is_suitable "$python"; then
+    local python found
+    for python in python3 python3.15 python3.14 python3.13 python3.12 python3.11 "python$version"; do
+        if found=$(version_of "$python") && test "${found#3.}" "$1" "${2#3.}"; then
             echo "$python"
             return
         fi
     done
 }
 
+# Set `python` to a program of this version, which is installed if necessary; to "" if that fails.
+provide_python() {
+    python=$(find_python -eq "$1")
+    if [ -z "$python" ] && command -v apt-get >/dev/null && install_python "$1"; then
+        python=$(find_python -eq "$1")
+    fi
+}
+
+install_python() {
+    apt-get update -qq &&
+        apt-get install -y -qq software-properties-common &&
+        add-apt-repository -y ppa:deadsnakes/ppa && # final releases for Ubuntu
+        apt-get install -y -qq "python$1" "python$1-venv"
+}
+
 explain() {
     local why="apt-get could not install one"
     command -v apt-get >/dev/null || why="it has no apt-get to install one"
-    echo "setup.sh: this image has no final release of Python 3.11 or newer with the module venv, and $why." \
+    echo "setup.sh: this image has no final release of Python $version with the module venv, and $why." \
         "Choose Ubuntu 22.04 or newer as the autograder's base image, or install Python at the top of setup.sh" >&2
 }
 
-python=$(find_python)
-if [ -z "$python" ] && command -v apt-get >/dev/null; then
-    trap explain ERR
-    apt-get update -qq
-    apt-get install -y -qq software-properties-common
-    add-apt-repository -y ppa:deadsnakes/ppa # final releases for Ubuntu
-    apt-get install -y -qq python3.12 python3.12-venv
-    trap - ERR
-    python=$(find_python)
+# Up to version 1.8, the autograder had the image's Python, or else 3.12. Students may rely on it, so no default is older.
+usual_version=$(version_of "$(find_python -ge 3.11)") || usual_version=3.12
+if ! $is_required && [ "${usual_version#3.}" -gt "${version#3.}" ]; then
+    version=$usual_version
 fi
+provide_python "$version"
 if [ -z "$python" ]; then
     explain
-    exit 1
+    if ! $is_required && [ "$version" != "$usual_version" ]; then
+        provide_python "$usual_version"
+    fi
+    [ -n "$python" ] || exit 1
+    echo "setup.sh: the policy has no key python, so the autograder uses Python $usual_version instead" >&2
 fi
 "$python" -m venv "$root/lab"
 "$root/lab/bin/python" -m pip install -q "$root/source/lab"

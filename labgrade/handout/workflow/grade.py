@@ -17,6 +17,7 @@ from labrun.record import Record, from_line
 from labrun.report import RECORDS
 from labrun.scoring import Counted, Scoring
 from labrun.trials_table import repeat_lines
+from labrun.version import running_python
 
 # Isolated servers inherit pytest's environment. It gets only the settings of Python and pytest, and so no secrets.
 VARIABLES = ("PATH", "HOME", "LANG", "TMPDIR", "PYTHONPATH", "LD_LIBRARY_PATH", "PYTEST_ADDOPTS", "PYTEST_TIMEOUT")
@@ -47,6 +48,7 @@ def main() -> int:
 
 def run(policy: dict[str, Any]) -> list[Record]:
     """Run the lab's tests, with each server in a process of its own, and return their records."""
+    print(f"judged with Python {running_python()}", flush=True)
     with tempfile.TemporaryDirectory() as report:
         command = [sys.executable, "-m", "pytest", "-q", "--tb=no", "-n", "auto", "-m", policy["parts"], "--isolate"]
         command += [f"--{policy['mode']}"] if policy["mode"] != "real" else []

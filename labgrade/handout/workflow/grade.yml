@@ -13,6 +13,6 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
+          python-version: "@PYTHON@"
       - run: python -m pip install -q -e .
       - run: python .github/grade.py

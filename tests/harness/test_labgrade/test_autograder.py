@@ -15,7 +15,6 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from conftest import REPOSITORY
 from labgrade import autograder
 from labgrade.__main__ import main
 from labgrade.autograder import MEMORY, SECONDS, make_zip
@@ -139,10 +138,40 @@ def test_setup_explains_an_image_without_python_and_apt(tmp_path: Path) -> None:
     assert done.returncode == 1
 
 
-def run_setup(programs: Path) -> subprocess.CompletedProcess[str]:
+@pytest.mark.parametrize(
+    ("key", "running", "in_image", "in_apt", "chosen"),
+    [
+        ("3.11", "3.13", "3.12", "3.11", "3.11"),
+        ("3.14", "3.11", "3.14", "", "3.14"),
+        ("3.14", "3.11", "3.12", "", ""),
+        ("", "3.14", "3.12", "3.14", "3.14"),
+        ("", "3.14", "3.12", "", "3.12"),
+        ("", "3.14", "3.10", "3.12", "3.12"),
+        ("", "3.11", "3.10", "3.11 3.12", "3.12"),
+        ("", "3.11", "3.11", "3.12", "3.11"),
+        ("", "3.12", "3.13", "3.12", "3.13"),
+    ],
+)
+def test_setup_chooses_the_python(tmp_path: Path, monkeypatch, key, running, in_image, in_apt, chosen) -> None:
+    """A fake Python prints its version. One from the fake apt-get works only after its installation."""
+    programs = {"python3": f"echo {in_image}", "add-apt-repository": "", "lab/bin/python": ""}
+    programs["apt-get"] = ': > "$PATH/$4.installed"'
+    for version in in_apt.split():
+        programs[f"python{version}"] = f'[ -e "$0.installed" ] && echo {version}'
+    (tmp_path / "lab/bin").mkdir(parents=True)
+    for name, code in programs.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{code}\n")
+        (tmp_path / name).chmod(0o755)
+    monkeypatch.setattr("labgrade.base.policy.running_python", lambda: running)
+    done = run_setup(tmp_path, key)
+    assert (done.stdout.strip(), done.returncode) == (chosen, 0 if chosen else 1)
+
+
+def run_setup(programs: Path, python: str = "3.12") -> subprocess.CompletedProcess[str]:
     """Run setup.sh on an image that has only the programs in this folder."""
-    command = [str(shutil.which("bash")), str(REPOSITORY / "labgrade/handout/templates/setup.sh")]
-    return subprocess.run(command, env={"PATH": str(programs)}, capture_output=True, text=True, check=False)
+    command = [str(shutil.which("bash")), "-c", autograder._setup_script(Grading(python=python))]
+    environment = {"PATH": str(programs), "AUTOGRADER_ROOT": str(programs)}
+    return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
 
 
 def test_folder_of_an_earlier_zip_is_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,138 @@
+"""A course has one Python: the policy's key in gradings, handouts and --check."""
+
+import json
+import re
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from labgrade.base.policy import Grading
+from labgrade.handout import lab_copy
+from labgrade.handout.classroom import make_classroom
+from labgrade.handout.contents import Handout
+from labgrade.handout.workflow_files import JOB
+from labgrade.running import cluster
+from labrun.check import course_python, session
+from labrun.lab_files import HOME, MANIFEST
+from support.course.small_course import FAILS, PASSES, POLICY
+from support.course.small_course import course as course
+from test_labrun.check.fake_check import Machine, text_of
+
+GRADE = "grade", "in/ada.py", "--out=out"
+
+
+@pytest.fixture
+def use_python(monkeypatch):
+    def use(version):
+        major, minor = map(int, version.split("."))
+        version_info = SimpleNamespace(major=major, minor=minor)
+        monkeypatch.setattr("labrun.version.sys", SimpleNamespace(version_info=version_info))
+
+    use("3.12")
+    return use
+
+
+@pytest.fixture
+def graded(course, use_python):
+    """Python 3.12 has failed Ada and passed Ben. The grader now has 3.14."""
+    course.write("in/ada.py", FAILS)
+    course.write("in/ben.py", PASSES)
+    assert "Python" not in course.grade()
+    use_python("3.14")
+    return course
+
+
+@pytest.mark.parametrize("value", ["3.14", '"3.14.1"', '"3.10"', '"3.9"', '">=3.12"', '"3.14\\n"'])
+def test_key_takes_only_a_supported_version(course, value):
+    course.write("policy.toml", f"{POLICY}python = {value}")
+    assert 'as in python = "3.14"' in course.run(*GRADE, "--policy=policy.toml", status=2)
+
+
+def test_only_the_named_python_runs_trials(graded, use_python):
+    graded.write("policy.toml", f'{POLICY}python = "3.14"')
+    graded.grade()
+    use_python("3.13")
+    for command in GRADE, ("regrade", "out", "ada"):
+        assert "the policy names Python 3.14, and this is Python 3.13" in graded.run(*command, status=2)
+    graded.run("return", "out")
+    assert graded.scores() == {"ada": 0, "ben": 10}
+
+
+def test_worker_with_another_python_runs_nothing(use_python):
+    job = SimpleNamespace(grading=Grading(python="3.14"))
+    assert "this is Python 3.12" in cluster._run(job, cluster.Done("worker", "")).error
+
+
+def test_failures_of_another_python_count_until_the_printed_regrade(graded):
+    printed = graded.grade()
+    assert "Python 3.12 judged failed trials of 1 submission, and this is Python 3.14" in printed
+    assert not graded.grades()["ada"]["withheld"]
+    assert "Python" not in graded.follow(re.search("with Python 3.14: `(.*)`", printed)[1])
+    for file in "feedback.txt", "feedback.html", "results.json":
+        assert "with Python 3.14;" in Path("out/ada", file).read_text()
+        assert "with Python 3.12;" in Path("out/ben", file).read_text()
+
+
+@pytest.mark.parametrize(
+    ("report", "pythons"),
+    [({}, "Python 3.14 and an unknown version"), ({"versions": {"python": "3.11.7"}}, "Python 3.11 and Python 3.14")],
+)
+def test_python_of_an_earlier_release_is_known_only_from_its_report(graded, report, pythons):
+    run = Path("out/ada/runs/0001")
+    plan = json.loads((run / "plan.json").read_text())
+    del plan["python"]
+    (run / "plan.json").write_text(json.dumps(plan))
+    if report:
+        (run / "box/report/results.json").write_text(json.dumps(report))
+    assert ("judged failed trials" in graded.grade("--trials=2")) == bool(report)
+    assert f"with {pythons};" in Path("out/ada/feedback.txt").read_text()
+
+
+@pytest.fixture
+def handout(tmp_path, monkeypatch):
+    """The folder for a handout without the harness, which takes long to copy. --check runs in it."""
+    monkeypatch.setattr(lab_copy, "package_files", lambda _: {"raft/skeleton.py": HOME / "raft/skeleton.py"})
+    monkeypatch.setattr(course_python, "HOME", tmp_path)
+    return tmp_path
+
+
+@pytest.mark.parametrize(
+    ("key", "running", "on_github"), [("3.11", "3.13", "3.11"), ("", "3.11", "3.12"), ("", "3.14", "3.14")]
+)
+def test_template_keeps_its_python_in_an_update_without_a_policy(handout, use_python, key, running, on_github):
+    use_python(running)
+    make_classroom(handout, Grading(python=key), {"TestReElection2A": "2A"})
+    use_python("3.15")
+    assert Handout("2A").update(handout)[1:] == ["nothing has changed"]
+    assert f"grades with Python {key or running}" in (handout / "README.md").read_text()
+    assert f'python-version: "{on_github}"' in (handout / JOB).read_text()
+
+
+def test_check_names_the_python_only_if_its_own_is_newer(handout, use_python):
+    Handout("2A").make(handout)
+    screen = Machine().check(10)
+    for version in "3.11", "3.12":
+        use_python(version)
+        assert "Python" not in text_of(screen)
+    use_python("3.13")
+    assert "graded with Python 3.12: to try it, delete .venv and reinstall with python3.12" in text_of(screen)
+
+
+def test_update_does_not_guess_the_python_of_an_earlier_handout(handout, use_python):
+    Handout("2A").make(handout)
+    manifest = json.loads((handout / MANIFEST).read_text())
+    del manifest["grading"]["python"]
+    (handout / MANIFEST).write_text(json.dumps(manifest))
+    Handout("2A").update(handout)
+    use_python("3.13")
+    assert "grades with" not in (handout / "README.md").read_text()
+    assert not course_python.note_on_python()
+
+
+def test_check_does_not_add_up_trials_of_two_pythons(use_python, monkeypatch):
+    monkeypatch.setattr(session, "setting_words", lambda config: [])
+    check = SimpleNamespace(_policy=None, _config=None)
+    before = session.CheckSession._version(check, [])
+    use_python("3.13")
+    assert session.CheckSession._version(check, []) != before
