@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labgrade.base.program import PROGRAM
+from labgrade.results.differences import Difference
 from labgrade.results.file_questions import command_for_left_out, describe_doubt
 from labgrade.results.upload_history import UploadHistory
 from labgrade.students.matching import Matches, match
@@ -40,7 +41,8 @@ def list_corrections(
 ) -> list[Correction]:
     """Return the corrections in the order of the students. `submissions` include the removed ones."""
     folder = shlex.quote(shown_path(out))
-    found = list(_of_grades(history, folder)) if history else []
+    removed = {s.name for s in submissions if s.decisions.removed}
+    found = list(_of_grades(history, removed, folder)) if history else []
     counting = [s for s in submissions if not s.decisions.removed and s.name not in matches.replaced]
     has_platform = any(s.is_from_platform for s in counting)
     for s in counting:
@@ -56,19 +58,31 @@ def list_corrections(
     return [correction._replace(undo=f"{PROGRAM} {correction.undo}") for correction in found]
 
 
-def _of_grades(history: UploadHistory, out: str) -> Iterator[Correction]:
+def _of_grades(history: UploadHistory, removed: Collection[str], out: str) -> Iterator[Correction]:
     for each in history.differences.values():
         if each.state == "kept":
             yield Correction(each.student, f"the kept grade: {each.describe()}", f"accept {out} {each.name}")
     for key, accepted in history.accepted.items():
         now = history.differences.get(key)
+        if now and now.state != "replaced":  # the gradebook's grade counts, at least until the staff answers
+            continue
         for each in accepted:
-            counts = f"the accepted score {each.score}, in place of {one_line(each.grade) or 'no grade'}"
+            if each.submission in removed:
+                continue
+            counts = _describe_accepted(each, history.students[key].offered)
             if now and now.grade == each.grade:
                 yield Correction(each.student, counts, f"keep {out} {now.name}")
             else:  # the upload has arrived
                 counts += "; to undo this, first restore that grade in the gradebook, and download a new CLASS_LIST"
                 yield Correction(each.student, counts, f"return {out} --roster CLASS_LIST")
+
+
+def _describe_accepted(accepted: Difference, offered: Sequence[float]) -> str:
+    """Say which score counts after an `accept`. `offered` has the student's scores in uploads, the newest last."""
+    replaced = one_line(accepted.grade) or "no grade"
+    if offered and f"{offered[-1]:g}" != accepted.score:
+        return f"the lab's score {offered[-1]:g}; its earlier score was accepted in place of {replaced}"
+    return f"the accepted score {accepted.score}, in place of {replaced}"
 
 
 def _of_files(s: Submission, pieces: Sequence[Piece], out: str) -> Iterator[Row]:

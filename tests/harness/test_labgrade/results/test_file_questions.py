@@ -68,6 +68,16 @@ def test_doubt_holds_back_a_score_until_it_is_accepted(course, files, doubt):
     assert not withheld(course)
 
 
+def test_partial_score_of_a_test_causes_the_question(course):
+    folder(Path("in/ada"), {"raft.py": PASSES, "raft_old.py": OLD})
+    course.grade("--rule=share", "--trials=2")
+    assert not withheld(course)
+    records = Path("out/ada/runs/0001/box/report/records.jsonl")
+    records.write_text(records.read_text().replace('"passed"', '"failed"', 1))
+    course.run("return", "out")
+    assert (course.scores(), withheld(course)) == ({"ada": 5}, ["ada"])
+
+
 def test_autograders_result_keeps_the_score_and_begins_with_the_choice(course):
     folder(Path("in/ada"), {"raft.py": FAILS, "final.py": PASSES})
     course.grade()

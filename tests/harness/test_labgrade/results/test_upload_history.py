@@ -204,6 +204,25 @@ def test_next_step_after_a_lowering_is_the_upload(uploaded):
         assert "upload the lower grade of Bos, Ada before you pass a new gradebook; if you have done so," in printed
 
 
+@pytest.mark.parametrize(
+    ("grade", "command", "counts"),
+    [
+        ("5", "return out --on-time abos", ["the lab's score 10", "on time, by the staff's decision"]),
+        ("8", "return out", []),
+        ("8", "keep out abos", ["the kept grade: the gradebook has 8, and the lab 5"]),
+        ("5", "remove out abos", [f"not {UPLOAD}, which is removed"]),
+    ],
+)
+def test_accepted_score_is_not_listed_when_it_no_longer_counts(graded, grade, command, counts):
+    pass_grade(graded, "7")
+    graded.write("in/engben_12_5002_raft.py", PASSES)
+    graded.grade()
+    graded.run("accept", "out", "abos")
+    pass_grade(graded, grade)
+    graded.follow(command)
+    assert [text.partition(";")[0] for _, text, _ in graded.corrections()] == counts
+
+
 def test_accepted_score_stays_among_the_corrections(uploaded):
     pass_grades(uploaded, "7", "10")
     uploaded.run("accept", "out", "abos")
