@@ -33,6 +33,7 @@ from __future__ import annotations
 import difflib
 import io
 import os
+import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
@@ -47,6 +48,7 @@ from labgrade.base.own_lab_files import public_files
 from labgrade.base.syllabus import Syllabus
 from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted
+from labrun import PACKAGES
 from labrun.catalog import DEFAULT_LAB
 from labrun.catalog.own import FILE_NAME, LabError, own_lab_around
 from labrun.catalog.record import Lab, Piece
@@ -54,6 +56,7 @@ from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MAX_SHRINK_RUNS
 from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
 from labrun.solution.lab_of_tests import lab_of_name
+from labrun.solution.locate import SolutionError, find
 from labrun.toml_text import parse_toml
 from labrun.version import running_python
 
@@ -207,7 +210,7 @@ def read(policy: Path | None, kept: Grading | None = None, **given: Any) -> Grad
     if policy is not None:
         values = {name: _converted(name, value, str(policy)) for name, value in read_table(policy).items()}
         own_tests = [*(policy.absolute().parent / name for name in values.get("tests", [])), *own_tests]
-        values["solutions"] = {key: _beside(policy, name) for key, name in values.get("solutions", {}).items()}
+        values["solutions"] = {key: _solution_path(policy, name) for key, name in values.get("solutions", {}).items()}
         if values.get("broken"):
             values["broken"] = _beside(policy, values["broken"])
             if policy.resolve().is_relative_to(Path(values["broken"]).resolve()):
@@ -241,6 +244,18 @@ def read(policy: Path | None, kept: Grading | None = None, **given: Any) -> Grad
 def _beside(policy: Path, name: str) -> str:
     """The absolute form of a path in a policy."""
     return os.path.abspath(policy.parent / os.path.expanduser(name))
+
+
+def _solution_path(policy: Path, name: str) -> str:
+    """The absolute path of a solution, which a policy names by its path or as a module."""
+    path = _beside(policy, name)
+    # A folder such as `code` or `raft` may have moved. The sandbox must not hide its namesake in Python or the lab.
+    if os.path.exists(path) or name in sys.stdlib_module_names or name in PACKAGES:
+        return path
+    try:
+        return str(find(name, policy.parent).place)
+    except (SolutionError, OSError):  # the commands that need the solution report this
+        return path
 
 
 def _lab_around(folder: Path) -> str:

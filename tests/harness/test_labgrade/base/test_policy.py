@@ -243,3 +243,15 @@ def test_late_penalty_is_applied_and_status_shows_progress(
     assert "bob            0/6       0" in said
     assert main(["status", str(tmp_path / "nowhere")]) == 2
     assert "is there a grading in" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("name", "path"), [("ours.impl", "site/ours/impl.py"), ("ours", "site/ours"), ("code", "code"), ("raft", "raft")]
+)
+def test_solution_may_be_an_installed_module(tmp_path: Path, monkeypatch, name: str, path: str) -> None:
+    (tmp_path / "site/ours").mkdir(parents=True)
+    (tmp_path / "site/ours/__init__.py").touch()
+    (tmp_path / "site/ours/impl.py").touch()
+    monkeypatch.syspath_prepend(tmp_path / "site")
+    (tmp_path / "policy.toml").write_text(f'[tool.labgrade]\nsolutions = {{raft = "{name}"}}')
+    assert read(tmp_path / "policy.toml").solutions == {"raft": str(tmp_path / path)}
