@@ -31,7 +31,7 @@ from typing import Any
 
 import msgspec
 
-from labgrade.base.container import GRADER, MEMORY, SECONDS, SIDE_BY_SIDE, Container
+from labgrade.base.container import GRADER, MEMORY, MIN_RESERVE, RESERVE, SECONDS, SIDE_BY_SIDE, Container
 from labgrade.base.course_solutions import check_not_revealed
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
@@ -45,10 +45,7 @@ from labgrade.store.grades_folder import GradesFolder
 from labgrade.students.lateness import is_late_on_gradescope
 from labgrade.submissions.submission import look
 
-__all__ = ["GRADER", "MEMORY", "SECONDS", "SIDE_BY_SIDE", "main", "make_zip"]
-
-RESERVE = 0.07  # share of the time for starting and for writing results,
-MIN_RESERVE = 10.0  # but at least as many s
+__all__ = ["GRADER", "MEMORY", "MIN_RESERVE", "RESERVE", "SECONDS", "SIDE_BY_SIDE", "main", "make_zip"]
 
 
 def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int = MEMORY) -> None:
@@ -104,7 +101,7 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
         container |= json.loads(file.read_text())
     seconds = int(os.environ.get("AUTOGRADER_SECONDS", container["seconds"]))
     memory = int(os.environ.get("AUTOGRADER_MEMORY", container["memory"]))
-    end = began + seconds - max(seconds * RESERVE, MIN_RESERVE)
+    end = began + Container(seconds, memory).seconds_for_trials
     policy = msgspec.json.decode((root / "source/course/policy.json").read_bytes(), type=Grading)
     policy = Container(seconds, memory).fit(policy.moved_to(root / "source/course"))
     (submission,) = look([root / "submission"], piece=policy.syllabus.piece)

@@ -9,6 +9,9 @@ from labgrade.base.policy import Grading
 SECONDS, MEMORY = 600, 768  # Gradescope's defaults, in s and MB
 GRADER = 128  # MB for the grader itself
 SIDE_BY_SIDE = 2  # trials in real time at once
+PROCESSORS = 0.5  # Gradescope's default
+RESERVE = 0.07  # share of the time for starting and for writing results,
+MIN_RESERVE = 10.0  # but at least as many s
 
 
 @dataclass(frozen=True)
@@ -17,6 +20,10 @@ class Container:
 
     seconds: int = SECONDS
     memory: int = MEMORY
+
+    @property
+    def seconds_for_trials(self) -> float:
+        return self.seconds - max(self.seconds * RESERVE, MIN_RESERVE)
 
     def fit(self, policy: Grading) -> Grading:
         """Return the policy as the autograder applies it."""

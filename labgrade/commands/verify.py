@@ -45,9 +45,9 @@ def verify(grading: Grading, processes: int) -> int:
     with scratch_folder() as copies, scratch_folder() as out:
         with disk_errors(copies):
             shipped = _ship(grading, copies / "course")
-            submissions = [_assemble(grading, copies / SOLUTION, pieces)]
+            submissions = [assemble(grading, copies / SOLUTION, pieces)]
             if all(piece.files[0].skeleton for piece in subjects):
-                submissions.append(_assemble(grading, copies / SKELETON, pieces, skeletons=subjects))
+                submissions.append(assemble(grading, copies / SKELETON, pieces, skeletons=subjects))
         batch = open_batch(GradesFolder(out), submissions, shipped, tests=tests)
         print(*batch.news(), sep="\n", flush=True)
         run(batch, processes)
@@ -84,7 +84,7 @@ def _place_of(grading: Grading, piece: Piece) -> str:
     return shown_path(solution.place if piece.is_one_file else solution.root)
 
 
-def _assemble(grading: Grading, folder: Path, pieces: Sequence[Piece], skeletons: Collection[Piece] = ()) -> Submission:
+def assemble(grading: Grading, folder: Path, pieces: Sequence[Piece], skeletons: Collection[Piece] = ()) -> Submission:
     """Write a submission with the course's solutions of some pieces, but with the skeleton for `skeletons`."""
     places = [
         _copy_skeleton(grading, piece, folder / piece.key)

@@ -72,6 +72,7 @@ QUICK_FILES = (
     "test_labrun/test_tally.py",
     "test_labgrade/base/test_policy.py",
     "test_labgrade/base/test_policy_python.py",
+    "test_labgrade/commands/test_autograder_time.py",
     "test_labgrade/commands/test_grade.py",
     "test_labgrade/commands/test_grade_again.py",
     "test_labgrade/commands/test_grade_cheating.py",

@@ -33,3 +33,10 @@ def _shared_parser() -> Iterator[None]:
     """Build the parser of the command line only once. It takes a sixth of a command that runs no trial."""
     with patch.object(command_line, "_parser", functools.cache(command_line._parser)):
         yield
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _no_timing() -> Iterator[None]:
+    """Let `gradescope` skip the timing of the solution, which takes up to a minute."""
+    with patch.object(command_line, "report_fit"):
+        yield

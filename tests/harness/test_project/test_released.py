@@ -359,7 +359,8 @@ def test_commands_of_the_first_release_are_accepted(
     assert capsys.readouterr().err.startswith("labgrade: -m '9A' selects no")
 
 
-def test_commands_for_handouts_accept_released_options(policy: str) -> None:
+def test_commands_for_handouts_accept_released_options(policy: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("labgrade.commands.autograder_time.run_sample", lambda grading, tests: [])
     how = ["--policy", policy, "--with", "test_own.py"]
     assert main(["handout", "lab", *how, "--part", "2B", "--without-harness-tests"]) == 0
     assert main(["handout", "lab", *how, "--part", "2B", "--without-harness-tests", "--update"]) == 0
