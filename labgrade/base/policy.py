@@ -54,6 +54,7 @@ from labrun.catalog.own import FILE_NAME, LabError, own_lab_around
 from labrun.catalog.record import Lab, Piece
 from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MAX_SHRINK_RUNS
+from labrun.lab_files import MANIFEST, TOOLS
 from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
 from labrun.solution.lab_of_tests import lab_of_name
 from labrun.solution.locate import SolutionError, find
@@ -259,11 +260,16 @@ def _solution_path(policy: Path, name: str) -> str:
 
 
 def _lab_around(folder: Path) -> str:
-    """The folder of the instructor's own lab in which a folder lies, or ""."""
+    """The folder of the instructor's own lab in which a folder lies, or "". Raises GradingError in a handout."""
     try:
         lab = own_lab_around(folder)
     except LabError as e:
         raise GradingError(str(e)) from None
+    if lab and ((lab.home / TOOLS / MANIFEST).exists() or (lab.home / MANIFEST).exists()):
+        raise GradingError(
+            f"{lab.home} is a handout, so a student may have changed its {FILE_NAME} and its tests: "
+            "name your own copy of the lab with --lab, or run the command outside the handout"
+        )
     return str(lab.home) if lab else ""
 
 

@@ -1,16 +1,39 @@
-"""The words with which the user starts the grader, for the commands that it prints."""
+"""The way in which the user has started the grader: as the command `labgrade`, or as `python -m labgrade`.
 
-from __future__ import annotations
+The package imports this module before any other one, so its own imports are those that Python has loaded already.
+"""
 
-import shlex
+import os
 import sys
+
+_IS_COMMAND = os.path.basename(sys.argv[0]) == "labgrade"
+# While Python looks for the module of -m, sys.argv has "-m" in place of the word with the module's name.
+_IS_MODULE = sys.argv[0] == "-m" and sys.orig_argv[-len(sys.argv)].endswith("labgrade")
+
+
+def _forget_current_folder() -> None:
+    """Remove the current folder from sys.path, unless it is this lab's own. It may be a student's copy of the lab."""
+    home = os.path.realpath(os.path.join(os.path.dirname(__file__), os.pardir, os.pardir))
+    try:
+        current = os.path.realpath(os.curdir)
+    except FileNotFoundError:  # it has been deleted
+        return
+    if current != home:
+        sys.path[:] = [entry for entry in sys.path if os.path.realpath(entry) != current]
 
 
 def _program() -> str:
-    """Repeat the user's own interpreter, such as .venv/bin/python: plain `python` may lack the lab."""
-    words = sys.orig_argv
-    has_started_grader = "-m" in words and words[words.index("-m") + 1 :][:1] == ["labgrade"]
-    return f"{shlex.quote(words[0]) if has_started_grader else 'python'} -m labgrade"
+    """Repeat the user's own command or interpreter, such as .venv/bin/python: plain `python` may lack the lab."""
+    import shlex
+    import shutil
 
+    if _IS_COMMAND:
+        return "labgrade" if shutil.which("labgrade") == sys.argv[0] else shlex.quote(sys.argv[0])
+    return f"{shlex.quote(sys.orig_argv[0]) if _IS_MODULE else 'python'} -m labgrade"
+
+
+if _IS_COMMAND or _IS_MODULE:  # a program that only imports the grader keeps its path
+    _forget_current_folder()
 
 PROGRAM = _program()
+"""The beginning of each command that the grader prints."""
