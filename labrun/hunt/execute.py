@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import functools
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
@@ -36,6 +36,8 @@ from labsim.scheduler.core import Schedule
 from labwatch.source import Source
 
 __tracebackhide__ = True
+
+LEARNING_SEED = 1  # the cases of a sweep must be the same in each process
 
 Depth = Literal["verdict", "messages", "steps"]
 """How closely a run is examined. With "messages", its outcome has symptoms; with "steps", also those of a recording."""
@@ -76,14 +78,16 @@ class Target:
         function, sweep = self.plan.fixed_of(scenario), self.plan.sweep
         if function is None or sweep is None or function not in sweep.functions or scenario.fixed_arguments:
             return [scenario]
-        cases = sweep.cases_of(function, self.learned)
+        if self.learning.kind:  # the hunt must report this failure, and knows no cases
+            return [self.learning.scenario]
+        cases = sweep.cases_of(function, self.learning.learned)
         return [Scenario.of_fixed(self.part, function.__name__, *arguments) for arguments in cases]
 
     @functools.cached_property
-    def learned(self) -> Sequence[str]:
-        """The result of `Sweep.learn`. The cases must be the same in each process, so the seed is fixed."""
+    def learning(self) -> Outcome:
+        """The run of `Sweep.learn`."""
         assert self.plan.sweep is not None
-        return execute(self, Scenario.of_fixed(self.part, self.plan.sweep.learn.__name__), seed=1).learned
+        return execute(self, Scenario.of_fixed(self.part, self.plan.sweep.learn.__name__), LEARNING_SEED)
 
     def possible(self, patterns: Iterable[Pattern]) -> list[Pattern]:
         """Return the patterns whose situations can occur in the solutions' design."""

@@ -325,7 +325,7 @@ class HuntRunner(ItemRunner):
     def _unchecked(self) -> list[str]:
         """Return the rules that do not apply to the solution, and a sweep that has no cases, each with its reason."""
         unchecked, sweep = list(self.target.profile.unchecked), self.target.plan.sweep
-        if sweep and not all(self.hunt.cases.values()) and not self.target.learned:
+        if sweep and not all(self.hunt.cases.values()) and not self.target.learning.learned:
             unchecked.append(sweep.unchecked)
         return unchecked
 

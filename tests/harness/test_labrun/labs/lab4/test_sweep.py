@@ -90,6 +90,12 @@ def test_hunt_says_if_no_group_calls_another(lab):
     assert SWEEP.unchecked in " ".join(output.split())
 
 
+def test_failure_while_the_sweep_learns_is_reported(tmp_path):
+    raises = {"def install(self, op):": "def install(self, op):\n        1 / 0"}
+    target = finding.target_for("4B", write("4B", {}, raises, None, tmp_path))
+    assert "ZeroDivisionError" in finding.run(target, "lost_for_long", seed=7).finding
+
+
 def run(function, monkeypatch):
     target = finding.target_for("4B", PLAIN)
     monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: function)
