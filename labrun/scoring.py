@@ -4,14 +4,19 @@ With the rule "all", a test earns its points if all trials have passed. With "sh
 have passed. A trial without a record counts as failed. With `not_run = "leave out"`, only trials with a record count,
 and a test without any record earns nothing.
 
+The grader, the autograder, the GitHub workflow and --check all score with a `Policy` that `Policy.of` has made from the
+stored settings. A field of `Scoring` gets the policy's key of the same name, so a new key applies to all four.
+
 Results of earlier releases can have isolated trials, which count separately: the smaller share decides.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
-from typing import Literal, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal, NamedTuple
+
+import msgspec
 
 from labrun.record import Record
 
@@ -58,6 +63,12 @@ class Scoring:
     warning_cost: float = 0.0  # the share that a test loses if a trial has passed with a warning
     not_run: NotRun = "fail"
 
+    @classmethod
+    def of(cls, settings: Mapping[str, Any]) -> Scoring:
+        """Take each field from the settings of a grading. Its `confirm` only adds trials."""
+        stored = msgspec.convert(settings, cls)
+        return replace(stored, trials=stored.trials + stored.confirm, confirm=0)
+
     def share(self, trials: Counted, isolated: Counted = NONE) -> float:
         """The share of its points that a test earns, from 0 to 1."""
         share = self._share_passed(trials, self.trials)
@@ -90,3 +101,22 @@ class Policy:
     counts_extended_rules: bool = False
     parts: dict[str, str] = field(default_factory=dict)  # of each graded test; earlier releases did not store them
     counts_duties: bool = False
+
+    @classmethod
+    def of(cls, settings: Mapping[str, Any], tests: Mapping[str, str]) -> Policy:
+        """Read the settings of a grading, as any release has stored them. `tests` has each graded test's part."""
+        extended_rules = settings.get("extended_rules")
+        return cls(
+            mode=settings["mode"],
+            paper=settings["paper"],
+            scoring=Scoring.of(settings),
+            points={test: round(settings["points"].get(test, POINTS), 2) for test in tests},
+            hunt_cost=settings["hunt_cost"] if settings.get("hunt") else 0,
+            counts_extended_rules=extended_rules in ("count", "all"),
+            parts=dict(tests),
+            counts_duties=extended_rules == "all",
+        )
+
+    def score(self, test: str, share: float) -> float:
+        """Return the points of a test that has earned this `Scoring.share`."""
+        return round(self.points[test] * share, 2)

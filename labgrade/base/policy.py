@@ -55,7 +55,7 @@ from labrun.catalog.record import Lab, Piece
 from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MAX_SHRINK_RUNS
 from labrun.lab_files import MANIFEST, TOOLS
-from labrun.scoring import POINTS, ExtendedRules, NotRun, Rule, Scoring
+from labrun.scoring import ExtendedRules, NotRun, Policy, Rule, Scoring
 from labrun.solution.lab_of_tests import lab_of_name
 from labrun.solution.locate import SolutionError, find
 from labrun.toml_text import parse_toml
@@ -183,11 +183,15 @@ class Grading:
 
     @property
     def scoring(self) -> Scoring:
-        return Scoring(self.all_trials, 0, self.rule, self.warning_cost, self.not_run)
+        return Scoring.of(vars(self))
+
+    def policy_for(self, tests: Mapping[str, str]) -> Policy:
+        """Return the object that scores some tests, given the part of each."""
+        return Policy.of(vars(self), tests)
 
     def worth(self, test: str) -> float:
         """The points of a test, rounded as scores are."""
-        return round(self.points.get(test, POINTS), 2)
+        return self.policy_for({test: ""}).points[test]
 
     def fixed_settings(self) -> dict[str, Any]:
         """Return the settings that affect a trial's record. Only the others may change when a grading is continued."""

@@ -54,13 +54,9 @@ class Rules:
 
     @classmethod
     def of(cls, g: Grading, tests: Mapping[str, str], container: Container | None) -> Rules:
-        points = {test: g.worth(test) for test in tests}
-        hunt_cost = g.hunt_cost if g.hunt else 0
-        duties = g.extended_rules == "all"
-        policy = Policy(g.mode, g.paper, g.scoring, points, hunt_cost, g.counts_extended_rules, dict(tests), duties)
         text = in_words(g, tests, container.in_words(g) if container else "")
         workflow_python = g.python or max(g.python_in_effect, WORKFLOW_PYTHON, key=version_numbers)
-        return cls(text, list(tests), policy, g.python_in_effect, workflow_python)
+        return cls(text, list(tests), g.policy_for(tests), g.python_in_effect, workflow_python)
 
     @classmethod
     def in_readme(cls, folder: Path) -> Rules:

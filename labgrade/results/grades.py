@@ -351,7 +351,8 @@ def paper_summary(g: Grade) -> str:
 def _grade_test(
     graded_class: GradedClass, graded: Graded, known: dict[Stage, dict[Key, Record]], test: str
 ) -> TestGrade:
-    g, points, part = graded_class.grading, graded_class.grading.worth(test), graded_class.tests[test]
+    g, policy = graded_class.grading, graded_class.policy
+    points, part = policy.points[test], policy.parts[test]
     if graded.trouble:
         failure = Failure(graded.trouble, [], "", cause="not_run" if graded.not_judged else "import")
         return TestGrade(test, 0, g.all_trials, 0.0, points, [failure], isolated_trials=g.confirm, part=part)
@@ -368,7 +369,7 @@ def _grade_test(
         test=test,
         passed=counts.passed,
         trials=counts.wanted,
-        score=round(points * counts.share, 2),
+        score=policy.score(test, counts.share),
         max_score=points,
         failures=failures,
         isolated_passed=counts.further_passed,

@@ -29,7 +29,7 @@ from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
 from labrun.catalog.record import Piece
-from labrun.scoring import Counted
+from labrun.scoring import Counted, Policy
 from labrun.trial_id import Key, hunt_of
 
 
@@ -69,6 +69,10 @@ class GradedClass:
     def pieces(self) -> list[Piece]:
         """The pieces that are graded."""
         return self.grading.pieces_of(self.tests)
+
+    @functools.cached_property
+    def policy(self) -> Policy:
+        return self.grading.policy_for(self.tests)
 
     def update(self, submission: Submission) -> None:
         """Store new facts about a submission. Its students stay the same. Raises GradingError."""

@@ -46,7 +46,7 @@ def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) 
     """Estimate the points for those tests of a part that the policy grades."""
     graded = [test for test in tests if test in policy.points]
     shares = {test: _share(policy, results, test) for test in graded}
-    points = sum(round(policy.points[test] * (share or 0), 2) for test, share in shares.items())
+    points = sum(policy.score(test, share or 0) for test, share in shares.items())
     duties: list[Verdict] = ["duty"] if policy.counts_duties else []
     hunt = results.tally(HUNT).count(hunt_of(part), failures=["failure", *duties, *_rules(policy)])
     cost = cost_of_hunt(points, policy.hunt_cost) if hunt.failed else 0

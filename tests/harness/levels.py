@@ -83,6 +83,7 @@ QUICK_FILES = (
     "test_labgrade/students",
     "test_labgrade/submissions",
     "test_labgrade/test_autograder.py",
+    "test_labgrade/test_autograder_scores.py",
 )
 """The tests in these files are quick, unless they are marked `slow` or start pytest with the fixture `lab`."""
 

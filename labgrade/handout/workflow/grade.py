@@ -15,7 +15,7 @@ from typing import Any
 
 from labrun.record import Record, from_line
 from labrun.report import RECORDS
-from labrun.scoring import Counted, Scoring
+from labrun.scoring import Counted, Policy
 from labrun.trials_table import repeat_lines
 from labrun.version import running_python
 
@@ -24,43 +24,44 @@ VARIABLES = ("PATH", "HOME", "LANG", "TMPDIR", "PYTHONPATH", "LD_LIBRARY_PATH", 
 
 
 def main() -> int:
-    policy = json.loads(Path(__file__).with_name("policy.json").read_text())
-    scoring = Scoring(policy["trials"], rule=policy["rule"], warning_cost=policy["warning_cost"])
-    records = run(policy)
+    settings = json.loads(Path(__file__).with_name("policy.json").read_text())
+    policy = Policy.of(settings, dict.fromkeys(settings["points"], ""))  # only a hunt would need the tests' parts
+    scoring = policy.scoring
+    records = run(settings | {"trials": scoring.trials})
     rows = ["| test | points |", "| --- | --- |"]
     scores = {}
-    for test, points in policy["points"].items():
+    for test, points in policy.points.items():
         of_test = [record for record in records if record.test == test]
-        score = points * scoring.share(Counted.of(of_test))
+        score = policy.score(test, scoring.share(Counted.of(of_test)))
         scores[test] = score
         rows.append(f"| {test} | {score:g} of {points:g} |")
         passed = f"{sum(record.passed for record in of_test)} of {scoring.trials} trials passed"
         warnings = [f"warning: {text}" for r in of_test if r.passed for text in (*r.warnings, *r.remarks)]
         print("\n".join([f"{test}: {score:g} of {points:g} points", passed, *warnings[:1], *repeat_lines(of_test), ""]))
     total = sum(scores.values())
-    most = sum(policy["points"].values())
+    most = sum(policy.points.values())
     print(f"{total:g} of {most:g} points")
     if "GITHUB_STEP_SUMMARY" in os.environ:  # GitHub shows it on the run's page
         with open(os.environ["GITHUB_STEP_SUMMARY"], "a") as summary:
             summary.write("\n".join([f"**{total:g} of {most:g} points**", "", *rows, ""]))
-    return 0 if scores == policy["points"] else 1
+    return 0 if scores == policy.points else 1
 
 
-def run(policy: dict[str, Any]) -> list[Record]:
+def run(settings: dict[str, Any]) -> list[Record]:
     """Run the lab's tests, with each server in a process of its own, and return their records."""
     print(f"judged with Python {running_python()}", flush=True)
     with tempfile.TemporaryDirectory() as report:
-        command = [sys.executable, "-m", "pytest", "-q", "--tb=no", "-n", "auto", "-m", policy["parts"], "--isolate"]
-        command += [f"--{policy['mode']}"] if policy["mode"] != "real" else []
-        command += [f"--paper-rules={policy['paper']}", f"--trials={policy['trials']}"]
-        if "extended_rules" in policy:  # after an update, the policy may be an earlier release's, with fewer keys
-            command += [f"--extended-rules={policy['extended_rules']}"]
-        command += [f"--seed={policy['seed']}", f"--report={report}"]
-        command += [f"--timeout={0 if policy['mode'] != 'real' else policy['limit']}"]
-        if policy.get("left_out"):
-            command += ["-k", f"not ({' or '.join(policy['left_out'])})"]
+        command = [sys.executable, "-m", "pytest", "-q", "--tb=no", "-n", "auto", "-m", settings["parts"], "--isolate"]
+        command += [f"--{settings['mode']}"] if settings["mode"] != "real" else []
+        command += [f"--paper-rules={settings['paper']}", f"--trials={settings['trials']}"]
+        if "extended_rules" in settings:  # after an update, the policy may be an earlier release's, with fewer keys
+            command += [f"--extended-rules={settings['extended_rules']}"]
+        command += [f"--seed={settings['seed']}", f"--report={report}"]
+        command += [f"--timeout={0 if settings['mode'] != 'real' else settings['limit']}"]
+        if settings.get("left_out"):
+            command += ["-k", f"not ({' or '.join(settings['left_out'])})"]
         environment = {name: os.environ[name] for name in VARIABLES if name in os.environ}
-        subprocess.run([*command, *policy.get("files", [])], stdout=sys.stderr, env=environment)
+        subprocess.run([*command, *settings.get("files", [])], stdout=sys.stderr, env=environment)
         file = Path(report, RECORDS)
         return [from_line(line) for line in file.read_bytes().splitlines()] if file.exists() else []
 

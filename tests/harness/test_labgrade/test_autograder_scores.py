@@ -1,0 +1,106 @@
+"""The grader, the autograder, the GitHub workflow and --check give the same records the same points."""
+
+import json
+import runpy
+import shutil
+import zipfile
+from dataclasses import asdict, fields
+from pathlib import Path
+from unittest.mock import MagicMock
+
+import pytest
+
+from labgrade import autograder
+from labgrade.base import policy
+from labgrade.handout import workflow_files
+from labgrade.handout.readme import Rules
+from labgrade.running import batch
+from labgrade.running.launch import Processes
+from labrun.check import estimate
+from labrun.check.checks import ISOLATED
+from labrun.check.results import Results
+from labrun.record import Record, to_line
+from labrun.report import RECORDS
+from labrun.scoring import Scoring
+from labrun.worded_finding import warning_of
+from support.course.small_course import PASSES
+from support.course.small_course import course as course
+
+TRIALS = {"TestGood2A": "...", "TestWarns2A": ".w.", "TestFlaky2A": "..F", "TestRare2A": "F.."}
+TESTS = dict.fromkeys(TRIALS, "2A")
+
+
+def record_of(test, trial):
+    record = Record(nodeid=test, test=test, trial=trial, seed=trial, mode="virtual", outcome="passed")
+    warned = record.with_findings([warning_of("labgob", "a warning")])
+    return {".": record, "w": warned, "F": record.changed(outcome="failed", cause="lab")}[TRIALS[test][trial]]
+
+
+RECORDED = [record_of(test, trial) for test in TRIALS for trial in range(3)]
+
+
+def write_records(self, block, copy, run):
+    self.plan(block, run, block.left, str(copy))
+    (run.box / "report").mkdir()
+    (run.box / "report" / RECORDS).write_bytes(b"".join(to_line(record_of(*key)) + b"\n" for key in block.left))
+    return MagicMock()
+
+
+def on_gradescope(grading, monkeypatch):
+    monkeypatch.setattr(autograder, "write_autograder", lambda *arguments: None)
+    monkeypatch.setattr(autograder, "collect", lambda grading: TESTS)
+    autograder.make_zip(Path("autograder.zip"), grading)
+    with zipfile.ZipFile("autograder.zip") as archive:
+        archive.extractall("root/source")
+    shutil.copytree("in/ada", "root/submission")
+    autograder.main(Path("root").absolute())
+    return json.loads(Path("root/results/results.json").read_text())["score"]
+
+
+def on_github(grading, capsys, records=RECORDED):
+    workflow_files.write_programs(Path(), "3.12")
+    workflow_files.write_policy(Path(), "tests/", grading, TESTS)
+    main = runpy.run_path(workflow_files.SCRIPT)["main"]
+    main.__globals__["run"] = lambda settings: records
+    main()
+    return float(capsys.readouterr().out.splitlines()[-1].split()[0])
+
+
+def in_check(grading, monkeypatch):
+    monkeypatch.setattr(estimate, "HOME", Path())
+    Path(estimate.MANIFEST).write_text(json.dumps({"grading": asdict(Rules.of(grading, TESTS, None))}))
+    results = Results("version", 1)
+    for record in RECORDED:
+        results.tally(ISOLATED).add(record)
+    return estimate.estimate(estimate.read_policy(), results, "2A", list(TESTS)).points
+
+
+@pytest.mark.parametrize(
+    ("keys", "points"),
+    [
+        ("trials = 3", 20),
+        ("trials = 2\nconfirm = 1\nwarning_cost = 0.25", 17.5),
+        ('trials = 3\nrule = "share"', 33.34),
+        ('trials = 3\nrule = "share"\nwarning_cost = 1\npoints = {TestFlaky2A = 1.504, TestGood2A = 0}', 7.67),
+    ],
+)
+def test_all_four_agree(course, monkeypatch, capsys, keys, points):
+    monkeypatch.setattr(batch, "collect", lambda grading: TESTS)
+    monkeypatch.setattr(Processes, "start", write_records)
+    course.write("policy.toml", f'[tool.labgrade]\nmode = "sim"\n{keys}')
+    course.write("in/ada/raft.py", PASSES)
+    course.grade()
+    grading = policy.read(Path("policy.toml"))
+    assert course.scores()["ada"] == points
+    assert on_gradescope(grading, monkeypatch) == points
+    assert on_github(grading, capsys) == points
+    assert in_check(grading, monkeypatch) == points
+
+
+@pytest.mark.parametrize(("not_run", "points"), [("fail", 0), ("leave out", 10)])
+def test_workflow_counts_missing_trials_as_the_policy_says(course, capsys, not_run, points):
+    assert on_github(policy.Grading(trials=3, not_run=not_run), capsys, RECORDED[:2]) == points
+
+
+def test_each_field_of_the_scoring_is_a_key_of_the_policy():
+    assert {field.name for field in fields(Scoring)} <= set(policy.KEYS)
