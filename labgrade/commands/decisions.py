@@ -121,7 +121,7 @@ def _store_answer(
     for difference in differences.values():
         grade = one_line(difference.grade) or "no grade"
         kept = f"{grade} stays" if difference.grade else "the grade stays empty"
-        outcome = kept if answer == "kept" else f"the lab's {difference.score} replaces {grade}"
+        outcome = kept if answer == "kept" else f"the lab's {difference.score} replaces {grade}{difference.caveat}"
         folder.news.append(f"{difference.student}: {outcome}")
 
 

@@ -21,7 +21,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.program import PROGRAM
 from labgrade.platforms.common import HandedInFile
-from labgrade.results.changes import WrittenScores, open_history, read_scores
+from labgrade.results.changes import WrittenScores, complete_old_history, open_history, read_scores
 from labgrade.results.grades import read_grades
 from labgrade.results.pages.rendering import load_templates
 from labgrade.results.publish import maximums_in_class_list, publish
@@ -68,6 +68,7 @@ def grade_class(
         ScoreColumn(roster, grading.assignment)
     out = folder.out
     scores = read_scores(out, roster)
+    complete_old_history(out)
     is_new_list = roster is not None and not is_kept(out, roster)
     batch = open_batch(folder, submissions, grading, roster)
     graded_class = batch.graded_class
@@ -160,6 +161,7 @@ def return_class(
     if roster:
         ScoreColumn(roster, grading.assignment)  # an error comes before anything changes
     mark_results_behind(out)
+    complete_old_history(out)
     for s in changed:
         folder.store(s)
     graded_class = open_class(folder, grading, tests, roster)
@@ -204,7 +206,7 @@ def _follow_class_list(graded_class: GradedClass) -> list[str]:
 
 def _publish(graded_class: GradedClass, folder: GradesFolder, before: WrittenScores | None) -> ClassResults:
     out, grading, roster = folder.out, graded_class.grading, graded_class.roster
-    history = open_history(out, before, roster)
+    history = open_history(out, before, roster, grading.assignment)
     grades = {g.name: g for g in publish(graded_class)}
     return ClassResults(
         grading,

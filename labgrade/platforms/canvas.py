@@ -28,6 +28,7 @@ ANONYMOUS = re.compile(r"(?P<late>LATE_)?(?P<id>anon_[A-Za-z0-9]{5})_(?P<upload>
 UNIQUE_ENDING = re.compile(r"-([1-9]\d?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})(?=(\.\w+)*$)")
 ASSIGNMENT_NUMBER = re.compile(r"\s*\(\d+\)$")  # ends the title of an assignment's column: "Raft (4711)"
 COLUMNS = ("Student", "ID", "SIS User ID", "SIS Login ID", "Section")
+STUDENT_COLUMNS = ("LastName", "FirstName", *COLUMNS[:-1], "Integration ID", "Root Account", "Section")
 
 
 class Canvas(Platform):
@@ -95,6 +96,16 @@ class Canvas(Platform):
         if len(fitting) == 1 or self.needs_score_column(table):
             return fitting, columns
         return super().score_columns(table, assignment)
+
+    def assignment_in(self, title: str) -> str:
+        """An assignment keeps its number if it is renamed."""
+        number = ASSIGNMENT_NUMBER.search(title)
+        return number[0].strip() if number else ""
+
+    def upload_order(self, titles: Sequence[str], columns: Sequence[int]) -> list[int]:
+        """The import recognises the student's columns only at their usual places (lib/gradebook_importer.rb)."""
+        first = [c for title in STUDENT_COLUMNS for c in columns if titles[c : c + 1] == [title]]
+        return first + [column for column in columns if column not in first]
 
     def needs_score_column(self, table: ClassList) -> bool:
         """A gradebook that somebody has edited may get a new column, like any other table."""

@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple, Protocol
 
+from labgrade.base.spelling import letters
+
 Status = Literal["", "submitted", "draft", "reopened", "no submission", "unknown"]
 """The state of a student's last attempt: "" if the class list does not tell, "unknown" if its words are unknown."""
 
@@ -58,6 +60,7 @@ class Platform:
     lists_groups = False  # whether its class list has the groups in which students hand in
     rounds_grades = False  # whether its class list may show a grade with fewer decimals than were uploaded
     may_skip_zeros = False  # whether its import may ignore a score of 0
+    skips_changed_grades = False  # whether its import ignores a student whose grade has changed since the download
     user_column = "canvasuserid"  # the title of a class list's column with Canvas's numbers, in the form of `letters`
     list_name = "class list"  # the platform's term
     place_of_maximum = "a column Max points"  # where the class list has the assignment's maximum
@@ -136,6 +139,14 @@ class Platform:
         columns = [c for c, kind in table.columns.items() if kind == "grade"]
         return columns, columns
 
+    def assignment_in(self, title: str) -> str:
+        """Identify the assignment whose scores a column with this title has; "" if the title does not tell."""
+        return letters(title)
+
+    def is_attempt_ungraded(self, table: ClassList, row: int) -> bool:
+        """Whether a row shows that the student's last attempt has never had a grade, not even a cleared one."""
+        return False
+
     def needs_score_column(self, table: ClassList) -> bool:
         """Whether the scores must go into a column that the class list already has."""
         return bool(self)
@@ -153,6 +164,10 @@ class Platform:
     def required_columns(self, table: ClassList, rows: Sequence[int]) -> list[int]:
         """The columns that the import requires, apart from those with known titles. `rows` are the students'."""
         return []
+
+    def upload_order(self, titles: Sequence[str], columns: Sequence[int]) -> list[int]:
+        """Sort the columns of an upload as the import needs them."""
+        return list(columns)
 
     def cell_to_upload(self, cell: str) -> str | None:
         """A cell of `required_columns` in a form that the import understands; None if there is no such form."""

@@ -33,7 +33,7 @@ COLUMNS = ("Identifier", "Full name", "Grade", "Last modified (grade)")
 class Moodle(Platform):
     name, title = "moodle", "Moodle"
     exports_folders = numbers_groups = keeps_full_names = lists_status = lists_groups = rounds_grades = True
-    may_skip_zeros = True
+    may_skip_zeros = skips_changed_grades = True
     list_name = "grading worksheet"
     place_of_maximum = 'the column "Maximum grade"'
 
@@ -107,6 +107,15 @@ class Moodle(Platform):
         columns = _columns_with_times(table)
         return table.cell(row, columns[0]) if len(columns) == 2 else super().time_of_attempt(table, row)
 
+    def is_attempt_ungraded(self, table: ClassList, row: int) -> bool:
+        """A worksheet has only the grade of the last attempt. A cleared grade still has its time."""
+        columns = _columns_with_times(table)
+        return len(columns) == 2 and table.cell(row, columns[1]) == "-"
+
+    def assignment_in(self, title: str) -> str:
+        """All worksheets have the same title, but a student has another identifier in each assignment."""
+        return ""
+
     def has_extension(self, table: ClassList, row: int) -> bool:
         return any(map(DATE.search, _parts_of_status(table, row)))
 
@@ -132,13 +141,9 @@ class Moodle(Platform):
     def required_columns(self, table: ClassList, rows: Sequence[int]) -> list[int]:
         """Find "Last modified (grade)", which has a different title in each language.
 
-        Look for a title that ends with the grade column's title in parentheses. If there is none, return every column
-        that contains only times and dashes.
+        If no title names the grade, return every column that contains only times and dashes.
         """
-        grade_columns = [column for column, kind in table.columns.items() if kind == "grade"]
-        endings = tuple(f"({table.titles[column].lower()})" for column in grade_columns)
-        title_matches = [column for column, title in enumerate(table.titles) if title.lower().endswith(endings)]
-        if title_matches:
+        if title_matches := _columns_named_after_grade(table):
             return title_matches
         time_columns = []
         for column in range(len(table.titles)):
@@ -195,7 +200,16 @@ def _unknown_text_columns(table: ClassList) -> list[int]:
 
 def _columns_with_times(table: ClassList) -> list[int]:
     """Find "Last modified (submission)" and "Last modified (grade)", the only titles that end with parentheses."""
-    return [c for c, title in enumerate(table.titles) if PARENTHESES.search(title)]
+    columns = [c for c, title in enumerate(table.titles) if PARENTHESES.search(title)]
+    times_of_grade = _columns_named_after_grade(table)
+    return sorted(columns, key=lambda column: column in times_of_grade)
+
+
+def _columns_named_after_grade(table: ClassList) -> list[int]:
+    """Find the titles that end with the grade column's title in parentheses."""
+    grade_columns = [column for column, kind in table.columns.items() if kind == "grade"]
+    endings = tuple(f"({table.titles[column].lower()})" for column in grade_columns)
+    return [column for column, title in enumerate(table.titles) if title.lower().endswith(endings)]
 
 
 def _parts_of_status(table: ClassList, row: int) -> list[str]:

@@ -10,7 +10,8 @@ from typing import NamedTuple
 from labgrade.base.errors import GradingError
 from labgrade.results.grades import has_score, read_grades
 from labgrade.results.upload_history import UploadHistory, key_of
-from labgrade.store.grades_folder import SCORES, own_file
+from labgrade.store.grades_folder import SCORES, own_file, read_grading
+from labgrade.store.kept_roster import load_roster
 from labgrade.students.matching import joined_names
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn, plain_grade
@@ -72,16 +73,29 @@ def read_scores(out: Path, roster: Roster | None) -> WrittenScores | None:
 
 def _identity(student: Student) -> Hashable:
     """A student stays the same with a new name."""
-    return student.ids[0] if student.ids else student.email or student.name
+    return student.main_id or student.email or student.name
 
 
-def open_history(out: Path, before: WrittenScores | None, roster: Roster | None) -> UploadHistory:
+def complete_old_history(out: Path) -> None:
+    """Migrate a history of version 1.8 or earlier, before a new class list or policy replaces the one behind it."""
+    history = UploadHistory.read(out)
+    if history.assignment is not None or not history.students:
+        return
+    with contextlib.suppress(GradingError):  # the command may be about to replace a damaged list
+        if roster := load_roster(out):
+            grading, _ = read_grading(out)
+            history.complete_from(roster, ScoreColumn(roster, grading.assignment))
+            history.store(out)
+
+
+def open_history(out: Path, before: WrittenScores | None, roster: Roster | None, assignment: str) -> UploadHistory:
     """Read or begin the history of uploads. `before` are the scores that the folder had when the command began."""
     of_submissions = {str(name): float(entry.score) for name, entry in before.of_submissions.items()} if before else {}
     uploaded = (before.of_students or {}) if before else {}
     students = roster.students if roster else ()
     of_students = {x: uploaded[_identity(x)].score for x in students if _identity(x) in uploaded}
-    return UploadHistory.open(out, of_submissions, of_students)
+    history = UploadHistory.open(out, of_submissions, of_students)
+    return history.for_assignment(ScoreColumn(roster, assignment).assignment) if roster else history
 
 
 def describe_changes(before: WrittenScores | None, now: WrittenScores | None) -> list[str]:
@@ -93,7 +107,7 @@ def describe_changes(before: WrittenScores | None, now: WrittenScores | None) ->
         by_path = {path: name for name, path in now.paths.items()}  # the first release chose other names
         renamed = {name: by_path.get(path, name) for name, path in before.paths.items() if name not in now.paths}
         old, new = {renamed.get(name, name): x for name, x in before.of_submissions.items()}, now.of_submissions
-    return _differences(old, new)
+    return _differences(old, new, now.without_row)
 
 
 def with_new_scores(before: WrittenScores | None, now: WrittenScores | None) -> set[str]:
@@ -102,14 +116,17 @@ def with_new_scores(before: WrittenScores | None, now: WrittenScores | None) -> 
     return {entry.label for student, entry in new.items() if student not in old or old[student].score != entry.score}
 
 
-def _differences(old: Mapping[Hashable, Entry], new: Mapping[Hashable, Entry]) -> list[str]:
+def _differences(
+    old: Mapping[Hashable, Entry], new: Mapping[Hashable, Entry], without_row: Collection[Hashable]
+) -> list[str]:
+    remarks = dict.fromkeys(without_row, ", not in the upload")
     lines = [
-        f"{new[key].label}: {score} before, {new[key].score} now"
+        f"{new[key].label}: {score} before, {new[key].score} now{remarks.get(key, '')}"
         for key, (_, score) in old.items()
         if key in new and new[key].score != score
     ]
     lost = [f"{label}: {score} before, no score now" for key, (label, score) in old.items() if key not in new]
-    if added := [f"{label} ({score})" for key, (label, score) in new.items() if key not in old]:
+    if added := [f"{label} ({score}{remarks.get(key, '')})" for key, (label, score) in new.items() if key not in old]:
         lines.append(f"new: {joined_names(added)}")
     if lost:
         lines += [*lost, "an upload clears no score: if the platform has one that should go, clear it there"]

@@ -28,6 +28,7 @@ class Difference:
     last_grade: str = ""  # if the gradebook has gone back to an earlier grade: the grade that it had in between
     is_repeated: bool = False  # whether the staff has already answered a question with these numbers
     was_kept: bool = False  # whether the staff has kept this grade before, or `last_grade`
+    why_skipped: str = ""  # if the platform's import may skip a row with the lab's score
 
     @property
     def is_listed(self) -> bool:
@@ -48,6 +49,11 @@ class Difference:
     def describe(self) -> str:
         last_grade = f" (another download had {one_line(self.last_grade)})" if self.last_grade else ""
         return f"the gradebook has {one_line(self.grade) or 'no grade'}{last_grade}, and the lab {self.score}"
+
+    @property
+    def caveat(self) -> str:
+        """The end of each sentence which says that the lab's score replaces the grade."""
+        return f", but {self.why_skipped}" if self.why_skipped else ""
 
     @property
     def counting_grade(self) -> str:
@@ -125,7 +131,7 @@ def _doubts_about_gradebook(asked: Sequence[Difference], out: str) -> list[str]:
 def replacements(differences: Sequence[Difference]) -> list[str]:
     """Return a line for each grade that the upload replaces."""
     replaced = [each for each in differences if each.state == "replaced"]
-    return [f"{each.student}: {one_line(each.grade) or 'no grade'} by {each.score}" for each in replaced]
+    return [f"{each.student}: {one_line(each.grade) or 'no grade'} by {each.score}{each.caveat}" for each in replaced]
 
 
 def line_for_students(differences: Sequence[Difference]) -> str:

@@ -97,7 +97,7 @@ def write_scores(file: Path, roster: Roster, column: ScoreColumn, cells: Mapping
     """Write the scores in the form of the class list. Raises OSError."""
     identifying = [c for c, kind in roster.columns.items() if kind in (*IDENTIFYING, "required")]
     required = _required_columns(roster)
-    kept = sorted({*identifying, *required, column.index})
+    kept = roster.platform.upload_order(roster.titles, sorted({*identifying, *required, column.index}))
     rows = [[column.title if c == column.index else roster.cell(roster.header, c) for c in kept]]
     for student, score in cells.items():
         row = {c: roster.cell(student.row, c) for c in kept}

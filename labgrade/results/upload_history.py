@@ -10,6 +10,9 @@ other students, who can have got them only from an upload that also had a row fo
 An upload may have lowered a grade, and somebody may have raised it again before the next download. So a gradebook that
 still has the higher grade ends the answer that let the upload lower it.
 
+Grades and answers belong to one assignment and one attempt. Another column for the scores has a history of its own,
+and a student's history begins again with a new attempt on Moodle.
+
 A gradebook has no date. If it goes back to a grade that the student had before, it may be an old download, or somebody
 may have restored that grade. The student then gets a row only if both readings allow it, and the answer is kept.
 """
@@ -42,6 +45,8 @@ class StudentHistory:
     answered_score: float | None = None  # None if the lab's score has changed since the answer
     is_cleared: bool = False  # whether the newest grade is empty although an upload with a score has arrived
     kept_grades: list[str] = field(default_factory=list)  # these outlast their answers, until an `accept`
+    attempt_times: list[str] = field(default_factory=list)  # the times of submission that gradebooks have had
+    earlier_attempt_times: list[str] = field(default_factory=list)  # the same before this attempt
 
     def see(self, grade: str, column: ScoreColumn) -> None:
         """Note the grade in a gradebook. One that the student had before is the newest only if an upload has had it."""
@@ -107,6 +112,8 @@ class UploadHistory:
     uploads: list[dict[str, float]] = field(default_factory=list)
     accepted: dict[str, list[Difference]] = field(default_factory=dict)  # by `key_of`; they outlast the answers
     remarks: dict[str, str] = field(default_factory=dict)  # by submission: why the lab's score may not count
+    assignment: str | None = None  # `ScoreColumn.assignment`; None before the first class list, and up to version 1.8
+    other_assignments: dict[str, UploadHistory] = field(default_factory=dict)  # of the columns that were used before
 
     @classmethod
     def read(cls, out: Path) -> UploadHistory:
@@ -135,6 +142,21 @@ class UploadHistory:
                 history.students[key_of(student)] = StudentHistory(offered=[_number(cell)])
         history.store(out)
         return history
+
+    def for_assignment(self, assignment: str) -> UploadHistory:
+        """Return the history of an assignment. It keeps this one, because the staff may come back to its column."""
+        if not (assignment and self.assignment) or assignment == self.assignment:
+            return replace(self, assignment=assignment or self.assignment or "")
+        others = self.other_assignments | {self.assignment: replace(self, other_assignments={})}
+        history = others.pop(assignment, UploadHistory(assignment=assignment))
+        return replace(history, submissions=self.submissions, other_assignments=others)
+
+    def complete_from(self, roster: Roster, column: ScoreColumn) -> None:
+        """Add the assignment and the attempts, which version 1.8 did not store, from the last upload's class list."""
+        self.assignment = column.assignment
+        for student in roster.students:
+            if history := self.students.get(key_of(student)):
+                history.attempt_times = [_time_of_attempt(student, roster)]
 
     def store(self, out: Path) -> None:
         write_own_file(out, UPLOADS, self)
@@ -165,12 +187,13 @@ class UploadHistory:
         return uploaded
 
     def follow_renamed(self, roster: Roster) -> None:
-        """Keep the history of a student who has a new name, and perhaps a new login or e-mail address."""
+        """Keep the history of a student who has a new name, login or e-mail address, or whose IDs have a new order."""
         unused_keys = self.students.keys() - set(map(key_of, roster.students))
         for student in roster.students:
             key = key_of(student)
             if key not in self.students and student.ids:
-                earlier = [other for other in unused_keys if f"{other} ".startswith(f"student {student.ids[0]} ")]
+                reordered = [other for other in unused_keys if set(other.split()) == set(key.split())]
+                earlier = reordered or [other for other in unused_keys if f" {student.main_id} " in f"{other} "]
                 if len(earlier) == 1:
                     unused_keys.remove(earlier[0])
                     self._rename(earlier[0], key)
@@ -191,11 +214,32 @@ class UploadHistory:
             if key not in self.students:
                 offered = self.submissions.get(names[0], []) if names else []
                 self.students[key] = StudentHistory(offered=list(offered))
+            time = _time_of_attempt(student, roster)
+            if time in self.students[key].earlier_attempt_times:  # an old download, which says nothing about this one
+                continue
+            is_ungraded = not grade and roster.platform.is_attempt_ungraded(roster, student.row)
+            self._follow_attempt(student, time, is_ungraded)
             history = self.students[key]
             history.see(grade, column)
-            history.is_cleared |= key in arrived and not grade
+            history.is_cleared |= key in arrived and not grade and not is_ungraded
             if roster.paths and grade == history.answered_grade:  # this command has named a class list
                 history.doubt_lowering()
+
+    def _follow_attempt(self, student: Student, time: str, is_ungraded: bool) -> None:
+        """Forget a student's grades and answers if a row has a new time of submission, and has never had a grade."""
+        key = key_of(student)
+        history = self.students[key]
+        if time in history.attempt_times:
+            return
+        # Until the student hands in again, the lab's score is still the one that the staff has overruled.
+        is_overruled = history.answer == "kept" and student.status != "submitted"
+        if is_ungraded and not is_overruled:
+            earlier = [each for each in (*history.earlier_attempt_times, *history.attempt_times) if each.strip("-")]
+            history = self.students[key] = StudentHistory(offered=history.offered, earlier_attempt_times=earlier)
+            self.accepted.pop(key, None)
+            for upload in self.uploads:
+                upload.pop(key, None)
+        history.attempt_times.append(time)
 
     def _arrived_rows(self, roster: Roster, column: ScoreColumn) -> set[str]:
         """Return the keys of the students who had a row in each upload that can have brought some grade.
@@ -239,6 +283,7 @@ class UploadHistory:
             last_grade=last_grade,
             is_repeated=state == "open" and (history.answered_grade, history.answered_score) == (grade, score),
             was_kept=history.has_kept(grade),
+            why_skipped=column.why_skipped(student, score),
         )
 
     def _note_upload(self, cells: Mapping[Student, str], column: ScoreColumn) -> None:
@@ -249,7 +294,7 @@ class UploadHistory:
             if score in history.offered and not any(earlier.get(key) == score for earlier in self.uploads):
                 self.uploads.append({key: score})  # an upload with unknown rows, such as canvas.csv, has had it
             history.offer(score)
-            if not (column.is_equal(column.grade(student), score) or column.may_be_skipped(student, score)):
+            if not (column.is_equal(column.grade(student), score) or column.why_skipped(student, score)):
                 upload[key] = score
         if upload and upload not in self.uploads:
             self.uploads.append(upload)
@@ -273,6 +318,11 @@ class UploadHistory:
 def key_of(student: Student) -> str:
     """A student's name may change during a term."""
     return f"student {' '.join([*student.ids, student.email]).strip() or student.name}"
+
+
+def _time_of_attempt(student: Student, roster: Roster) -> str:
+    """Return the time of a student's last attempt, in the same form for each language if possible."""
+    return roster.platform.cell_to_upload(student.time) or student.time
 
 
 def _number(cell: str) -> float:

@@ -208,7 +208,11 @@ def _before_uploading(out: Path, results: ClassResults, agenda: Agenda, upload: 
             f"upload the lower grade of {listed(lowered)} before you pass a new {name}; if you have done so, pass a "
             "new one now, so that the next upload overwrites nothing"
         ]
-    return [f"if a grade has changed on {title}, first pass a new {name}: `{PROGRAM} return {folder} --roster FILE`"]
+    risk = "the upload may overwrite it"
+    if roster.platform.skips_changed_grades:
+        risk = f"{title} skips that row, even if your last upload has made the change"
+    command = f"{PROGRAM} return {folder} --roster FILE"
+    return [f"if a grade has changed on {title}, first pass a new {name}: `{command}`. Otherwise {risk}"]
 
 
 def _pointer_to_status(out: Path, agenda: Agenda, upload: _Upload) -> list[str]:

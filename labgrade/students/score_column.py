@@ -23,7 +23,9 @@ class ScoreColumn:
         self._roster = roster
         self.index = _find_column(roster, assignment)
         self._maximums = {self._own_maximum_cell(student) for student in roster.students} - {""}
-        self.title = "".join(roster.titles[self.index : self.index + 1]) or assignment or "Score"
+        listed_title = "".join(roster.titles[self.index : self.index + 1])
+        self.title = listed_title or assignment or "Score"
+        self.assignment = roster.platform.assignment_in(listed_title)  # tells it from others; "" if nothing does
 
     def is_excused(self, student: Student) -> bool:
         return self._roster.cell(student.row, self.index).upper() in ("EX", "EXCUSED", "N/A")
@@ -56,8 +58,14 @@ class ScoreColumn:
         """Whether the platform's import will skip the student's score."""
         return self._roster.platform.is_locked(self._roster, student.row, self.index)
 
-    def may_be_skipped(self, student: Student, score: float) -> bool:
-        return self.is_locked(student) or (score == 0 and self._roster.platform.may_skip_zeros)
+    def why_skipped(self, student: Student, score: float) -> str:
+        """Say why the platform's import may skip a row with this score; "" if nothing is against it."""
+        platform = self._roster.platform
+        if self.is_locked(student):
+            return f"{platform.title} skips this row until you unlock the grade"
+        if score == 0 and platform.may_skip_zeros:
+            return f"{platform.title} may skip this row: enter the 0 by hand"
+        return ""
 
     def maximum(self, student: Student) -> float:
         """The most points that a student can get here; 0 if the class list does not tell, or has no valid number."""

@@ -41,6 +41,11 @@ class Student:
         return self.name, self.ids or self.email
 
     @property
+    def main_id(self) -> str:
+        """The ID that outlasts a new name and a new login; "" if the student has none."""
+        return self.canvas_id or self.participant or "".join(self.ids[:1])
+
+    @property
     def needs_zone(self) -> bool:
         """Whether the row has a time and a deadline, and the lateness depends on the deadline's time zone."""
         return self.late is None and bool(self.deadlines) and DATE.fullmatch(self.time) is not None

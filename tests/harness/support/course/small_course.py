@@ -66,10 +66,11 @@ class SmallCourse:
         _, *rows = csv.reader(Path("out", file).read_text().splitlines())
         return {row[key]: row[score] for row in rows if "Points Possible" not in row[0]}
 
-    def follow(self, command: str) -> str:
+    def follow(self, command: str, status: int = 0) -> str:
         """Run a command that the grader has printed, as a shell would."""
         words = shlex.split(command.removeprefix(PROGRAM))
-        return self.run(*(path for word in words for path in (sorted(glob.glob(word)) if "*" in word else [word])))
+        expanded = [path for word in words for path in (sorted(glob.glob(word)) if "*" in word else [word])]
+        return self.run(*expanded, status=status)
 
     def corrections(self) -> list[tuple[str, ...]]:
         """The rows of the class page's table of corrections. The commands lack their common beginning."""

@@ -2,6 +2,8 @@
 
 The instructor keeps, clears and excuses grades on the platform. Regrades and new attempts lower and raise the scores.
 Even seeds use Canvas, and odd ones a German Moodle with overrides, whose import skips a row that it takes for outdated.
+A further part is a second assignment, for which the assistant first repeats her old command. Class lists come with their
+columns in any order.
 
 For a longer search, set TERMS to the number of terms.
 """
@@ -23,15 +25,23 @@ from support.course.term_model import TESTS, raft
 STUDENTS = {"Ada Bos": 11, "Ben Eng": 12, "Cy Fox": 13, "Dan Roe": 14, "Eva Uhl": 15}  # with their numbers
 MAXIMUM = 100
 ROUNDS = 6
+SECOND_ASSIGNMENT = 4  # its first round
 MAX_STEPS = 6  # commands from one event to the upload
 
 
 class Canvas:
     can_excuse = True
+    has_attempts = False
 
     def __init__(self):
         self.grades = {}
         self.late = set()
+        self.title = "Raft (47)"
+        self.earlier = {}  # the grades of the first assignment, by its title
+
+    def add_assignment(self):
+        self.earlier[self.title] = self.grades
+        self.title, self.grades, self.late = "Log (48)", {}, set()
 
     def file_of(self, student, upload):
         name = "".join(reversed(student.lower().split())) + ("_LATE" if student in self.late else "")
@@ -41,15 +51,21 @@ class Canvas:
         self.grades[student] = grade
 
     def class_list(self, handed_in):
-        rows = [["Student", "ID", "SIS Login ID", "Section", "Raft (47)"], ["Points Possible", "", "", "", MAXIMUM]]
-        return rows + [[student, n, f"s{n}", "A", self.grades.get(student, "")] for student, n in STUDENTS.items()]
+        columns = self.earlier | {self.title: self.grades}
+        rows = [["Student", "ID", "SIS Login ID", "Section", *columns]]
+        rows.append(["Points Possible", "", "", "", *[MAXIMUM] * len(columns)])
+        for student, n in STUDENTS.items():
+            rows.append([student, n, f"s{n}", "A", *(grades.get(student, "") for grades in columns.values())])
+        return rows
 
     def import_row(self, student, row):
-        self.enter(student, float(row["Raft (47)"]))
+        assert list(row) == ["Student", "ID", "SIS Login ID", "Section", self.title]
+        self.enter(student, float(row[self.title]))
 
 
 class Moodle(Canvas):
     can_excuse = False
+    has_attempts = True
 
     def __init__(self):
         super().__init__()
@@ -57,9 +73,20 @@ class Moodle(Canvas):
         self.modified = {}
         self.attempts = {}  # by student: the number of the last one
 
+    def add_assignment(self):
+        super().add_assignment()
+        self.modified = {}
+
+    def number_of(self, student):
+        return STUDENTS[student] + 100 * len(self.earlier)
+
+    def open_attempt(self, student):
+        self.grades.pop(student, None)
+        self.modified.pop(student, None)
+
     def file_of(self, student, upload):
         self.attempts[student] = upload
-        return f"{student}_{STUDENTS[student]}_assignsubmission_file/raft.py"
+        return f"{student}_{self.number_of(student)}_assignsubmission_file/raft.py"
 
     def enter(self, student, grade):
         super().enter(student, grade)
@@ -69,7 +96,8 @@ class Moodle(Canvas):
     def class_list(self, handed_in):
         times = "Zuletzt geändert (Abgabe)", "Zuletzt geändert (Bewertung)"
         rows = [["ID", "Vollständiger Name", "Status", "Abgabetermin", "Bewertung", "Bestwertung", *times]]
-        for student, number in STUDENTS.items():
+        for student in STUDENTS:
+            number = self.number_of(student)
             status = "Zur Bewertung abgegeben" + (" - 2 Stunden zu spät" if student in self.late else "")
             submitted = f"Freitag, 18. Dezember 2026, 21:{self.attempts.get(student, 0) % 60:02}"
             if student not in handed_in:
@@ -83,6 +111,7 @@ class Moodle(Canvas):
 
     def import_row(self, student, row):
         """PHP reads a time in numbers, and takes a German one for 1970."""
+        assert row["ID"] == f"Teilnehmer/in{self.number_of(student)}"
         cell = row["Zuletzt geändert (Bewertung)"]
         time = datetime.fromisoformat(cell) if cell[0].isdigit() else datetime.min
         grade = float(row["Bewertung"].replace(",", "."))
@@ -99,17 +128,22 @@ class Term:
         self.answered = set()  # the lines of the questions since the class list has last changed
         self.last_list = None
         self.last_new_scores = set()  # the students whose grades the last upload has changed
+        self.witnesses = set()  # those of them whose grades show that another one was cleared
         self.files = 0
+        self.out, self.parts = "out", "2A"
 
     def run(self):
         for number in range(ROUNDS):
+            if number == SECOND_ASSIGNMENT:
+                self.platform.add_assignment()
+                self.passed, self.decided, self.parts = {}, {}, "2A or 2B"
             if number and self.rng.random() < 0.5:
                 self.weights[self.rng.choice([*TESTS])] += self.rng.randint(1, 5)
             for student in self.rng.sample([*STUDENTS], 2):
                 self.hand_in(student, number)
             points = ", ".join(f"{test} = {weight}" for test, weight in self.weights.items())
-            self.course.write("policy.toml", f"{POLICY}points = {{{points}}}\n")
-            self.follow(self.course.grade(f"--roster={self.download()}", files=f"download{number}/*"))
+            self.course.write("policy.toml", f"{POLICY}parts = '{self.parts}'\npoints = {{{points}}}\n")
+            self.follow(self.grade(number))
             self.check_grades()
             self.rng.choice([self.keep, self.keep, self.clear, self.excuse])(self.rng.choice([*self.passed]))
 
@@ -117,6 +151,10 @@ class Term:
         self.files += 1
         if student not in self.passed and self.rng.random() < 0.4:
             self.platform.late.add(student)
+        # A new attempt must not hide the only grade by which the grader can notice a cleared one; see `clear`.
+        if self.platform.has_attempts and student not in self.witnesses and self.rng.random() < 0.6:
+            self.platform.open_attempt(student)
+            self.decided.pop(student, None)
         self.passed[student] = self.rng.randint(1, 7)
         file = f"download{number}/{self.platform.file_of(student, 5000 + self.files)}"
         self.course.write(file, raft(self.passed[student], self.files), hours_ago=ROUNDS - number)
@@ -138,14 +176,14 @@ class Term:
     def keep(self, student):
         """Only here does the assistant know better than to paste the first command."""
         self.decide(student, self.rng.randint(1, 99) + 0.01)
-        self.course.run("return", "out", f"--roster={self.download()}")
-        self.follow(self.course.run("keep", "out", student))
+        self.course.run("return", self.out, f"--roster={self.download()}")
+        self.follow(self.course.run("keep", self.out, student))
 
     def clear(self, student):
         """If the last upload had no other new score, only a class list from before shows that it has arrived."""
-        is_shown = student in self.last_new_scores and self.last_new_scores - {student, *self.decided}
-        if not is_shown:
-            self.follow(self.course.run("return", "out", f"--roster={self.download()}"))
+        self.witnesses = self.last_new_scores - {student, *self.decided}
+        if not (student in self.last_new_scores and self.witnesses):
+            self.follow(self.course.run("return", self.out, f"--roster={self.download()}"))
         self.decide(student, "")
 
     def excuse(self, student):
@@ -154,11 +192,27 @@ class Term:
 
     # --- the assistant ---
 
+    def grade(self, number):
+        files, class_list = f"download{number}/*", self.download()
+        command = f"grade {files} --out {self.out} --policy policy.toml --roster {class_list}"
+        if number == 0 and type(self.platform) is Canvas:
+            command += f" --column '{self.platform.title}=Score'"
+        if number == SECOND_ASSIGNMENT:
+            command = re.search("`(.*?)`", self.course.follow(command, status=2))[1]
+            words = {"SUBMISSIONS": files, "POLICY": "policy.toml", "CLASS_LIST": class_list}
+            for word, meaning in (words | {"NEW TITLE": self.platform.title}).items():
+                command = command.replace(word, meaning)
+            self.out = re.search(r"--out (\S+)", command)[1]
+        return self.course.follow(command)
+
     def download(self):
         self.files += 1
         with open(f"class{self.files}.csv", "w", newline="", encoding="utf-8") as file:
             rows = self.platform.class_list(self.passed)
-            csv.writer(file).writerows(rows)
+            order = list(range(len(rows[0])))
+            if self.rng.random() < 0.3:
+                self.rng.shuffle(order)
+            csv.writer(file).writerows([row[column] for column in order] for row in rows)
         if rows != self.last_list:
             self.answered.clear()
         self.last_list = rows
@@ -187,7 +241,7 @@ class Term:
 
     def upload(self):
         before = dict(self.platform.grades)
-        with Path("out/scores.csv").open(encoding="utf-8") as file:
+        with Path(self.out, "scores.csv").open(encoding="utf-8") as file:
             for row in csv.DictReader(file):
                 for student in STUDENTS.keys() & row.values():
                     assert student not in self.decided, f"the upload overwrites the grade of {student}"
@@ -202,5 +256,7 @@ TERMS = int(os.environ.get("TERMS", 10))
 
 @pytest.mark.parametrize("seed", range(TERMS))
 def test_pasted_commands_replace_no_decided_grade(course, monkeypatch, seed):
-    monkeypatch.setattr(batch, "collect", lambda grading: dict.fromkeys(TESTS, "2A"))
+    monkeypatch.setattr(
+        batch, "collect", lambda grading: dict.fromkeys(TESTS, "2A") | {"TestFour2A": grading.parts[-2:]}
+    )
     Term(course, random.Random(seed), Moodle() if seed % 2 else Canvas()).run()

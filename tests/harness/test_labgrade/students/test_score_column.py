@@ -86,7 +86,7 @@ def test_grade_equals_a_score_that_moodle_rounds_to_it(table, equal, different):
 )
 def test_moodle_may_skip_a_zero_and_skips_a_locked_grade(table, skipped):
     column, ada = column_of(table)
-    assert [score for score in (0, 5) if column.may_be_skipped(ada, score)] == skipped
+    assert [score for score in (0, 5) if column.why_skipped(ada, score)] == skipped
 
 
 @pytest.mark.parametrize(

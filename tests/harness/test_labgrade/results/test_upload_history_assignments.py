@@ -1,0 +1,127 @@
+"""A remembered grade belongs to one assignment and one attempt."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from labgrade.running import batch
+from support.course.small_course import FAILS, PASSES
+from support.course.small_course import course as course
+
+FIRST, SECOND = "Friday, 18 December 2026, 3:02 PM", "Tuesday, 22 December 2026, 3:02 PM"
+GRADED = "Wednesday, 23 December 2026, 9:00 AM"
+
+
+def pass_gradebook(course, column, grades, first_title="Elections (1)", is_reversed=False):
+    rows = [f"Student,ID,SIS Login ID,Section,{first_title},Log (2)", "Points Possible,,,,10,10"]
+    rows.append(f"Ada Bos,11,abos,A,{grades}")
+    course.write("class.csv", "\n".join(",".join(row.split(",")[:: -1 if is_reversed else 1]) for row in rows))
+    return course.run("return", "out", "--roster=class.csv", f"--column={column}=Score")
+
+
+def as_version_1_8():
+    file = Path("out/uploads.json")
+    history = json.loads(file.read_text())
+    del history["assignment"], history["other_assignments"]
+    for student in history["students"].values():
+        del student["attempt_times"], student["earlier_attempt_times"]
+    file.write_text(json.dumps(history))
+
+
+@pytest.fixture
+def canvas(course):
+    """The lab gives Ada 10, and the staff has kept her 7 in the first assignment."""
+    course.write("in/bosada_11_5001_raft.py", PASSES)
+    course.grade()
+    pass_gradebook(course, "Elections (1)", "7,")
+    course.run("keep", "out", "abos")
+    return course
+
+
+@pytest.mark.parametrize("is_old_folder", [False, True])
+def test_each_column_has_its_own_grades_and_answers(canvas, is_old_folder):
+    if is_old_folder:
+        as_version_1_8()
+    assert "questions" not in pass_gradebook(canvas, "Log (2)", "7,")
+    assert canvas.upload() == {"Ada Bos": "10"}
+    assert "questions" not in pass_gradebook(canvas, "Elections (1)", "7,10")
+    assert canvas.upload() == {}
+
+
+def test_answer_outlasts_a_new_title_and_a_new_order_of_columns(canvas):
+    assert "questions" not in pass_gradebook(canvas, "Votes (1)", "7,", first_title="Votes (1)", is_reversed=True)
+    assert Path("out/scores.csv").read_text() == "Student,ID,SIS Login ID,Section,Votes (1)\nPoints Possible,,,,10\n"
+
+
+def test_cleared_grade_outlasts_a_new_order_of_ids_in_any_list(course):
+    course.write("in/abos.py", PASSES)
+    for table in "Name,ID,Login,Score\nAda,11,abos,10", "Login,Score,ID,Name\nabos,,11,Ada":
+        course.write("class.csv", table)
+        printed = course.grade("--roster=class.csv")
+    assert "may have cleared" in printed
+
+
+def add_part(course, monkeypatch, *options, status=0):
+    monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A", "TestBasicAgree2B": "2B"})
+    return course.run("grade", *map(str, Path("in").iterdir()), "--out=out", "-m2A or 2B", *options, status=status)
+
+
+def test_further_part_needs_one_answer_and_changes_nothing_before(canvas, monkeypatch):
+    before = {file: file.read_bytes() for file in Path("out").rglob("*.json")}
+    assert "grade SUBMISSIONS --out out-2B " in add_part(canvas, monkeypatch, status=2)
+    assert {file: file.read_bytes() for file in Path("out").rglob("*.json")} == before
+    add_part(canvas, monkeypatch, "--add-parts")
+    add_part(canvas, monkeypatch)
+    assert canvas.scores() == {"bosada_11": 20}
+
+
+def test_further_part_needs_no_answer_without_an_upload(course, monkeypatch):
+    course.write("in/ada.py", PASSES)
+    course.grade()
+    add_part(course, monkeypatch)
+
+
+def pass_worksheet(course, grade, submitted, graded, status="Submitted for grading", can_change="Yes"):
+    titles = "Identifier,Full name,Status,Grade,Maximum grade,Grade can be changed"
+    row = f'Participant 11,Ada Bos,{status},{grade},10.00,{can_change},"{graded}","{submitted}"'
+    course.write("class.csv", f"{titles},Last modified (grade),Last modified (submission)\n{row}")
+    return course.grade("--roster=class.csv")
+
+
+@pytest.fixture
+def moodle(course):
+    """The lab gives Ada 10, and the staff has kept her 7 for the first attempt."""
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
+    pass_worksheet(course, "7.00", FIRST, GRADED)
+    course.run("keep", "out", "Ada Bos")
+    return course
+
+
+@pytest.mark.parametrize("is_old_folder", [False, True])
+@pytest.mark.parametrize(
+    ("row", "has_row"),
+    [((SECOND, "-"), True), ((SECOND, GRADED), False), ((FIRST, "-"), False), ((SECOND, "-", "Reopened"), False)],
+    ids=["new attempt", "cleared", "old download", "nothing handed in yet"],
+)
+def test_only_a_new_attempt_gets_its_row_unasked(moodle, is_old_folder, row, has_row):
+    if is_old_folder:
+        as_version_1_8()
+    assert ("questions" not in pass_worksheet(moodle, "", *row)) == has_row
+    assert bool(moodle.upload()) == has_row
+
+
+def test_download_of_an_earlier_attempt_leaves_no_trace(moodle):
+    pass_worksheet(moodle, "", SECOND, "-")
+    assert "old download" in pass_worksheet(moodle, "7.00", FIRST, GRADED)
+    assert "questions" not in pass_worksheet(moodle, "", SECOND, "-")
+
+
+@pytest.mark.parametrize(
+    ("code", "can_change", "caveat"), [(PASSES, "No", "skips this row until you unlock"), (FAILS, "Yes", "may skip")]
+)
+def test_lines_about_a_row_say_if_moodle_skips_it(moodle, code, can_change, caveat):
+    moodle.write("in/Ada Bos_11_assignsubmission_file/raft.py", code, hours_ago=-1)
+    printed = pass_worksheet(moodle, "7.00", FIRST, GRADED, can_change=can_change)
+    assert ("0 now, not in the upload" in printed) == (code == FAILS)
+    assert moodle.run("accept", "out", "Ada Bos").count(f", but Moodle {caveat}") == 2
