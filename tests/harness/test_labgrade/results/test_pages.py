@@ -15,6 +15,7 @@ from labgrade.results.gradescope_results import gradescope_results
 from labgrade.results.pages import rendering, write_pages
 from labgrade.results.texts import Agenda, Message
 from labwatch.picture import source_hash
+from support import browser
 from support.course.small_course import PASSES, SmallCourse
 from support.course.small_course import course as course
 
@@ -93,3 +94,16 @@ def test_trials_tell_whether_a_test_of_0_points_has_passed(tmp_path: Path, passe
     assert f">{status}</span>" in pages["ada/feedback.html"]
     assert f"1 {status}" in pages["index.html"]
     assert gradescope_results(grade, "all")["tests"][0]["status"] == status
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not browser.found(), reason=browser.MISSING)
+def test_class_table_fits_into_1280_pixels(tmp_path: Path) -> None:
+    with browser.Browser.start() as chromium:
+        for count in (3, 8, 28):
+            tests = [TestGrade(f"TestInitialElection{number}2A", 50, 50, 10, 10, []) for number in range(count)]
+            grade = Grade("bosada_11", "ada.py", 10, 10, id="20261234", names="Bos, Ada", tests=tests)
+            written(tmp_path, [grade], Agenda())
+            page = chromium.open(tmp_path / "index.html", 1280, says=False)
+            frame = "document.querySelector('#submissions').parentNode"
+            assert page.value(f"{frame}.scrollWidth - {frame}.clientWidth") == 0, count
