@@ -108,7 +108,7 @@ def _advice(grading: Grading, round_seconds: float, available: float) -> list[st
         return ["the policy leaves out trials that do not run, so they cost no points. To run more, raise --seconds"]
     else:
         cost = "a test without any trial gives no points"
-    lines = [f"{cost}. Make the zip again with one of these changes:"]
+    lines = [f"{cost}. Repeat the command with one of these changes:"]
     if rounds:
         lines.append(f"  trials = {rounds} in the policy{', without confirm' if grading.confirm else ''}")
         lines.append('  not_run = "leave out" in the policy')
