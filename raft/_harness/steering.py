@@ -45,6 +45,8 @@ class _NotReached(Exception):
 class Steering:
     """Steers the Rafts of a cluster."""
 
+    _reply_gap = REPLY_GAP
+
     def __init__(self, cluster: Cluster, delays: Delays) -> None:
         self.missed = ""  # the state for which the scenario has waited in vain
         self._cluster = cluster
@@ -72,7 +74,7 @@ class Steering:
             now = time.monotonic()
             lane = self._lane_of(reply)
             due = max(now, self._next_reply.get(lane, now))
-            self._next_reply[lane] = due + REPLY_GAP
+            self._next_reply[lane] = due + self._reply_gap
             time.sleep(due - now)
 
     def _lane_of(self, reply: Message) -> Hashable:

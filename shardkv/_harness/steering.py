@@ -20,6 +20,8 @@ __tracebackhide__ = True
 class ShardSteering(ServiceSteering):
     """Steers the groups of a sharded service. `mck` is a client of the controller."""
 
+    _reply_gap = 0.003  # s. A Query also waits for the controller's Raft, and its flood must still reach the limit
+
     def __init__(
         self,
         cfg: ClerkConfig,
