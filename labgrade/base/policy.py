@@ -11,7 +11,7 @@
     warning_cost = 0.1                    # the share of a test's points that a warning costs, 0 to 1
     hunt = 500                            # scenarios to hunt with, in each part with a passed test (0: no hunt)
     hunt_cost = 0.1                       # the share of a part's points that a failing scenario costs, 0 to 1
-    late_penalty = 0.2                    # the share of the points that a late submission loses, 0 to 1
+    late_penalty = [0.1, 0.3, 0.5]        # the share lost on each started day of delay, or one share for any delay
     paper = "fail"                        # a broken rule of the lab's paper: "off", "warn" (only listed) or "fail"
     extended_rules = "count"              # they count like the others; "all" (duties too), "list" (no cost) or "off"
     not_run = "fail"                      # trials without time to run; or "leave out", so slow solutions run fewer
@@ -43,6 +43,7 @@ import msgspec
 from msgspec import Meta
 
 from labgrade.base.course_files import files_of_tests, read_course_file
+from labgrade.base.delay import describe_penalty
 from labgrade.base.errors import GradingError
 from labgrade.base.own_lab_files import public_files
 from labgrade.base.syllabus import Syllabus
@@ -68,6 +69,7 @@ Count = Annotated[int, Meta(ge=0)]
 Positive = Annotated[int, Meta(ge=1)]
 Amount = Annotated[float, Meta(ge=0, le=1e9)]
 Share = Annotated[float, Meta(ge=0, le=1)]
+Shares = Annotated[list[Share], Meta(min_length=1)]
 PythonVersion = Annotated[str, Meta(pattern=r"^(3\.(1[1-9]|[2-9][0-9]))?\Z")]  # "3.11" or newer, or ""
 
 MAX_MEGABYTES = 1  # of a policy's file
@@ -96,7 +98,7 @@ class Grading:
     warning_cost: Share = 0.0  # the share of a test's points that it loses if a trial passed with a warning
     hunt: Count = 0  # scenarios in each part with a passed test (labrun.hunt); 0 for no hunt
     hunt_cost: Share = 0.0  # the share of its part's points that a failing scenario costs; 0 only lists it
-    late_penalty: Share = 0.0  # the share of its points that a late submission loses
+    late_penalty: Share | Shares = 0.0  # see labgrade.base.delay
     paper: Paper = "warn"  # whether a broken rule of the paper is listed or a failure
     extended_rules: ExtendedRules = "list"  # whether they can cost points
     not_run: NotRun = "fail"  # how trials count for which there was no time (labgrade.autograder)
@@ -312,10 +314,18 @@ def _converted(name: str, value: Any, source: str) -> Any:
         choices = 'a table with a path for each piece, as in solutions = {KEY = "PATH"}'
     elif name == "python":
         choices = 'a version from 3.11 on, with two numbers and in quotes, as in python = "3.14"'
+    elif name == "late_penalty":
+        choices = "a share from 0 to 1, or a list with one for each day, as in late_penalty = [0.1, 0.3, 0.5]"
     try:
-        return msgspec.convert(value, hint)
+        converted = msgspec.convert(value, hint)
     except msgspec.ValidationError as e:
         raise GradingError(f"{source}: {name} = {value!r}: {(choices and f'Expected {choices}') or e}") from None
+    if name == "late_penalty" and isinstance(converted, list) and converted != sorted(converted):
+        raise GradingError(
+            f"{source}: late_penalty = {value!r}: the shares must not fall. Write the whole share that is lost on each "
+            "day, as in [0.1, 0.3, 0.5]"
+        )
+    return converted
 
 
 def read_table(policy: Path) -> dict[str, Any]:
@@ -363,7 +373,7 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
         if g.extended_rules != "all":
             said.append("This hunt has no liveness checks")
     if g.late_penalty:
-        said.append(f"A late submission loses {100 * g.late_penalty:g}% of its points")
+        said.append(describe_penalty(g.late_penalty))
     seconds = "real time" if g.mode == "real" else "processor time"
     said.append(f"A trial may take {g.limit:g} s of {seconds}, and a server {g.memory} MB of memory")
     cells = {test: test.replace("|", "\\|") for test in tests}

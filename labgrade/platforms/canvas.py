@@ -36,6 +36,10 @@ class Canvas(Platform):
     numbers_uploads = marks_late_files = True
     user_column = "id"
     list_name = "gradebook"
+    about_unknown_delay = (
+        "Canvas's files only say LATE, but Canvas can deduct points for each day itself: set Late Policies in the "
+        "Gradebook's settings, and remove late_penalty from the policy"
+    )
     place_of_maximum = 'the row "Points Possible"'
 
     def readings(self, text: str) -> list[ExportName]:

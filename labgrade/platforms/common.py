@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple, Protocol
 
+from labgrade.base.delay import Delay
 from labgrade.base.spelling import letters
 
 Status = Literal["", "submitted", "draft", "reopened", "no submission", "unknown"]
@@ -63,6 +64,7 @@ class Platform:
     skips_changed_grades = False  # whether its import ignores a student whose grade has changed since the download
     user_column = "canvasuserid"  # the title of a class list's column with Canvas's numbers, in the form of `letters`
     list_name = "class list"  # the platform's term
+    about_unknown_delay = ""  # a sentence for the question about a late submission's hours
     place_of_maximum = "a column Max points"  # where the class list has the assignment's maximum
 
     def __bool__(self) -> bool:
@@ -130,8 +132,8 @@ class Platform:
         """Whether a row without dates mentions an extension."""
         return False
 
-    def is_late(self, table: ClassList, row: int) -> bool | None:
-        """Whether a student was late, according to a row without dates; None if the row does not tell."""
+    def delay(self, table: ClassList, row: int) -> Delay | None:
+        """How late a student was, according to a row without dates; None if the row does not tell."""
         return None
 
     def score_columns(self, table: ClassList, assignment: str) -> tuple[list[int], list[int]]:

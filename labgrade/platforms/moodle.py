@@ -5,10 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from labgrade.base.delay import ON_TIME, Delay
 from labgrade.base.spelling import letters
 from labgrade.platforms.common import ClassList, ExportName, Gradebook, HandedInFile, Platform, Score, Status
 from labgrade.platforms.moodle_statuses import STATUSES
-from labgrade.platforms.moodle_times import is_written_by_moodle, read_time
+from labgrade.platforms.moodle_times import is_written_by_moodle, read_duration, read_time
 
 MAX_SECONDS_APART = 60  # between two files of one download
 
@@ -35,6 +36,7 @@ class Moodle(Platform):
     exports_folders = numbers_groups = keeps_full_names = lists_status = lists_groups = rounds_grades = True
     may_skip_zeros = skips_changed_grades = True
     list_name = "grading worksheet"
+    about_unknown_delay = 'In Moodle\'s status, "1 day late" means anything from exactly 24 hours to nearly 25'
     place_of_maximum = 'the column "Maximum grade"'
 
     def readings(self, text: str) -> list[ExportName]:
@@ -119,7 +121,7 @@ class Moodle(Platform):
     def has_extension(self, table: ClassList, row: int) -> bool:
         return any(map(DATE.search, _parts_of_status(table, row)))
 
-    def is_late(self, table: ClassList, row: int) -> bool | None:
+    def delay(self, table: ClassList, row: int) -> Delay | None:
         """Read "Submitted for grading - 2 hours late - Graded - Extension granted until: ...".
 
         The delay is the second part, and the only one with a number and without a date. Other statuses have such a
@@ -128,7 +130,7 @@ class Moodle(Platform):
         if self.status(table, row) not in ("submitted", "draft"):
             return None
         second = "".join(_parts_of_status(table, row)[1:2])
-        return bool(re.search(r"\d", second)) and not DATE.search(second)
+        return read_duration(second) if re.search(r"\d", second) and not DATE.search(second) else ON_TIME
 
     def maximum_cells(self, table: ClassList, row: int, column: int) -> list[str]:
         return [*table.cells(row, "max"), table.cell(row, column + 1)]

@@ -1,10 +1,11 @@
-"""The times in Moodle's worksheet, which it writes in the user's language (`strftimedaydatetime`)."""
+"""The times (`strftimedaydatetime`) and durations in Moodle's worksheet, which it writes in the user's language."""
 
 from __future__ import annotations
 
 import re
 from datetime import datetime
 
+from labgrade.base.delay import DAY, HOUR, UNKNOWN_DELAY, Delay
 from labgrade.base.spelling import letters
 
 MONTHS = (
@@ -22,6 +23,17 @@ MONTHS = (
     "december decembre dezember dicembre dezembro diciembre",
 )
 """Each month's names in the languages of moodle_statuses.py, in the form of `letters`."""
+
+UNITS = {
+    DAY: "day days dag dagen dagar jour jours tag tage tagen giorno giorni dia dias 日",
+    HOUR: "hour hours uur uren heure heures h stunde stunden ora ore hora horas timme timmar 時間",
+    1: "min mins minute minutes minuut minuten minuto minuti minutos minut minuter 分",
+    0: "s sec secs second seconds seconde seconden secondes sek sekunde sekunden secondo secondi seg segs segundo "
+    "segundos sekund sekunder 秒",
+}
+"""The names of each unit of a duration, by its whole minutes."""
+MINUTES_OF_UNIT = {letters(name): minutes for minutes, names in UNITS.items() for name in names.split()}
+AMOUNT = re.compile(r"(\d+)\s*(日|時間|分|秒|[^\W\d]*)")  # Japanese has no space before the next word
 
 # "Montag, 21. Dezember 2026, 10:05", or "segunda, 21 de dezembro de 2026 às 10:05"
 DAY_FIRST = re.compile(r"(?P<day>\d+)(?:\.|er)? (?:de )?(?P<month>[^\W\d]+)\.? (?:de )?(?P<year>\d{4})")
@@ -44,6 +56,21 @@ def read_time(cell: str) -> datetime | None:
         return datetime(int(date["year"]), _month(date["month"]), int(date["day"]), hour, int(time["minute"]))
     except ValueError:
         return None
+
+
+def read_duration(text: str) -> Delay:
+    """Read a delay such as "1 day 2 hours late". With an unknown unit, the delay is unknown.
+
+    Moodle writes only the largest unit and the next one, and rounds down (`format_time` in lib/moodlelib.php).
+    """
+    minutes = 0
+    for number, unit in AMOUNT.findall(text):
+        if letters(unit) not in MINUTES_OF_UNIT:
+            return UNKNOWN_DELAY
+        minutes += int(number) * MINUTES_OF_UNIT[letters(unit)]
+    if minutes >= DAY:
+        return Delay(minutes, minutes + HOUR - 1)
+    return Delay.exactly(max(minutes, 1))  # for Moodle, even a second is late
 
 
 def is_written_by_moodle(cell: str) -> bool:

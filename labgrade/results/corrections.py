@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from labgrade.base.delay import describe_hours
 from labgrade.base.program import PROGRAM
 from labgrade.results.differences import Difference
 from labgrade.results.file_questions import command_for_left_out, describe_doubt
@@ -113,7 +114,9 @@ def _describe_left_out(s: Submission, left_out: LeftOut) -> str:
 
 def _of_lateness(s: Submission, out: str) -> Iterator[Row]:
     undo = f"return {out} {'--on-time' if s.late else '--late'} {s.name}"
-    if s.decisions.late is not None or (s.known_timing and s.known_timing.is_decided):
+    if s.late and s.decisions.delay:
+        yield f"{describe_hours(s.decisions.delay.hours)}, by the staff's decision", f"return {out} --late {s.name}"
+    elif s.decisions.late is not None or (s.known_timing and s.known_timing.is_decided):
         yield f"{'late' if s.late else 'on time'}, by the staff's decision", undo
     elif s.has_ignored_mark and not s.late:
         yield "on time, although a download says LATE: the same upload was graded without this mark", undo

@@ -20,6 +20,7 @@ from pathlib import Path
 
 import msgspec
 
+from labgrade.base.delay import describe_hours
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.platforms import platform_called
@@ -27,7 +28,7 @@ from labgrade.results.file_questions import describe_doubt, doubtful_work, quest
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.outdated_results import CHANGED
 from labgrade.store.trial_results import Graded
-from labgrade.students.lateness import why_lateness_is_open
+from labgrade.students.lateness import delay_of, why_delay_is_open, why_lateness_is_open
 from labgrade.students.open_questions import open_question
 from labgrade.students.score_column import scaled
 from labgrade.submissions.find_solution import Work
@@ -121,10 +122,17 @@ class Grade:
         default_factory=list
     )  # for each piece with several files: the graded one, and the others
     pythons: list[str] = field(default_factory=list)  # the versions that have judged it; "" for an unknown one
+    hours_late: float | None = None  # 0 if it is on time; None if the amount is unknown
 
     @property
     def lateness(self) -> str:
-        return f"late: {self.penalty:g} points are lost" if self.penalty else ""
+        if self.penalty and not self.withheld:
+            return f"{self.how_late}: {self.penalty:g} points are lost"
+        return self.how_late if self.hours_late else ""
+
+    @property
+    def how_late(self) -> str:
+        return describe_hours(self.hours_late)
 
 
 def read_grades(out: Path) -> tuple[dict[str, Grade], Grading]:
@@ -177,7 +185,9 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
     tests = [_grade_test(graded_class, graded, known, test) for test in graded_class.tests]
     hunted = _grade_hunts(g, known, tests)
     score = sum(t.score for t in tests) - sum(found.cost for found in hunted)
-    penalty = round(score * g.late_penalty, 2) if s.late else 0.0
+    students = graded_class.matches.students.get(s.name, ())
+    delay = delay_of(s, students)
+    penalty = round(score * delay.least_cost(g.late_penalty), 2)
     choices = list(filter(None, (describe_doubt(s, piece, work[piece]) for piece in work)))
     result = Grade(
         name=s.name,
@@ -188,6 +198,7 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
         id=s.id,
         platform=s.platform.name,
         late=s.late,
+        hours_late=None if why_lateness_is_open(s, students, "") else delay.hours,
         penalty=penalty,
         solution=_describe_files(s, work),
         digest=s.digest,
@@ -243,6 +254,8 @@ def why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     if graded_class.grading.late_penalty and (question := why_lateness_is_open(s, students, shlex.quote(out))):
         return question
     if question := question_before_trials(s, graded_class.pieces, shlex.quote(out)):
+        return question
+    if question := why_delay_is_open(s, students, graded_class.grading.late_penalty, shlex.quote(out)):
         return question
     if graded_class.grading.hunt_cost and graded_class.missing_trials(graded, "hunt"):
         return "the hunt has not run. Run `grade` again"

@@ -115,4 +115,5 @@ def _row(g: Grade, stored_tests: list[TestGrade], grading: Grading) -> dict[str,
         row["paper"] = paper_summary(g)
     row |= {"look at": "; ".join(g.look), "first failure": first_failure(g), "names": g.names, "graded": g.solution}
     unfinished = "" if is_finished(g) else "trials are missing"
-    return row | {"withheld": g.withheld or unfinished or "it could not be graded" * could_not_be_graded(g)}
+    row["withheld"] = g.withheld or unfinished or "it could not be graded" * could_not_be_graded(g)
+    return row | {"hours_late": "" if g.hours_late is None else g.hours_late}

@@ -43,7 +43,7 @@ from labgrade.students.student import Student
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import alike
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import counted, listed, shown_path
+from labrpc.harness.wording import MAX_LISTED, counted, listed, shown_path
 
 
 @dataclass(frozen=True)
@@ -428,7 +428,7 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
         yield f"the files of {listed(names)} are gone, and their scores still count: `remove` any that should not"
     if results.grading.late_penalty:
         submissions = [results.submissions[name] for name, grade in results.grades.items() if not grade.withheld]
-        yield from questions_about_lateness(submissions, results.matches, folder)
+        yield from questions_about_lateness(submissions, results.matches, results.grading.late_penalty, folder)
     yield from questions_about_groups(results.submissions.values(), results.matches)
 
 
@@ -448,7 +448,8 @@ def _questions_about_withheld_scores(results: ClassResults) -> Iterator[str]:
             names_by_reason[grade.withheld].append(grade.name)
     for reason, names in names_by_reason.items():
         verb = "has" if len(names) == 1 else "have"
-        yield f"{listed(names)} {verb} no score yet: {reason}"
+        most = len(names) if "NAME" in reason else MAX_LISTED  # the staff needs each name for its answer
+        yield f"{listed(names, most)} {verb} no score yet: {reason}"
 
 
 def _has_lost_its_files(submission: Submission) -> bool:

@@ -18,6 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from labgrade.base.course_files import read_course_file
+from labgrade.base.delay import ON_TIME, UNKNOWN_DELAY, Delay
 from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters, words
 from labgrade.platforms import PLATFORMS
@@ -25,7 +26,7 @@ from labgrade.platforms.common import NO_PLATFORM, Status
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, IGNORE, UNDERSTOOD, find_header
-from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after, is_late_by, means_no_date, misses
+from labgrade.students.roster_dates import END_OF_DAY, Dates, delay_in_any_zone, means_no_date, minutes_late, read_delay
 from labgrade.students.student import Student
 from labgrade.students.student_index import StudentIndex
 from labrpc.harness.wording import listed, shown
@@ -176,6 +177,7 @@ class Roster:
         group = self._group_cell(row)
         deadlines, unread_deadlines = self._read_dates(row, "due", "extension")
         _, unread_times = self._read_dates(row, "submitted")
+        delay = self._delay(row)
         return Student(
             row=row,
             name=name,
@@ -184,7 +186,8 @@ class Roster:
             email=next(iter([*emails, *filter(EMAIL.fullmatch, ids)]), ""),
             group="" if means_no_group(group) else group,
             group_cell=group if self._has_platforms_groups or not means_no_group(group) else "",
-            late=self._is_late(row),
+            late=delay.is_late if delay else None,
+            delay=delay or UNKNOWN_DELAY,
             participant="".join(self.cells(row, "participant")[:1]),
             canvas_id=_without_decimals("".join(canvas_ids[:1])),
             has_due_date=bool(self._date_cells(row, "due", "extension")),
@@ -241,7 +244,8 @@ class Roster:
                     unread.append(f"{shown(cell, NAME)!r} under {self.titles[column]}")
         return tuple(dates), tuple(unread)
 
-    def _is_late(self, row: int) -> bool | None:
+    def _delay(self, row: int) -> Delay | None:
+        """Return how late a row's attempt is; None if the row does not tell."""
         submitted, due = self._date_cells(row, "submitted"), self._date_cells(row, "due", "extension")
         if submitted and due:
             try:
@@ -250,11 +254,13 @@ class Roster:
             except ValueError as e:
                 raise GradingError(f"{self.file}, row {row + 1}: {e}") from None
             if time.tzinfo == UTC:  # as a server writes it, so the deadline may be in any zone
-                return misses(time, deadlines)
-            return all(is_after(time, deadline) for deadline in deadlines)
+                return delay_in_any_zone(time, deadlines)
+            least = minutes_late(time, deadlines)
+            most = minutes_late(self._dates.read(submitted[0], END_OF_DAY), deadlines)  # a date may lack its time
+            return Delay(least, most) if least else ON_TIME
         if delay := self._date_cells(row, "lateness"):
-            return is_late_by(delay[0])
-        return self.platform.is_late(self, row)
+            return read_delay(delay[0])
+        return self.platform.delay(self, row)
 
 
 def _without_decimals(id: str) -> str:

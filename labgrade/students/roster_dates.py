@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta, timezone
 
+from labgrade.base.delay import HOUR, ON_TIME, UNKNOWN_DELAY, Delay
 from labgrade.base.spelling import letters
 
 DATE = re.compile(
@@ -71,27 +73,33 @@ def _zone(date: re.Match[str]) -> timezone | None:
     return timezone(-offset if date["sign"] == "-" else offset)
 
 
-def is_after(time: datetime, deadline: datetime) -> bool:
-    """Whether a time is late. A deadline includes its whole minute: 23:59:20 is on time for 23:59.
+def minutes_late(time: datetime, deadlines: Sequence[datetime]) -> int:
+    """Return the minutes since the latest deadline, which includes its whole minute: 23:59:20 is on time for 23:59.
 
-    If only one of the two has a zone, it applies to both.
+    If only one of two times has a zone, it applies to both.
     """
     time = time.replace(second=0, microsecond=0)
-    if not (time.tzinfo and deadline.tzinfo):
-        return time.replace(tzinfo=None) > deadline.replace(tzinfo=None)
-    return time > deadline
+    delays = []
+    for deadline in deadlines:
+        if time.tzinfo and deadline.tzinfo:
+            delays.append(time - deadline)
+        else:
+            delays.append(time.replace(tzinfo=None) - deadline.replace(tzinfo=None))
+    return max(0, math.ceil(min(delays) / timedelta(minutes=1)))
 
 
-def is_late_by(delay: str) -> bool:
-    """Whether a delay in the form H:M:S is late. Seconds do not count, as in `is_after`."""
-    hours_and_minutes = "".join(delay.split(":")[:2])
-    return bool(re.search("[1-9]", hours_and_minutes))
+def delay_in_any_zone(moment: datetime, deadlines: Sequence[datetime]) -> Delay:
+    """Return the delay of a time with a zone. A deadline without one may be in any zone."""
+    least, most = (
+        minutes_late(moment, [deadline.replace(tzinfo=deadline.tzinfo or zone) for deadline in deadlines])
+        for zone in (LAST_ZONE, FIRST_ZONE)
+    )
+    return Delay(least, most)
 
 
-def misses(moment: datetime, deadlines: Sequence[datetime]) -> bool | None:
-    """Whether a time with a zone is after all deadlines; None if that depends on a zone that a deadline lacks."""
-    answers = {
-        all(is_after(moment, deadline.replace(tzinfo=deadline.tzinfo or zone)) for deadline in deadlines)
-        for zone in (FIRST_ZONE, LAST_ZONE)
-    }
-    return answers.pop() if len(answers) == 1 else None
+def read_delay(cell: str) -> Delay:
+    """Read a delay in the form H:M:S, whose seconds do not count. A spreadsheet may have changed that form."""
+    if found := re.fullmatch(r"(\d{1,6}):(\d\d):\d\d", cell):
+        return Delay.exactly(int(found[1]) * HOUR + int(found[2]))
+    hours_and_minutes = "".join(cell.split(":")[:2])
+    return UNKNOWN_DELAY if re.search("[1-9]", hours_and_minutes) else ON_TIME

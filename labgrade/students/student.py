@@ -7,6 +7,7 @@ import re
 from dataclasses import dataclass
 from datetime import datetime
 
+from labgrade.base.delay import UNKNOWN_DELAY, Delay
 from labgrade.base.spelling import words
 from labgrade.platforms.common import Status
 from labgrade.students.roster_dates import DATE
@@ -34,6 +35,7 @@ class Student:
     unread_deadlines: tuple[str, ...] = ()  # the cells of the others, as in "'Friday' under Extension"
     unread_times: tuple[str, ...] = ()  # the same for the column Submitted
     name_cell: str = ""  # the column Name alone, which earlier releases took for the whole name
+    delay: Delay = UNKNOWN_DELAY  # if the student is late
 
     @property
     def who(self) -> object:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from labgrade.base.delay import Delay
 from labgrade.platforms.common import Status
 
 NOBODY = ""  # in Decisions.partners: the submitter has left the course
@@ -24,3 +25,4 @@ class Decisions:
     late_mark: tuple[int, bool] | None = None  # Canvas's number for a corrected upload, and whether it says LATE
     removed: bool = False  # `remove`; until its files change
     answered_status: Status = ""  # the platform's status that `accept` or `remove` has answered; until its files change
+    delay: Delay | None = None  # `--late NAME=HOURS`; until its files change

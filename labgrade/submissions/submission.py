@@ -18,6 +18,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
 
+from labgrade.base.delay import UNKNOWN_DELAY, Delay
 from labgrade.base.scratch import scratch_folder
 from labgrade.platforms.common import NO_PLATFORM, ExportName, HandedInFile, Platform
 from labgrade.platforms.gradescope import Receipt
@@ -54,6 +55,8 @@ class Timing:
     time: str  # of the attempt, as the list writes it; "" if the list lacks it
     students: tuple[str, ...]  # whose rows have told it: their names in a form that ignores the order of the words
     is_decided: bool = False  # whether the staff has told it, because the attempt was reopened
+    delay: Delay = UNKNOWN_DELAY  # if the files are late
+    time_of_delay: str = ""  # of these files, if a list has shown a later attempt since, which `time` then has
 
 
 @dataclass(frozen=True, slots=True)

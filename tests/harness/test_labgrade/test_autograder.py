@@ -21,7 +21,7 @@ from labgrade.autograder import MEMORY, SECONDS, make_zip
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.running.block_runner import Runner
-from labgrade.students.lateness import is_late_on_gradescope
+from labgrade.students.lateness import delay_on_gradescope
 from support.course.grading import GOOD, SITTING
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
@@ -263,7 +263,7 @@ def test_student_with_an_extension_is_not_late(
     users = [{"id": 1, **({"assignment": {"due_date": date(day)}} if day else {})} for day in extensions]
     metadata = {"created_at": date("07-02"), "assignment": {"due_date": date(due)}, "users": users}
     (tmp_path / "metadata.json").write_text(json.dumps(metadata))
-    assert is_late_on_gradescope(tmp_path / "metadata.json") == late
+    assert delay_on_gradescope(tmp_path / "metadata.json").is_late == late
 
 
 def test_default_limits_are_those_of_gradescope() -> None:

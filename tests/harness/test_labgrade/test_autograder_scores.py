@@ -102,5 +102,13 @@ def test_workflow_counts_missing_trials_as_the_policy_says(course, capsys, not_r
     assert on_github(policy.Grading(trials=3, not_run=not_run), capsys, RECORDED[:2]) == points
 
 
+@pytest.mark.parametrize(("created", "points"), [("02T23:59:59", 36), ("03T00:00:00", 28)])
+def test_autograder_applies_a_penalty_for_each_day(course, monkeypatch, created, points):
+    course.write("in/ada/raft.py", PASSES)
+    metadata = {"created_at": f"2026-12-{created}-08:00", "assignment": {"due_date": "2026-12-01T23:59:59-08:00"}}
+    course.write("root/submission_metadata.json", json.dumps(metadata))
+    assert on_gradescope(policy.Grading(mode="sim", trials=1, late_penalty=[0.1, 0.3]), monkeypatch) == points
+
+
 def test_each_field_of_the_scoring_is_a_key_of_the_policy():
     assert {field.name for field in fields(Scoring)} <= set(policy.KEYS)

@@ -10,7 +10,7 @@ import pytest
 from labgrade.platforms.common import HandedInFile
 from labgrade.platforms.gradescope import Receipt
 from labgrade.students.lateness import (
-    is_late_on_gradescope,
+    delay_on_gradescope,
     questions_about_lateness,
     why_lateness_is_open,
     with_decision,
@@ -220,7 +220,7 @@ CHOSEN = {"overruled": ("another attempt",)}
     ],
 )
 def test_staff_is_asked_if_a_lateness_may_be_wrong(s, rows, question):
-    asked = list(questions_about_lateness([s], Matches(students={"ada": rows}), "out"))
+    asked = list(questions_about_lateness([s], Matches(students={"ada": rows}), 0.5, "out"))
     assert [question in text for text in asked] == ([True] if question else [])
 
 
@@ -229,8 +229,8 @@ def test_autograder_uses_the_latest_extension(tmp_path, extensions, is_late):
     users = [{"assignment": {"due_date": day and f"2026-12-0{day}T12:00Z"}} for day in extensions]
     metadata = {"created_at": "2026-12-03T12:00Z", "assignment": {"due_date": "2026-12-01T12:00Z"}, "users": users}
     (tmp_path / "metadata.json").write_text(json.dumps(metadata))
-    assert is_late_on_gradescope(tmp_path / "metadata.json") is is_late
+    assert delay_on_gradescope(tmp_path / "metadata.json").is_late is is_late
 
 
 def test_submission_without_dates_is_on_time_in_the_autograder(tmp_path):
-    assert is_late_on_gradescope(tmp_path / "missing.json") is False
+    assert delay_on_gradescope(tmp_path / "missing.json").is_late is False

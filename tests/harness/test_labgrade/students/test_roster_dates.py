@@ -4,7 +4,7 @@ from datetime import datetime
 
 import pytest
 
-from labgrade.students.roster_dates import END_OF_DAY, Dates, is_after, is_late_by, means_no_date, misses
+from labgrade.students.roster_dates import END_OF_DAY, Dates, delay_in_any_zone, means_no_date, minutes_late, read_delay
 
 at = datetime.fromisoformat
 
@@ -74,12 +74,12 @@ def test_dash_or_word_may_mean_that_there_is_no_date(cell, is_empty):
     ],
 )
 def test_deadline_includes_its_minute_and_a_single_zone_applies_to_both_times(time, deadline, is_late):
-    assert is_after(at(f"2026-12-01T{time}"), at(f"2026-12-01T{deadline}")) is is_late
+    assert minutes_late(at(f"2026-12-01T{time}"), [at(f"2026-12-01T{deadline}")]) == int(is_late)
 
 
 @pytest.mark.parametrize(("delay", "is_late"), [("00:00:59", False), ("00:01:00", True), ("100:00:00", True)])
 def test_delay_counts_from_its_first_minute(delay, is_late):
-    assert is_late_by(delay) is is_late
+    assert read_delay(delay).is_late is is_late
 
 
 @pytest.mark.parametrize(
@@ -94,4 +94,5 @@ def test_delay_counts_from_its_first_minute(delay, is_late):
     ],
 )
 def test_deadline_without_a_zone_decides_only_if_all_zones_agree(time, deadlines, is_late):
-    assert misses(at(f"2026-12-{time}"), [at(f"2026-12-{deadline}") for deadline in deadlines]) is is_late
+    delay = delay_in_any_zone(at(f"2026-12-{time}"), [at(f"2026-12-{deadline}") for deadline in deadlines])
+    assert delay.is_late is is_late
