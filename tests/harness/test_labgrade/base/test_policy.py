@@ -52,7 +52,8 @@ def test_module_docstring_is_a_valid_and_complete_policy(tmp_path: Path) -> None
     example = (policy.__doc__ or "").partition("\n\n")[2].partition("\n\n")[0]
     (tmp_path / "policy.toml").write_text(example)
     grading = read(tmp_path / "policy.toml")
-    assert (grading.parts, grading.points, grading.late_penalty) == ("2A or 2B", {"TestReElection2A": 20}, 0.2)
+    assert (grading.parts, grading.points) == ("2A or 2B", {"TestReElection2A": 20})
+    assert grading.late_penalty == [0.1, 0.3, 0.5]
     assert grading.tests == [str(tmp_path / "test_mine.py")]
     shown = {line.split("=")[0].strip() for line in example.splitlines()[1:]}
     assert shown == set(policy.KEYS) - {"seed", "confirm"}
@@ -74,7 +75,7 @@ def test_command_line_overrides_the_policy(tmp_path: Path) -> None:
         ('trials = "many"', "trials = 'many': Expected `int`, got `str`"),
         ("trials = 0", "trials = 0: Expected `int` >= 1"),
         ("confirm = -1", "confirm = -1: Expected `int` >= 0"),
-        ("late_penalty = 20", "late_penalty = 20: Expected `float` <= 1"),
+        ("late_penalty = 20", "late_penalty = 20: Expected a share from 0 to 1"),
         ('mode = "fast"', "mode = 'fast': Expected 'real' or 'sim' or 'race'"),
         ('points = {TestX2A = "all"}', "points = {'TestX2A': 'all'}: Expected `float`, got `str`"),
         ("points = {TestX2A = -1}", "points = {'TestX2A': -1}: Expected `float` >= 0"),

@@ -166,7 +166,9 @@ def test_scores_are_written_in_the_format_of_the_class_list(tmp_path: Path, spel
     assert (b"\r" in written) == ("\r" in newline)
     back = Roster(written, "scores.csv")
     assert (back.separator, back.header) == (separator, 0)
-    assert [s.who for s in back.students] == [s.who for s in roster.students[:3]]
+    assert [{s.name, s.email, *s.ids} for s in back.students] == [
+        {s.name, s.email, *s.ids} for s in roster.students[:3]
+    ]
     column = ScoreColumn(back, "").index
     scaled = ["75", "62,5" if "100,00" in text.getvalue() else "62.5", "0"]
     expected = scaled if spelling.startswith(("Moodle", "Canvas")) else ["30", "25", "0"]
