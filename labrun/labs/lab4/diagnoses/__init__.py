@@ -23,7 +23,7 @@ from labrun.labs.lab3.diagnoses import (
     wrong_answers,
     wrong_effects,
 )
-from labrun.labs.lab4.diagnoses import configurations, hangs, histories, results, shard_trail
+from labrun.labs.lab4.diagnoses import configurations, floods, hangs, histories, results, shard_trail
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
@@ -35,6 +35,7 @@ OF_SAVED_DATA: list[Detector[GroupModel]] = [*of_service(service_progress.saved_
 
 DETECTORS: list[Detector[ShardedModel]] = [
     *general.WITHOUT_JOURNAL,
+    floods.flood_between_groups,
     circumstances.incomplete_journal,
     *general.PITFALLS,
     *in_each_group(*of_service(unwritten.unwritten_part)),
