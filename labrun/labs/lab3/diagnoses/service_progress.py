@@ -13,6 +13,7 @@ from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import SYMPTOM, Finding, detects
+from labwatch.findings.obstacles import why_not_reached
 from labwatch.state.recording import Owner
 from labwatch.state.values import Object, parts_of, values_at
 
@@ -139,16 +140,22 @@ def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[Finding]:
     known, limit = service.trial.servers[server], service.harness.maxraftstate
     full = next((saved for saved in reversed(known.saves) if saved.state <= limit), known.saves[0])
     made = [snapshot for snapshot in known.made_snapshots if snapshot.number > full.number]
-    applied = [put.index for put in known.applied if put.time > full.time]
+    applied = [put for put in known.applied if put.time > full.time]
     said = (
         f"the state of server {server} grew from {full.state} bytes at {time_of(full)} to {known.saves[-1].state} bytes"
     )
-    if not made and len(applied) > 10:
+    if applied and not made:
+        state, size_check = service.trial.state, service.places.size_check()
+        owner = Owner(service.part, server, len(known.starts))
+        skipped_check = (
+            list(why_not_reached(state, owner, [size_check], applied[0].time)) if state and size_check else []
+        )
         yield Finding(
-            f"{said}, and its service did not call Snapshot for {len(applied)} applied entries",
-            "does every server compare RaftStateSize() with maxraftstate after each entry?",
+            f"{said}, and its service did not call Snapshot from the applied entry {applied[0].index} on",
+            "does every server compare RaftStateSize() with maxraftstate after each kind of entry?",
             places=service.places.trimming(),
-            quoted=service.places.size_check(),
+            quoted=size_check,
+            facts=skipped_check,
             servers=[server],
             times=[full.time],
         )
