@@ -38,11 +38,15 @@ class Delay:
         """The lower bound in hours, or None if the delay may be an hour longer."""
         if self.most is None or self.most - self.least >= HOUR:
             return None
-        return round(self.least / HOUR, 2)
+        return math.ceil(100 * self.least / HOUR) / 100  # so that an extension by these hours is long enough
 
     def exceeds(self, other: Delay) -> bool:
         """Whether this delay is certainly longer than another one."""
         return other.most is not None and self.least > other.most
+
+    def overlaps(self, other: Delay) -> bool:
+        """Whether both may describe the same delay."""
+        return not (self.exceeds(other) or other.exceeds(self))
 
     def least_cost(self, penalty: LatePenalty) -> float:
         """Return the share of its points that the submission certainly loses."""

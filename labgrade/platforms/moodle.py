@@ -36,7 +36,10 @@ class Moodle(Platform):
     exports_folders = numbers_groups = keeps_full_names = lists_status = lists_groups = rounds_grades = True
     may_skip_zeros = skips_changed_grades = True
     list_name = "grading worksheet"
-    about_unknown_delay = 'In Moodle\'s status, "1 day late" means anything from exactly 24 hours to nearly 25'
+    about_unknown_delay = (
+        'In Moodle\'s status, "1 day late" means anything from exactly 24 hours to nearly 25; the worksheet has the '
+        'time under "Last modified (submission)"'
+    )
     place_of_maximum = 'the column "Maximum grade"'
 
     def readings(self, text: str) -> list[ExportName]:

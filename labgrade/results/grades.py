@@ -126,8 +126,10 @@ class Grade:
 
     @property
     def lateness(self) -> str:
-        if self.penalty and not self.withheld:
-            return f"{self.how_late}: {self.penalty:g} points are lost"
+        if self.withheld:
+            return ""
+        if self.penalty:
+            return f"{self.how_late}: {self.penalty:g} {'point is' if self.penalty == 1 else 'points are'} lost"
         return self.how_late if self.hours_late else ""
 
     @property
@@ -212,9 +214,11 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
         choices=choices,
         pythons=sorted(graded.pythons),
     )
+    out = shlex.quote(shown_path(graded_class.out))
+    if score and not result.withheld:
+        result.withheld = why_delay_is_open(s, students, g.late_penalty, out)
     # An upgrade takes no score away, so the question about an earlier release's choice holds nothing back
     if not (result.withheld or s.release):
-        out = shlex.quote(shown_path(graded_class.out))
         result.withheld = question_after_trials(s, pieces_in_question(s, result, g), out)
     return result
 
@@ -254,8 +258,6 @@ def why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     if graded_class.grading.late_penalty and (question := why_lateness_is_open(s, students, shlex.quote(out))):
         return question
     if question := question_before_trials(s, graded_class.pieces, shlex.quote(out)):
-        return question
-    if question := why_delay_is_open(s, students, graded_class.grading.late_penalty, shlex.quote(out)):
         return question
     if graded_class.grading.hunt_cost and graded_class.missing_trials(graded, "hunt"):
         return "the hunt has not run. Run `grade` again"

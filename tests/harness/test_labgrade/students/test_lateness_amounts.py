@@ -8,7 +8,7 @@ import pytest
 from labgrade.base.policy import Grading, in_words
 from labgrade.platforms.moodle_times import read_duration
 from labgrade.students.roster import Roster
-from support.course.small_course import PASSES, POLICY
+from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
 
 PENALTY = [0.1, 0.3, 0.5]
@@ -65,7 +65,7 @@ def test_delay_from_gradescopes_table(cell, hours, cost):
     [
         ("20 secs late", 0.02, 0.1),
         ("30 min. 5 secondi in ritardo", 0.5, 0.1),
-        ("23 Stunden 59 Minuten später", 23.98, 0.1),
+        ("23 Stunden 59 Minuten später", 23.99, 0.1),
         ("1 day late", 24, None),
         ("En retard de 1 jour 1 heure", 25, 0.3),
         ("1 dag 23 uren laat", 47, 0.3),
@@ -152,6 +152,7 @@ def test_group_has_its_longest_delay_and_the_staff_can_overrule_it(daily):
     assert "questions" not in daily.run("return", "out", "--late=ada=2")
     assert daily.upload() == {"Ada": "9", "Ben": "9"}
     daily.undo("Ada, Ben")
+    assert not daily.corrections()
     assert results() == [("26", "7")]
 
 
@@ -180,6 +181,29 @@ def test_staffs_hours_do_not_outlast_the_facts(daily, file, code, result):
     daily.write(f"second/{file}_raft.py", code, hours_ago=-1)
     daily.grade(files="second/*")
     assert results() == [result]
+
+
+def test_staffs_hours_give_way_to_a_shorter_delay_in_a_new_list(daily):
+    daily.write("in/bosada_LATE_11_5001_raft.py", PASSES)
+    daily.grade("--late=bosada=50")
+    grade_with(daily, f"Ada Bos,2027-03-13 01:59,{DUE},2027-03-11")
+    assert results() == [("26", "7")]
+
+
+def test_exact_delay_outlasts_a_worksheet_that_rounds_it(daily):
+    daily.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
+    titles = "Identifier,Full name,Status,Grade,Maximum grade,Last modified (submission),Last modified (grade)"
+    row = "Participant 11,Ada Bos,Submitted for grading - 1 day late,,10,12 March 2027 00:29,-"
+    rounded, exact = f"{titles}\n{row}", f"{titles},Due,Submitted\n{row},{DUE},2027-03-12 00:29"
+    for table, result in (rounded, ("24", None)), (exact, ("24.5", "7")), (rounded, ("24.5", "7")):
+        daily.write("class.csv", table)
+        daily.grade("--roster=class.csv")
+        assert results() == [result]
+
+
+def test_no_points_need_no_amount(daily):
+    daily.write("in/bosada_LATE_11_5001_raft.py", FAILS)
+    assert "questions" not in daily.grade()
 
 
 def test_single_share_needs_no_amount(course):
