@@ -47,6 +47,17 @@ class StudentHistory:
     kept_grades: list[str] = field(default_factory=list)  # these outlast their answers, until an `accept`
     attempt_times: list[str] = field(default_factory=list)  # the times of submission that gradebooks have had
     earlier_attempt_times: list[str] = field(default_factory=list)  # the same before this attempt
+    files: str = ""  # the digest of this attempt's submission
+    earlier_files: str = ""  # the same for the attempt before this one
+
+    def for_next_attempt(self) -> StudentHistory:
+        times = [time for time in (*self.earlier_attempt_times, *self.attempt_times) if time.strip("-")]
+        return StudentHistory(offered=self.offered, earlier_attempt_times=times, earlier_files=self.files)
+
+    def note_files(self, files: str) -> None:
+        """Note this attempt's files, if they are graded only after a gradebook has shown the attempt."""
+        if self.files in ("", self.earlier_files):
+            self.files = files
 
     def see(self, grade: str, column: ScoreColumn) -> None:
         """Note the grade in a gradebook. One that the student had before is the newest only if an upload has had it."""
@@ -155,7 +166,9 @@ class UploadHistory:
         """Add the assignment and the attempts, which version 1.8 did not store, from the last upload's class list."""
         self.assignment = column.assignment
         for student in roster.students:
-            if history := self.students.get(key_of(student)):
+            history, difference = self.students.get(key_of(student)), self.differences.get(key_of(student))
+            is_called_cleared = difference and difference.state == "open" and not difference.was_kept
+            if history and not (is_called_cleared and roster.platform.is_attempt_ungraded(roster, student.row)):
                 history.attempt_times = [_time_of_attempt(student, roster)]
 
     def store(self, out: Path) -> None:
@@ -169,11 +182,19 @@ class UploadHistory:
             self.submissions[grade.name] = [*(other for other in earlier if other != score), score]
 
     def plan_upload(
-        self, roster: Roster, cells: Mapping[Student, str], column: ScoreColumn, matches: Matches
+        self,
+        roster: Roster,
+        cells: Mapping[Student, str],
+        column: ScoreColumn,
+        matches: Matches,
+        files: Mapping[Student, str],
     ) -> dict[Student, str]:
-        """Return those of the `cells` that may be uploaded, note them as offered, and update `differences`."""
+        """Return those of the `cells` that may be uploaded, note them as offered, and update `differences`.
+
+        `files` has the digest of each student's submission.
+        """
         self.follow_renamed(roster)
-        self._see_gradebook(roster, column, matches)
+        self._see_gradebook(roster, column, matches, files)
         self.differences = {}
         uploaded = {}
         for student, cell in cells.items():
@@ -206,7 +227,9 @@ class UploadHistory:
             if old_key in table:
                 table[key] = table.pop(old_key)
 
-    def _see_gradebook(self, roster: Roster, column: ScoreColumn, matches: Matches) -> None:
+    def _see_gradebook(
+        self, roster: Roster, column: ScoreColumn, matches: Matches, files: Mapping[Student, str]
+    ) -> None:
         arrived = self._arrived_rows(roster, column)
         for student in roster.students:
             names = matches.submissions[student.who]
@@ -218,28 +241,29 @@ class UploadHistory:
             if time in self.students[key].earlier_attempt_times:  # an old download, which says nothing about this one
                 continue
             is_ungraded = not grade and roster.platform.is_attempt_ungraded(roster, student.row)
-            self._follow_attempt(student, time, is_ungraded)
+            self._follow_attempt(student, time, files.get(student, ""), is_ungraded)
             history = self.students[key]
             history.see(grade, column)
             history.is_cleared |= key in arrived and not grade and not is_ungraded
             if roster.paths and grade == history.answered_grade:  # this command has named a class list
                 history.doubt_lowering()
 
-    def _follow_attempt(self, student: Student, time: str, is_ungraded: bool) -> None:
+    def _follow_attempt(self, student: Student, time: str, files: str, is_ungraded: bool) -> None:
         """Forget a student's grades and answers if a row has a new time of submission, and has never had a grade."""
         key = key_of(student)
         history = self.students[key]
         if time in history.attempt_times:
+            history.note_files(files)
             return
-        # Until the student hands in again, the lab's score is still the one that the staff has overruled.
-        is_overruled = history.answer == "kept" and student.status != "submitted"
-        if is_ungraded and not is_overruled:
-            earlier = [each for each in (*history.earlier_attempt_times, *history.attempt_times) if each.strip("-")]
-            history = self.students[key] = StudentHistory(offered=history.offered, earlier_attempt_times=earlier)
+        if is_ungraded:
+            if history.answer == "kept" and (files == history.files or student.status != "submitted"):
+                return  # until new files are graded, the lab's score is the one that the staff has overruled
+            history = self.students[key] = history.for_next_attempt()
             self.accepted.pop(key, None)
             for upload in self.uploads:
                 upload.pop(key, None)
         history.attempt_times.append(time)
+        history.files = files
 
     def _arrived_rows(self, roster: Roster, column: ScoreColumn) -> set[str]:
         """Return the keys of the students who had a row in each upload that can have brought some grade.
@@ -298,6 +322,9 @@ class UploadHistory:
                 upload[key] = score
         if upload and upload not in self.uploads:
             self.uploads.append(upload)
+
+    def has_files_of_earlier_attempt(self, student: Student, files: str) -> bool:
+        return files == self.students[key_of(student)].earlier_files != ""
 
     def differences_of(self, submission: str, students: Collection[Student]) -> dict[str, Difference]:
         """Return the differences of a submission by their keys, or only those of some of its students."""

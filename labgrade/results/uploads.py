@@ -296,7 +296,14 @@ def _write_for_class_list(
     cells, questions = gradebooks.scores_of_students(roster, column, results.matches, scores)
     upload.questions += questions
     if results.history:
-        cells = results.history.plan_upload(roster, cells, column, results.matches)
+        files = {x: g.digest for g in results.grades.values() for x in results.matches.students.get(g.name, ())}
+        cells = results.history.plan_upload(roster, cells, column, results.matches, files)
+        upload.notes += [
+            f"{student.label} has a new attempt on {roster.platform.title}, but the upload has the score of the "
+            "earlier files. If there are new files, download and `grade` them before you upload"
+            for student in cells
+            if results.history.has_files_of_earlier_attempt(student, files.get(student, ""))
+        ]
         digest = hashlib.sha256(roster.data).hexdigest()
         upload.has_new_list = bool(roster.paths) and digest != results.history.gradebook
         results.history.gradebook = digest

@@ -25,7 +25,7 @@ def as_version_1_8():
     history = json.loads(file.read_text())
     del history["assignment"], history["other_assignments"]
     for student in history["students"].values():
-        del student["attempt_times"], student["earlier_attempt_times"]
+        del student["attempt_times"], student["earlier_attempt_times"], student["files"], student["earlier_files"]
     file.write_text(json.dumps(history))
 
 
@@ -89,6 +89,10 @@ def pass_worksheet(course, grade, submitted, graded, status="Submitted for gradi
     return course.grade("--roster=class.csv")
 
 
+def download_new_files(course, comment="better"):
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", f"{PASSES}# {comment}", hours_ago=-1)
+
+
 @pytest.fixture
 def moodle(course):
     """The lab gives Ada 10, and the staff has kept her 7 for the first attempt."""
@@ -107,11 +111,30 @@ def moodle(course):
 def test_only_a_new_attempt_gets_its_row_unasked(moodle, is_old_folder, row, has_row):
     if is_old_folder:
         as_version_1_8()
+    download_new_files(moodle)
     assert ("questions" not in pass_worksheet(moodle, "", *row)) == has_row
     assert bool(moodle.upload()) == has_row
 
 
+def test_overruled_score_does_not_go_to_a_new_attempt_before_its_files(moodle):
+    assert "has kept" in pass_worksheet(moodle, "", SECOND, "-")
+    moodle.run("keep", "out", "Ada Bos")
+    download_new_files(moodle)
+    pass_worksheet(moodle, "", SECOND, "-")
+    assert moodle.upload()
+
+
+def test_note_names_a_new_attempt_until_its_files_are_graded(moodle):
+    moodle.run("accept", "out", "Ada Bos")
+    for time in SECOND, GRADED:
+        assert "Ada Bos has a new attempt" in pass_worksheet(moodle, "", time, "-")
+        download_new_files(moodle, time)
+        moodle.grade()
+        assert "new attempt" not in moodle.run("status", "out")
+
+
 def test_download_of_an_earlier_attempt_leaves_no_trace(moodle):
+    download_new_files(moodle)
     pass_worksheet(moodle, "", SECOND, "-")
     assert "old download" in pass_worksheet(moodle, "7.00", FIRST, GRADED)
     assert "questions" not in pass_worksheet(moodle, "", SECOND, "-")

@@ -31,7 +31,9 @@ class Term:
         for name, student in zip(NAMES, roster.students[: len(scores)], strict=False):
             matches.students[name], matches.submissions[student.who] = [student], [name]
         cells = dict(zip(roster.students, map(str, scores), strict=False))
-        return [student.name for student in self.history.plan_upload(roster, cells, ScoreColumn(roster, ""), matches)]
+        return [
+            student.name for student in self.history.plan_upload(roster, cells, ScoreColumn(roster, ""), matches, {})
+        ]
 
     def play(self, story):
         """Follow Ada's story, and return the state of her difference, or "none".
@@ -189,7 +191,7 @@ def test_empty_grade_is_not_cleared_if_moodle_may_have_skipped_its_score():
         rows = f"Participant 1,Ada,Submitted,{grade},10\nParticipant 2,Ben,Submitted,,10"
         roster = Roster(f"Identifier,Full name,Status,Grade,Maximum grade\n{rows}".encode(), "class.csv")
         cells = dict(zip(roster.students, ["5", "0"], strict=True))
-        assert history.plan_upload(roster, cells, ScoreColumn(roster, ""), matches) == cells
+        assert history.plan_upload(roster, cells, ScoreColumn(roster, ""), matches, {}) == cells
 
 
 def test_scores_in_a_file_without_a_class_list_count_as_offered():
