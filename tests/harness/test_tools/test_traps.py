@@ -127,6 +127,7 @@ def test_scenario_with_several_situations_finds_a_further_mistake(name, design):
 def test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes(tmp_path):
     target = finding.target_for("4B", CORRECT["4B"]["queues+fetched+offered"](tmp_path))
     results = {name: finding.run(target, name, seed=1) for name in finding.scenarios_of(target)}
+    assert results.pop("other_shard_at_index") == ("", False)  # it logs no shard until it can fetch all of them
     assert {name: result for name, result in results.items() if result != ("", True)} == {}
 
 
