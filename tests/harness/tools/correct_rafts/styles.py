@@ -37,8 +37,8 @@ LANGUAGE = [
                 return self.STORED
 
             @present.setter
-            def present(self, term):
-                self.STORED = term
+            def present(self, value):
+                self.STORED = value
         """,
         edits={"self.currentTerm": "self.present", "STORED": "currentTerm"},
     ),
