@@ -161,14 +161,18 @@ class StateIndex(Generic[CallType]):
 
         The thread's last RPC event decides, so at most one of the two is not None.
         """
-        events = self._rpc_events[origin.ident]
-        earlier = bisect_right(events, origin.event, key=lambda event: event.number)
-        last_event = events[earlier - 1] if earlier else None
+        last_event = self.last_rpc_event(origin)
         if isinstance(last_event, j.Began):
             return self.trial.calls.get(last_event.call), None
         if isinstance(last_event, j.Delivered):
             return None, self.trial.calls.get(last_event.call)
         return None, None
+
+    def last_rpc_event(self, origin: Origin) -> j.OfCall | None:
+        """Return the last event of any Call in which a thread has taken part before a moment."""
+        events = self._rpc_events[origin.ident]
+        earlier = bisect_right(events, origin.event, key=lambda event: event.number)
+        return events[earlier - 1] if earlier else None
 
     def start_of(self, origin: Origin) -> Origin | None:
         """Return where the solution started the thread of an origin; None if the lab started it."""

@@ -5,8 +5,9 @@
     service.entries(operation)    # that servers passed to Start for it, in order
 
 A service makes its own commands, so a command is recognised by its words. It belongs to a recent Put or Append whose
-value it contains; otherwise to the waiting request with which it shares most. Clients write the same values again in
-each phase of a test, so only the last operations of each clerk count.
+value it contains. Otherwise it belongs to the request whose handler has passed it to Start, or without a recording to
+the waiting request with which it shares most. Clients write the same values again in each phase of a test, so only the
+last operations of each clerk count. An entry without operations is unknown: it may stand for any waiting request.
 
 The index knows the operations of a key/value clerk. For other operations, a subclass overrides the methods under
 "what depends on the operations".
@@ -54,6 +55,8 @@ class Entry:
     took: j.Took
     index: int
     operations: list[AnyOperation]  # several in a batch; none if the command was not recognised
+    is_legible: bool  # whether the command's words show its operations
+    request: Call | None  # whose handler has called Start, if the recording shows that
     applied: dict[int, j.Applied] = field(default_factory=dict)  # by server: when it first came out of its applyCh
 
     @property
@@ -88,7 +91,7 @@ class ServiceIndex:
             self._calls[id(call.operation)].append(call)
         self.operations: list[AnyOperation] = [calls[0].operation for calls in self._calls.values()]  # with Calls
 
-        self._all_entries = [Entry(took, took.index or 0, self._recognise(took)) for took in trial.accepted]
+        self._all_entries = [self._recognise(took) for took in trial.accepted]
         self._entries: dict[int, list[Entry]] = defaultdict(list)  # by the id of an operation
         for entry in self._all_entries:
             for operation in entry.operations:
@@ -143,15 +146,27 @@ class ServiceIndex:
     def in_journal(self, call: ClerkCall) -> Call | None:
         """Return the journal's events of a clerk's Call, unless the journal has dropped them."""
         for candidate in self._calls_in_journal[-1 - call.clerk, call.server]:
-            if abs(candidate.sent.time - call.sent) <= CLOCK_SKEW and candidate.sent.request.args == call.args:
+            if _is_same_call(call, candidate):
                 return candidate
         return None
 
+    def handling_period(self, call: ClerkCall) -> tuple[float, float]:
+        """Return the times (s) at which a Call's handler began and ended. The network may delay request and reply."""
+        events = self.in_journal(call)
+        if events and events.began and events.ended:
+            return events.began.time, events.ended.time
+        return call.sent, call.ended
+
+    @functools.cached_property
+    def _calls_by_number(self) -> dict[int, Call]:
+        """All Calls in the journal. The model of the Rafts leaves out those of clerks."""
+        return CallModel(self.trial.evidence.journal.events).calls
+
     @functools.cached_property
     def _calls_in_journal(self) -> dict[tuple[int, int], list[Call]]:
-        """The Calls by sender and receiver. The model of the Rafts leaves out those of clerks."""
+        """The Calls by sender and receiver."""
         by_link = defaultdict(list)
-        for call in CallModel(self.trial.evidence.journal.events).calls.values():
+        for call in self._calls_by_number.values():
             by_link[call.sent.server, call.sent.to].append(call)
         return by_link
 
@@ -176,9 +191,26 @@ class ServiceIndex:
         """Whether a server had applied the operation when it returned."""
         return any(entry.committed <= operation.returned for entry in self.entries(operation))
 
-    def started_during(self, call: ClerkCall) -> list[Entry]:
-        """Return the commands that a server passed to Start while it had a request, for whichever operation."""
-        return [entry for entry in self._all_entries if _waits_during(call, entry.took)]
+    def started_for(self, call: ClerkCall) -> list[Entry]:
+        """Return the entries that a server started for a request, or else all that it may have started for it.
+
+        Only an empty result proves that the server has not passed the request to Start.
+        """
+        own = []
+        possible = []
+        for entry in self._all_entries:
+            if not _waits_during(call, entry.took):
+                continue
+            is_of_handler = entry.request is not None and _is_same_call(call, entry.request)
+            if is_of_handler or entry in self.entries(call.operation):
+                own.append(entry)
+            elif entry.request is None:
+                possible.append(entry)
+        return own or possible
+
+    def has_bypassed_the_log(self, operation: AnyOperation) -> bool:
+        """Whether it is certain that no server has passed an operation to Start."""
+        return not self.entries(operation) and not any(map(self.started_for, self.calls(operation)))
 
     def last_applied(self, server: int, time: float) -> int:
         """Return the last index that the instance of a server which ran at this time (s) had applied; 0 if none."""
@@ -196,33 +228,52 @@ class ServiceIndex:
         if not self._all_entries:  # then no leader can have sent an entry, unless Start was not observed
             sent = (call.entries for call in self.trial.calls_of("append"))
             return self.trial.has_field("append", "entries") and not any(sent)
-        recognised = [entry for entry in self._all_entries if entry.operations]
+        recognised = [entry for entry in self._all_entries if entry.is_legible]
         if any(len(entry.operations) > 1 for entry in recognised):
             return False
         # A sharded service has many commands of its own. One write proves that the lab can read the clerks' commands.
         has_write = any(not self.is_read(entry.operations[0]) for entry in recognised)
         return has_write or 2 * len(recognised) > len(self._all_entries)
 
-    def _recognise(self, took: j.Took) -> list[AnyOperation]:
-        """Return the operations for which a server passed a command to Start."""
+    def _recognise(self, took: j.Took) -> Entry:
+        """Find the operations for which a server passed a command to Start."""
+        request = self._request_behind(took)
         command = _words(took.command)
-        writes: dict[str, AnyOperation] = {}  # by value
-        others: list[tuple[float, bool, float, AnyOperation]] = []  # each after its sort key
+
+        def is_in_handler(call: ClerkCall) -> bool:
+            return request is not None and _is_same_call(call, request)
+
+        def likelihood(call: ClerkCall) -> tuple[float, ...]:
+            has_kind = _words(call.operation.kind) in command
+            return is_in_handler(call), _similarity(call, command), has_kind, _waits_during(call, took), call.sent
+
+        with_value: dict[str, list[ClerkCall]] = defaultdict(list)  # several clerks may write one value
+        without_value = []
         for operation in self._recent_operations(took.time):
             value = self.written_value(operation)
+            waiting = [call for call in self.calls(operation) if _waits_during(call, took) or is_in_handler(call)]
             if not value:
-                has_kind = _words(operation.kind) in command
-                for call in self.calls(operation):
-                    if _waits_during(call, took):
-                        others.append((_similarity(call, command), has_kind, call.sent, operation))
+                without_value += waiting
             elif _has_value(took.command, command, value) and _is_about_key(took.command, command, operation.key):
-                writes[value] = max(writes.get(value, operation), operation, key=lambda write: write.called)
-        if writes:
-            return list(writes.values())
-        if not others:
-            return []
-        similarity, _, _, operation = max(others, key=lambda other: other[:3])
-        return [operation] if similarity >= MIN_SIMILARITY else []
+                with_value[value] += waiting or self.calls(operation)[:1]
+
+        operations = [max(calls, key=likelihood).operation for calls in with_value.values()]
+        is_legible = bool(operations)
+        if without_value and not operations:
+            likeliest = max(without_value, key=likelihood)
+            is_similar = _similarity(likeliest, command) >= MIN_SIMILARITY
+            if is_in_handler(likeliest) or (is_similar and request is None):
+                operations = [likeliest.operation]
+                is_legible = is_similar
+        return Entry(took, took.index or 0, operations, is_legible, request)
+
+    def _request_behind(self, took: j.Took) -> Call | None:
+        """Return the request in whose handler a server has called Start, if the recording shows one."""
+        state = self.trial.state
+        if state is None or took.number not in state.recording.origins:
+            return None
+        event = state.last_rpc_event(state.recording.origins[took.number])
+        return self._calls_by_number.get(event.call) if isinstance(event, j.Began) else None
 
     def _recent_operations(self, time: float) -> Iterator[AnyOperation]:
         """Yield the last two operations that each clerk had begun at a time (s). A request may arrive late."""
@@ -280,6 +331,13 @@ def _words(value: object) -> str:
     return f" {' '.join(re.findall('[0-9a-z]+', str(value).lower()))} "
 
 
+def _is_same_call(call: ClerkCall, in_journal: Call) -> bool:
+    sent = in_journal.sent
+    if abs(sent.time - call.sent) > CLOCK_SKEW:
+        return False
+    return (sent.server, sent.to) == (-1 - call.clerk, call.server) and sent.request.args == call.args
+
+
 def _waits_during(call: ClerkCall, took: j.Took) -> bool:
     return call.server == took.server and call.sent - CLOCK_SKEW <= took.time <= call.ended + CLOCK_SKEW
 
@@ -289,6 +347,8 @@ def _has_value(command: object, words: str, value: str) -> bool:
     fields = getattr(command, "fields", {})
     if value.isdigit() and fields:
         return value in fields.values()
+    if _words(value).strip().isdigit():  # such as "(1)"
+        return value[:MAX_SHOWN] in str(command)
     return _words(value[:MAX_SHOWN]) in words
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import functools
 import math
+import re
 from collections.abc import Iterator
 from itertools import islice
 from typing import TYPE_CHECKING, Any
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
 
 LONG = 3.0  # s that an operation does not need while all servers are connected
+NOT_LEADER = re.compile(r"(wrong|not).?leader", re.IGNORECASE)
 
 
 def hanging_operation(harness: Any) -> AnyOperation | None:
@@ -63,17 +65,40 @@ class Hang:
         return self.service.clerk(self.operation) if self.operation else []
 
     def started(self, call: ClerkCall) -> list[j.Took]:
-        """Return the commands that a server passed to Start while it had a request; if possible, only its own."""
-        entries = self.service.started_during(call)
-        own = [entry for entry in entries if any(each is self.operation for each in entry.operations)]
-        return [entry.took for entry in own or entries]
+        """Return the commands that a server has passed to Start for a request, or may have."""
+        return [entry.took for entry in self.service.started_for(call)]
+
+    @property
+    def answered_by_others(self) -> list[ClerkCall]:
+        """The Calls with a reply, the newest first, if the group has a leader and no Call went to it."""
+        if self.to_leader or not self.phase.leader:
+            return []
+        return [call for call in reversed(self.calls) if call.reply is not None]
 
     @property
     def at_deposed_leader(self) -> ClerkCall | None:
         """The last Call that a deposed leader has passed to Start and answered, unless a Call went to the leader."""
-        if self.to_leader or not self.phase.leader:
+        return next(filter(self.started, self.answered_by_others), None)
+
+    @functools.cached_property
+    def at_lagging_follower(self) -> ClerkCall | None:
+        """The last Call that a follower has answered from old data, unless a Call went to the leader."""
+        if self.phase.leader is None:
             return None
-        return next((call for call in reversed(self.calls) if call.reply is not None and self.started(call)), None)
+        long_applied = self.service.last_applied(self.phase.leader.server, self.since)
+        for call in self.answered_by_others:
+            if not _says_not_leader(call) and self.phase.applied(call.server) < long_applied:
+                return call
+        return None
+
+    @property
+    def is_kept_from_leader(self) -> bool:
+        """Whether the clerk only gets replies that say nothing about the leader's state."""
+        if self.at_deposed_leader or self.at_lagging_follower:
+            return True
+        is_delayed = any(call.reply is None for call in self.calls[:-1])  # the leader's turn may still come
+        answered = self.answered_by_others
+        return bool(answered) and all(map(_says_not_leader, answered)) and not is_delayed
 
     @functools.cached_property
     def open_call(self) -> ClerkCall | None:
@@ -124,6 +149,10 @@ class Hang:
         if not calls:
             return []
         return [*self.facts_of_handler(calls[-1]), *last_decision_of_clerk(self.service, calls[-1])]
+
+
+def _says_not_leader(call: ClerkCall) -> bool:
+    return NOT_LEADER.search(str(fields_of(call.reply))) is not None
 
 
 def _is_in_while(source: Source, line: Line) -> bool:
@@ -213,12 +242,18 @@ def handler_returns(hang: Hang) -> Iterator[Finding]:
     where = f" at {lines[0]}" if lines else ""
     observation = f"a handler of server {call.server} has waited{where} for {hang} since {call.sent:.3f} s"
     places = hang.service.places.handler(call.method)
-    if not started:
-        observation += ", without passing it to Start"
+    if not started and _went_to_a_leader(hang, call):
+        observation += ", without passing it to Start, although that server led"
+        question = "what does the handler wait for, and which line should end that wait?"
+    elif not started:
+        observation += ", and Start has accepted no command for it"
         question = "does a follower refuse at once?"
-    elif started[0].term != hang.phase.term:
+    elif hang.phase.leader and started[0].term != hang.phase.term:
         observation += f", in term {started[0].term}, and {hang.phase.leader} leads term {hang.phase.term}"
         question = "does the handler or the clerk give up after a timeout, in case the leader is deposed?"
+    elif hang.phase.applied(call.server) < (started[0].index or 0):
+        observation += f", and Raft has not delivered entry {started[0].index}"
+        question = "does the handler or the clerk give up after a timeout?"
     else:
         observation += f", although Raft has delivered the entries up to {hang.phase.applied(call.server)}"
         question = "is the handler woken, also for a repeated operation, or before it begins to wait?"
@@ -227,6 +262,13 @@ def handler_returns(hang: Hang) -> Iterator[Finding]:
     yield Finding(
         observation, question, servers=[call.server], times=[call.sent], lines=lines, places=places, facts=facts
     )
+
+
+def _went_to_a_leader(hang: Hang, call: ClerkCall) -> bool:
+    """Whether a Call's server was the newest leader when the clerk sent it."""
+    earlier = [append for append in hang.trial.calls_of("append") if append.sent.time <= call.sent]
+    newest = max(earlier, key=lambda append: append.term, default=None)
+    return newest is not None and newest.sent.server == call.server
 
 
 @detects("clerk misses the leader", STAGE)
@@ -240,15 +282,22 @@ def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
     )
     question = "does it try every server, also after a timeout?"
     places = [*hang.clerk, *(helper for line in hang.clerk for helper in hang.service.places.helpers(line))]
+    facts = []
     if call := hang.at_deposed_leader:
         observation += f"; server {call.server}, a deposed leader, replied {describe_fields(fields_of(call.reply))}"
         question = "is that reply right, and does the clerk then try the next server?"
         places[1:1] = hang.service.places.handler(call.method)[-1:]
+    elif call := hang.at_lagging_follower:
+        observation += (
+            f"; server {call.server}, a follower that lags behind, replied {describe_fields(fields_of(call.reply))}"
+        )
+        question = "does the handler check that its server leads before it refuses a request?"
+        facts = hang.facts_of_handler(call)
     if lines := hang.waiting_lines():
         observation += f"; its handler waits at {lines[0]}"
     all_calls = hang.service.calls(hang.operation)
-    facts = last_decision_of_clerk(hang.service, all_calls[-1]) if all_calls else []
-    yield Finding(observation, question, places=places, facts=facts)
+    of_clerk = last_decision_of_clerk(hang.service, all_calls[-1]) if all_calls else []
+    yield Finding(observation, question, places=places, lines=lines_of(facts[:1]), facts=[*facts, *of_clerk])
 
 
 @detects("clerk retries in vain", STAGE)

@@ -78,7 +78,7 @@ def answered_in_minority(service: ServiceIndex) -> Iterator[Finding]:
         yield from _clerk_gave_up(service, operation, answer)
         if answer.reply is not None and service.trial.servers[answer.server].was_cut_off(answer.sent, answer.ended):
             advice = "answer only when Raft has delivered the operation on applyCh"
-            if service.is_read(operation) and not service.entries(operation):
+            if service.is_read(operation) and service.has_bypassed_the_log(operation):
                 advice = "a leader that is cut off has old data, so let Gets pass through the log, too"
             observation = f"server {answer.server} had no majority, and answered {operation}: {advice}"
             yield _about_handler(Finding(observation), service, answer)
@@ -121,7 +121,7 @@ def _waiting_for_thread(service: ServiceIndex, call: ClerkCall) -> list[Line]:
 
 def _clerk_gave_up(service: ServiceIndex, operation: AnyOperation, answer: ClerkCall) -> Iterator[Finding]:
     """An operation returned after no reply, after a reply like those that clerks retry, or after an unusual one."""
-    if service.applied_entries(operation):
+    if service.applied_entries(operation) or not service.shows_operations():
         observation = f"{operation} returned without a confirmation"
     else:
         observation = f"{operation} returned, but no applied entry contains it"
@@ -187,7 +187,7 @@ def _write_returned_early(service: ServiceIndex, write: AnyOperation) -> Iterato
         observation = f"{write} returned, but no applied entry contains it"
     reply = describe_fields(_status(service, answer))
     own_entries = [entry for entry in service.entries(write) if entry.took.server == answer.server]
-    unknown_entries = [entry for entry in service.started_during(answer) if not entry.operations]
+    unknown_entries = [entry for entry in service.started_for(answer) if not entry.operations]
     if own_entries:
         observation += f": server {answer.server} answered {reply}"
         yield _instead_of_waiting(observation, service, own_entries[-1], answer)
@@ -214,23 +214,29 @@ def _read_returned_early(service: ServiceIndex, read: AnyOperation, may_be_stale
         return
     yield from _clerk_gave_up(service, read, answer)
     server = answer.server
-    reached = service.last_applied(server, answer.ended)
+    _, answered = service.handling_period(answer)
+    reached = service.last_applied(server, answered)
     if any(entry.index <= reached for entry in service.applied_entries(read)):
         return
     if own_entries := [entry for entry in service.entries(read) if entry.took.server == server]:
         yield _instead_of_waiting(f"{read} is wrong, and server {server} answered it", service, own_entries[-1], answer)
-    elif may_be_stale and not any(entry.operations for entry in service.started_during(answer)):
-        yield from _read_without_the_log(service, read, answer)
+    elif may_be_stale:
+        yield from _read_from_old_data(service, read, answer)
 
 
-def _read_without_the_log(service: ServiceIndex, read: AnyOperation, answer: ClerkCall) -> Iterator[Finding]:
-    """A read that is not in the log explains a wrong result only if its server was behind the others."""
-    reached = service.last_applied(answer.server, answer.sent)
+def _read_from_old_data(service: ServiceIndex, read: AnyOperation, answer: ClerkCall) -> Iterator[Finding]:
+    """A read without a known entry explains a wrong result only if its server was behind the others."""
+    began, ended = service.handling_period(answer)
+    if service.has_bypassed_the_log(read):  # the handler may have read at once, and answered later
+        reached = service.last_applied(answer.server, began)
+        observation = f"{read} did not pass through the log, and server {answer.server} got it"
+    else:
+        reached = service.last_applied(answer.server, ended)
+        observation = f"{read} is wrong, and server {answer.server} answered it"
     for index, applied in sorted(service.trial.put.items()):
         if index > reached and any(event.time < read.called for event in applied.values()):
             finding = Finding(
-                f"{read} did not pass through the log, and server {answer.server} answered it before it had applied "
-                f"entry {index}, which was committed",
+                f"{observation} before it had applied entry {index}, which was committed",
                 "does the handler read only when its own entry is applied, as a deposed or new leader has old data?",
                 kind="reads without the log",
             )
@@ -242,18 +248,22 @@ def _instead_of_waiting(observation: str, service: ServiceIndex, entry: Entry, a
     """End a sentence about a server that has answered although it had not applied the entry that it had started."""
     server, index = entry.took.server, entry.index
     other = service.trial.put.get(index, {}).get(server)
-    if other and other.time <= answer.ended and not entry.applied:
+    _, answered = service.handling_period(answer)
+    if other and other.time <= answered and not entry.applied:
         observation += f" after another command had taken index {index}, which Start had returned"
+        if len(service.log[index].operations) == 1:
+            (rival,) = service.log[index].operations
+            observation += f"; that command was client {rival.client}'s {rival.as_call}"
         finding = Finding(observation, "does the handler check that the applied operation is its own?")
         return _about_handler(finding, service, answer)
 
     for snapshot in service.trial.servers[server].applied_snapshots:
-        if snapshot.index >= index and entry.took.time <= snapshot.time <= answer.ended:
+        if snapshot.index >= index and entry.took.time <= snapshot.time <= answered:
             observation += f" after a snapshot had replaced index {index}, which Start had returned"
             finding = Finding(observation, "does a handler report an error if a snapshot skips its index?")
             return _about_handler(finding, service, answer, _woken_by_snapshot(service, entry, snapshot.index))
 
-    observation += f" at {answer.ended:.3f} s, before it had applied entry {index}"
+    observation += f" at {answered:.3f} s, before it had applied entry {index}"
     question = "does the handler wait until its own operation is applied, and report an error if it gives up?"
     return _about_handler(Finding(observation, question), service, answer)
 

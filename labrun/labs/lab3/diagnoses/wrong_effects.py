@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab3.diagnoses.copies import effects_of
+from labrun.labs.lab3.diagnoses.copies import effects_of, losses_in
 from labrun.labs.lab3.diagnoses.execution import Execution, shows_stores
 from labrun.labs.lab3.diagnoses.handling import Handler, lines_of
 from labrun.labs.lab3.diagnoses.request_numbers import repeated_with_another_number
@@ -160,7 +160,10 @@ def not_executed(result: WrongResult) -> Iterator[Finding]:
     leader = entries[0].took.server
     is_skipped = has_executed(service, answer.server, write, answer.ended) is False
     if service.trial.state is None:  # then only the results show who has executed it
-        is_skipped = answer.server in entries[0].applied and not _has_shown(service, answer.server, write)
+        applied = entries[0].applied.get(answer.server)
+        is_skipped = (
+            applied is not None and applied.time < answer.sent and not _has_shown(service, answer.server, write)
+        )
         is_skipped &= _has_shown(service, leader, write) and not any(_restored_with(service, answer, entries[0].index))
     if is_skipped:
         finding = Finding(
@@ -250,6 +253,8 @@ def repeated_read_has_no_result(result: WrongResult) -> Iterator[Finding]:
         return  # the request that got the answer has not repeated an executed one
     if any(restored_snapshots(service, answer.server, range(entries[-1].index + 1))):
         return  # the server may have lost its data there
+    if losses_in(effects_of(service, answer.server, write, answer.ended)):
+        return  # the trail shows the line that has removed the value
     if not (has_executed(service, answer.server, write, answer.sent) or _has_shown(service, answer.server, write)):
         return
 
