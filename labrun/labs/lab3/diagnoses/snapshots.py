@@ -22,7 +22,7 @@ from labwatch.findings.state_index import MAX_TRANSITION_TIME, StateIndex
 from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Origin, Owner, fields_after
-from labwatch.state.values import Key, Object, Path, Value, parts_of, path_text, value_text, values_at
+from labwatch.state.values import ABSENT, Key, Object, Path, Value, parts_of, path_text, value_text, values_at
 
 MAX_VALUE = 24  # characters
 
@@ -35,6 +35,14 @@ class _Checkpoint(NamedTuple):
     log_index: int
     fields: Object
     restored: str  # how the server has got a snapshot; "" if it has executed the entry
+
+
+class _Making(NamedTuple):
+    """A service's call of Snapshot."""
+
+    owner: Owner
+    origin: Origin
+    log_index: int
 
 
 def lost_in_snapshot(service: ServiceIndex, until: float = math.inf) -> Finding | None:
@@ -55,7 +63,7 @@ def lost_in_snapshot(service: ServiceIndex, until: float = math.inf) -> Finding 
             executed.setdefault(checkpoint.log_index, checkpoint)
         elif checkpoint.time <= until and (original := executed.get(checkpoint.log_index)):
             for variable, loss in _losses(original, checkpoint, variables):
-                return _describe_loss(service, state, original, checkpoint, variable, loss)
+                return _describe_loss(service, state, executed, checkpoint, variable, loss)
     return None
 
 
@@ -130,7 +138,7 @@ def _is_empty(value: Value) -> bool:
 def _describe_loss(
     service: ServiceIndex,
     state: StateIndex[Any],
-    original: _Checkpoint,
+    executed: dict[int, _Checkpoint],
     restored: _Checkpoint,
     variable: Variable,
     loss: str,
@@ -151,19 +159,16 @@ def _describe_loss(
         times=[restored.time],
     )
 
-    maker, origin = _making_of(service, state, index, restored.owner.server)
-    if maker and origin and origin.stack:
-        when_made = state.value(maker, variable[:1], state.position_at(origin.time))
-        when_made = values_at(when_made, variable[1:])
-        if when_made == values_at(restored.fields, variable) != values_at(original.fields, variable):
-            making = Fact.at(origin, maker, f"called Snapshot with index {index}")
-            return replace(
-                finding,
-                observation=f"{finding.observation}, as on server {maker.server} when it made that snapshot",
-                question="has the service executed exactly the entries up to the index that it passes to Snapshot?",
-                facts=[making, *restoring],
-                lines=origin.stack[:2],
-            )
+    expected = values_at(executed[index].fields, variable)
+    actual = values_at(restored.fields, variable)
+    if expected in _values_around(state, assignments, variable)[1:-1]:
+        observation = f"{finding.observation}, although the server had restored this field"
+        question = "why does a later line change it?"
+        return replace(finding, observation=observation, question=question, lines=[assignments[-1].origin.line])
+
+    making = _making_of(service, state, index, restored.owner.server)
+    if making and _value_before(state, making.owner, variable, state.position_at(making.origin.time)) == actual:
+        return _with_wrong_index(finding, making, f"as on server {making.owner.server} when it made that snapshot")
 
     encoding = service.places.first_readers("Encode", "dumps")
     if encoding and not _is_mentioned(service, variable, encoding):
@@ -173,18 +178,51 @@ def _describe_loss(
     if decoding and not _is_mentioned(service, variable, decoding) and not _has_result(service, decoding[0]):
         question = f"{decoding[0].function} does not mention this field: does the server restore it?"
         return replace(finding, question=question, lines=decoding[:1])
+
+    # If the server has got the field's value at another index, encoding and restoring have both worked.
+    values = _values_around(state, changes[:1], variable)
+    is_restored = bool(values) and actual != values[0] and not _is_empty(actual)
+    matching = [other for other, checkpoint in executed.items() if values_at(checkpoint.fields, variable) == actual]
+    if making and is_restored and matching:
+        nearest = min(matching, key=lambda other: abs(other - index))
+        return _with_wrong_index(finding, making, f"as after entry {nearest}")
     return finding
 
 
-def _making_of(
-    service: ServiceIndex, state: StateIndex[Any], index: int, preferred: int
-) -> tuple[Owner | None, Origin | None]:
-    """Return the service that has made the snapshot of an index, and where. Several servers may have made one."""
+def _value_before(state: StateIndex[Any], owner: Owner, variable: Variable, position: int) -> Value:
+    """Return a variable before change number `position`, in the form that `values_at` gives it in a checkpoint."""
+    return values_at(state.value(owner, variable[:1], position), variable[1:])
+
+
+def _values_around(state: StateIndex[Any], changes: Sequence[Change], variable: Variable) -> list[Value]:
+    """Return a variable's value before some changes of one server, if it had one, and its value after each change."""
+    if not changes:
+        return []
+    positions = [state.position[changes[0]], *(state.position[change] + 1 for change in changes)]
+    values = [_value_before(state, changes[0].owner, variable, position) for position in positions]
+    return [value for value in values if value is not ABSENT]
+
+
+def _with_wrong_index(finding: Finding, making: _Making, comparison: str) -> Finding:
+    """Blame the call of Snapshot for a loss, because its data belongs to another index."""
+    call = Fact.at(making.origin, making.owner, f"called Snapshot with index {making.log_index}")
+    return replace(
+        finding,
+        observation=f"{finding.observation}, {comparison}",
+        question="does the encoded state have exactly the entries up to the index that the service passes to Snapshot?",
+        facts=[call, *finding.facts],
+        lines=making.origin.stack[:2],
+    )
+
+
+def _making_of(service: ServiceIndex, state: StateIndex[Any], index: int, preferred: int) -> _Making | None:
+    """Return a recorded call of Snapshot with an index. Several servers may have made one."""
     for server in sorted(service.trial.servers, key=lambda server: server != preferred):
         for made in service.trial.servers[server].made_snapshots:
-            if made.index == index:
-                return Owner("service", server, made.incarnation), state.recording.origins.get(made.number)
-    return None, None
+            origin = state.recording.origins.get(made.number)
+            if made.index == index and origin and origin.stack:
+                return _Making(Owner("service", server, made.incarnation), origin, index)
+    return None
 
 
 def _has_result(service: ServiceIndex, line: Line) -> bool:
