@@ -30,7 +30,7 @@ from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
 from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.finding import WRONG_STEP, Detector, Finding, only_if
+from labwatch.findings.finding import DEFECT, WRONG_STEP, Detector, Finding, detects, only_if
 
 
 class HasWrongResult(Protocol):
@@ -106,6 +106,11 @@ class KeyValueModel(ServiceModel):
         return wrong_get([self.service])
 
 
+@detects(replicated_state.OUTSIDE_THE_LOG, DEFECT)
+def changed_outside_the_log(trial: KeyValueModel) -> Iterator[Finding]:
+    return replicated_state.changed_by_another_thread(trial.service, trial.wrong_result)
+
+
 DETECTORS: list[Detector[KeyValueModel]] = [
     *general.WITHOUT_JOURNAL,
     *only_if(lambda trial: trial.evidence.journal.dropped, *of_raft(raft.traffic.flood)),
@@ -118,7 +123,7 @@ DETECTORS: list[Detector[KeyValueModel]] = [
     *of_service(commands.changed_command),
     commands.changed_in_log,
     *of_raft(*raft.MISTAKES),
-    *of_service(replicated_state.changed_by_another_thread),
+    changed_outside_the_log,
     *of_service(wrong_answers.answered_in_minority, service_progress.saved_data_grows),
     *general.WAITS,
     *of_service(service_progress.slow_step),

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
 
 LOOKS_REPEATED = "looks repeated"
+MIN_ID_LENGTH = 6  # characters. A shorter value may be the number of a request, and occur anywhere
 
 
 def looks_repeated(service: ServiceIndex, operation: AnyOperation) -> Iterator[Finding]:
@@ -118,6 +119,15 @@ def identity_of(service: ServiceIndex, call: ClerkCall) -> dict[str, Any]:
         if not is_kind and not service.is_argument(operation, name, value):
             identity[name] = value
     return identity
+
+
+def clerk_ids(service: ServiceIndex, operation: AnyOperation) -> set[str]:
+    """Return the long values that identify an operation, as texts. One of them should be the id of its clerk."""
+    calls = service.calls(operation)
+    if not calls:
+        return set()
+    texts = map(str, identity_of(service, calls[-1]).values())
+    return {text for text in texts if len(text) >= MIN_ID_LENGTH}
 
 
 def _numbers_reads(service: ServiceIndex) -> bool:

@@ -28,8 +28,19 @@ from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
 from labwatch.detectors.waits import has_stalled
-from labwatch.findings.finding import Detector, only_if
+from labwatch.findings.finding import DEFECT, Detector, Finding, detects, only_if
 from labwatch.grouped_model import in_each_group
+
+
+@detects(replicated_state.OUTSIDE_THE_LOG, DEFECT)
+def changed_outside_the_log(trial: ShardedModel) -> list[Finding]:
+    """The earliest change comes first, among those that are linked to the failure."""
+    findings = []
+    for group in trial.of_groups.values():
+        for finding in replicated_state.changed_by_another_thread(group.service, trial.wrong_result):
+            findings.append(group.with_name(finding))
+    return sorted(findings, key=lambda finding: (not finding.is_linked, finding.times[0]))
+
 
 OF_SAVED_DATA: list[Detector[GroupModel]] = [*of_service(service_progress.saved_data_grows), untrimmed_log]
 
@@ -43,7 +54,7 @@ DETECTORS: list[Detector[ShardedModel]] = [
     locks.call_with_lock_held,
     *PROVED_BY_THE_LOG,
     *in_each_group(commands.changed_in_log, *of_raft(*raft.MISTAKES)),
-    *in_each_group(*of_service(replicated_state.changed_by_another_thread)),
+    changed_outside_the_log,
     *in_each_group(*only_if(GroupModel.has_saved_too_much, *OF_SAVED_DATA)),
     *general.WAITS,
     *only_if(has_stalled, locks.call_blocks_handlers),

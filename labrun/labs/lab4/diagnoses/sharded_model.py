@@ -10,7 +10,9 @@ from labrun.labs.lab3.diagnoses.wrong_result import WrongResult, wrong_get
 from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labrun.labs.lab4.diagnoses.controller import ControllerIndex, configurations_in, wrong_query
 from labwatch.findings.evidence import Evidence
+from labwatch.findings.finding import Finding
 from labwatch.grouped_model import GroupedModel
+from labwatch.groups import in_group
 from labwatch.source import Line, Source
 from labwatch.state.recording import Change
 from shardctrler._harness.invariants import Violation, violations
@@ -74,6 +76,10 @@ class GroupModel(ServiceModel):
             _, change = self._configuration_changes[-1]
             return list(change.origin.stack[:1])
         return self.service.places.polling()
+
+    def with_name(self, finding: Finding) -> Finding:
+        """Return a finding that names this group, if the trial has several."""
+        return in_group(finding, self.numbers, self.name) if len(self.evidence.journal.groups) > 1 else finding
 
     def has_saved_too_much(self) -> bool:
         """Whether the test has failed because of the size of this group's log or snapshot."""
