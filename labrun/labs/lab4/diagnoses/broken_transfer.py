@@ -19,6 +19,7 @@ from labrun.labs.lab4.diagnoses.sharded_model import GroupModel
 from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import MAX_TRANSITION_TIME
 from labwatch.source import Line
+from labwatch.trial_model import Call
 from labwatch.views.narrator import fields_of_reply
 
 
@@ -35,7 +36,7 @@ def confirmed_without_commit(situation: str, way: ShardWay, group: GroupModel) -
     if took is None or took.index is None:
         return None
     entry = group.service.log.get(took.index)
-    if entry and entry.took is took:
+    if (entry and entry.took is took) or _was_committed(call, group, took.index):
         return None
 
     server, method, reply = call.sent.to, call.sent.method_name, fields_of_reply(call)
@@ -62,6 +63,18 @@ def confirmed_without_commit(situation: str, way: ShardWay, group: GroupModel) -
         places += group.service.places.applying()[:1]
     times = [call.ended.time]
     return Finding(observation, question, places=places, lines=lines, facts=facts, servers=[server], times=times)
+
+
+def _was_committed(call: Call, group: GroupModel, index: int) -> bool:
+    """Whether a copy of a request was applied at the handler's index or later, so that it rightly confirmed."""
+    assert call.ended is not None
+    for entry in group.service.log.values():
+        if entry.request is None or entry.index < index or entry.committed > call.ended.time:
+            continue
+        other = entry.request.sent
+        if other.method_name == call.sent.method_name and other.request.args == call.sent.request.args:
+            return True
+    return False
 
 
 def _is_plain_confirmation(reply: bytes | None) -> bool:

@@ -16,7 +16,6 @@ from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labrun.labs.lab4.diagnoses.stopped_shard import StoppedShard, describe_call, last_telling_call
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, Finding, detects, first_missing
-from labwatch.groups import in_group
 
 
 @detects("hanging operation", STAGE)
@@ -38,7 +37,7 @@ def _missing_stages(trial: ShardedModel, way: ShardWay | None) -> Iterator[Findi
 
     def in_its_group(finding: Finding | None, group: GroupModel) -> Iterator[Finding]:
         if finding and finding.observation:
-            yield in_group(finding, group.numbers, group.name) if len(groups) > 1 else finding
+            yield group.with_name(finding)
 
     for group, hang in hangs.items():
         checks = [stages.raft_works] if group.is_reference else stages.OF_SERVERS
@@ -47,7 +46,7 @@ def _missing_stages(trial: ShardedModel, way: ShardWay | None) -> Iterator[Findi
         return
 
     hang = hangs[awaited]
-    if way and not hang.at_deposed_leader:  # otherwise nothing that the leader does could help this clerk
+    if way and not hang.is_kept_from_leader:  # otherwise nothing that the leader does could help this clerk
         for group in trial.shard_groups:  # a group that refuses all requests gets no new entry from them
             if finding := first_missing([has_entry_of_its_term], hangs[group].phase):
                 yield from in_its_group(replace(finding, places=group.service.places.polling()), group)
@@ -56,10 +55,20 @@ def _missing_stages(trial: ShardedModel, way: ShardWay | None) -> Iterator[Findi
 
     of_clerk = first_missing(stages.OF_CLERK, hang)
     if of_clerk and way and not hang.calls:
-        question = "does it ask the controller for the newest configuration after a refusal?"
-        of_clerk = replace(of_clerk, question=question)
+        of_clerk = _asks_another_group(of_clerk, way, hang)
     yield from in_its_group(of_clerk, awaited)
     yield Finding(facts=hang.facts)
+
+
+def _asks_another_group(finding: Finding, way: ShardWay, hang: stages.Hang) -> Finding:
+    """Ask why a clerk sends nothing to the owner: it lacks the configuration, or it does not use it."""
+    senders = {-1 - call.clerk for call in hang.service.calls(hang.operation)}  # as the journal numbers clerks
+    newest = max(way.fetched_by(senders), default=0)
+    needed = way.moves[-1].number if way.moves else 1
+    if newest < needed:
+        return replace(finding, question="does it ask the controller for the newest configuration after a refusal?")
+    observation = f"{finding.observation}; the clerk has fetched configuration {newest}"
+    return replace(finding, observation=observation, question="does it look up the key's group in that configuration?")
 
 
 def _owner(trial: ShardedModel, way: ShardWay) -> GroupModel | None:

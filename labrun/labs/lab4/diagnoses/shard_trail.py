@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from labrpc.harness.wording import describe_fields
 from labrun.labs.lab3.diagnoses.copies import Effect, effects_of, losses_in
+from labrun.labs.lab3.diagnoses.execution import shows_stores
 from labrun.labs.lab3.diagnoses.trail import (
     LOST_VALUE,
     Step,
@@ -79,7 +80,7 @@ class ShardTrail:
             if transfer.sender is not self.holder:
                 continue  # a late or repeated message
             storing = self._first_to_store(transfer)
-            if storing is None and self._trial.state:
+            if storing is None and shows_stores(self.holder.service):
                 self._ignored.append(transfer)
                 continue
             arrival = transfer
@@ -89,6 +90,19 @@ class ShardTrail:
         self._has_travelled = arrival is not None
         if arrival:
             self._steps.append(Step(arrival.time, f"{arrival.method} brought it to {self.holder.name}"))
+        elif self.reader is not self.holder and not self.reader.service.applied_entries(self._write):
+            self._follow_unreadable_transfer()
+
+    def _follow_unreadable_transfer(self) -> None:
+        """If the reader's server has stored the value, a message has brought it, perhaps in a compressed form."""
+        storing = next((effect for effect in self._effects(self._answer.server) if effect.times), None)
+        if storing is None:
+            return
+        self.holder = self.reader
+        self._server = self._answer.server
+        self._since = storing.time
+        self._has_travelled = True
+        self._steps.append(Step(storing.time, f"it reached {self.reader.name}"))
 
     def _first_to_store(self, transfer: Transfer) -> Effect | None:
         """Return the first effect with which the receiving group has stored the value after a transfer."""
@@ -192,6 +206,9 @@ class ShardTrail:
         effects = self._effects(self._answer.server)
         if not effects and not self._has_travelled:
             return next(lost_in_one_group(self._result), Finding())
+        if not effects and not shows_stores(self.reader.service):  # the server may have stored the value unseen
+            question = "does the group install a shard exactly once, and serve its keys only afterwards?"
+            return describe_trail([*self._steps, answer_step(self._result)], question)
         if not effects:
             text = f"server {self._answer.server} had not stored it when it answered the Get"
             answered = answer_step(self._result)._replace(text=text)

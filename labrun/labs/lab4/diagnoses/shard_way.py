@@ -18,7 +18,7 @@ from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labrun.labs.lab4.ownership import configs_in_replies, configurations
 from labwatch.findings.finding import Finding
 from labwatch.messages import sent_fields
-from labwatch.trial_model import Call, request_fields
+from labwatch.trial_model import Call, quote_sent, request_fields
 from shardkv.api import key2shard
 
 
@@ -107,20 +107,29 @@ class ShardWay:
 
     def fetched(self, group: GroupModel) -> set[int]:
         """The numbers of the configurations in the controller's replies to a group."""
-        calls = (call for call in self._trial.calls.values() if call.sent.server in group.numbers)
-        replies = [call.ended for call in calls if call.ended]
+        return self.fetched_by(group.numbers)
+
+    def fetched_by(self, senders: Container[int]) -> set[int]:
+        """The numbers of the configurations in the controller's replies to some servers or clerks."""
+        replies = [call.ended for call in self._calls_to_controller(senders) if call.ended]
         return {number for _, number, _ in configs_in_replies(replies, self._controller)}
+
+    def _calls_to_controller(self, senders: Container[int]) -> list[Call]:
+        calls = self._trial.calls.values()
+        return [call for call in calls if call.sent.server in senders and call.sent.to in self._controller]
 
     def wrong_polling(self, group: GroupModel) -> Iterator[Finding]:
         """Yield a finding if a group has fetched no configuration, or has skipped one."""
         fetched = self.fetched(group)
         places = group.service.places.polling()
         if self.knows_replies and not fetched:
-            yield Finding(
-                f"{group.name} never got a configuration from the controller",
-                "does a thread of its leader ask for the next configuration, and pass it through the log?",
-                places=places,
-            )
+            observation = f"{group.name} never got a configuration from the controller"
+            if requests := self._calls_to_controller(group.numbers):
+                observation += f", although it sent {quote_sent(requests[-1].sent)}"
+                question = "does it ask for the next number, and repeat that until the controller has it?"
+            else:
+                question = "does a thread of its leader ask for the next configuration, and pass it through the log?"
+            yield Finding(observation, question, places=places)
         elif skipped := set(range(1, max(fetched, default=0))) - fetched:
             observation = f"{group.name} fetched configuration {max(fetched)}, but never number {min(skipped)}"
             yield Finding(observation, "does a group take the configurations one at a time?", places=places)

@@ -11,7 +11,7 @@ from dataclasses import replace
 from itertools import islice
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab3.diagnoses.copies import effects_of
+from labrun.labs.lab3.diagnoses.copies import Effect, effects_of
 from labrun.labs.lab3.diagnoses.handling import Handler, lines_of
 from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
 from labrun.labs.lab3.diagnoses.stages import Hang
@@ -88,11 +88,18 @@ class StoppedShard:
 
     def _is_known_to_be_open(self, move: Move) -> bool:
         """Whether a move without a seen arrival has certainly not ended. An empty shard may have moved unseen."""
-        if self._write:
-            return True
+        if self._write:  # the lab cannot find the value in a compressed message, but the recording may show it
+            return not any(effect.times for effect in self._effects_at_leader(move.new, move.time))
         calls = self._way.calls_of(move.old, move.new, since=move.time)
         has_gone_quiet = bool(calls) and not self._is_recent(calls[-1])
         return move is self._moves[-1] and not has_gone_quiet
+
+    def _effects_at_leader(self, group: GroupModel, since: float) -> list[Effect]:
+        """Return the changes with which a group's leader has stored or removed the shard's value since a time (s)."""
+        if group.leader is None or self._write is None:
+            return []
+        effects = effects_of(group.service, group.leader, self._write, math.inf)
+        return [effect for effect in effects if effect.time >= since]
 
     def _is_recent(self, call: Call) -> bool:
         return call.sent.time > self._trial.end - LATELY
@@ -256,18 +263,19 @@ class StoppedShard:
         if confirmed := confirmed_without_commit(str(move), self._way, move.new):
             return confirmed
 
-        leader = self._owner.leader
-        effects = []
-        if leader is not None and self._write:
-            effects = effects_of(self._owner.service, leader, self._write, math.inf)
-        stored = [effect.fact for effect in effects if effect.time >= arrival.time]
-        if not stored and all(map(_was_turned_away, arrivals)):
+        effects = self._effects_at_leader(self._owner, arrival.time)
+        if not effects and all(map(_was_turned_away, arrivals)):
             return self._not_repeated(move, last_telling_call(self._trial, [each.call for each in arrivals]))
-        installing = stored[-1:] or acceptance_of(arrival)
+        installing = [effects[-1].fact] if effects else acceptance_of(arrival)
         again = " keeps fetching it, and" if is_fetched_again else ""
+        observation = f"{move}, and {arrival}, but that group{again} gives the clerk no result"
+        question = "does the group install the shard, and then serve it?"
+        if any(effect.times for effect in effects):
+            observation += ", although its leader has stored the shard"
+            question = "does the group keep an installed shard, and mark it as ready to serve?"
         return Finding(
-            f"{move}, and {arrival}, but that group{again} gives the clerk no result",
-            "does the group install the shard through its log, and then serve it?",
+            observation,
+            question,
             lines=lines_of(installing[:1]),
             facts=[*installing, *self._hang.facts],
             times=[arrival.time],

@@ -22,6 +22,7 @@ from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
 from raft.persister import Persister
 from shardkv._harness.hangs import Hang, describe_threads
+from support.changes import write_service
 from support.paths import SOLUTIONS
 
 pytestmark = pytest.mark.filterwarnings("ignore")
@@ -37,6 +38,32 @@ def TestMove(make_config):
         cfg.sleep(0.5)
         clerk.Append("k", "b")
         clerk.check("k", "ab")
+
+def TestLaggingFollower(make_config):
+    with make_config(3) as cfg:
+        cfg.join(0)
+        cfg.makeClient().Put("k", "a")
+        cfg.scenario.cut_off(6)
+        cfg.join(1)
+        cfg.makeClient().Get("k")
+
+def TestSavedSize(make_config):
+    with make_config(3) as cfg:
+        clerk = cfg.makeClient()
+        cfg.join(0)
+        clerk.Put("k", "a")
+        cfg.join(1)
+        cfg.sleep(1)
+        cfg.fail("the groups have saved too much", kind="snapshot too large")
+
+def TestGetAfterMove(make_config):
+    with make_config(3) as cfg:
+        clerk = cfg.makeClient()
+        cfg.join(0)
+        clerk.Put("k", "apple")
+        cfg.join(1)
+        cfg.sleep(1)
+        clerk.check("k", "apple")
 
 def TestWithoutController(make_config):
     with make_config(3) as cfg:
@@ -289,6 +316,68 @@ def test_changed_configuration_is_shown_with_the_line_that_changes_it(tmp_path):
     assert failure.kinds == ("old configuration changed",)
 
 
+# --- steps that the trial shows ---
+
+GET = "        if not self.commit(NoOp()):\n"
+INSTALL = "self.Shards.setdefault(shard, contents.copy())"
+REFUSES_FIRST = {
+    GET: f"        if not self.state.serving(args.Key):\n            reply.Err = ErrWrongGroup\n            return\n{GET}"
+}
+NEVER_SERVES = {"if self.owner(shard) == self.Gid else None": "if self.owner(shard) == self.Gid == 100 else None"}
+REVERSES_VALUES_IN_TRANSFERS = {
+    "class ShardKV:": "def reverse(shard):\n    return Shard({k: v[::-1] for k, v in shard.Data.items()})\n\nclass ShardKV:",
+    "self.state.Shards[shard].copy()": "reverse(self.state.Shards[shard])",
+    "contents.copy()": "reverse(contents)",
+}
+STEPS = {
+    "lagging follower refuses": (
+        "TestLaggingFollower",
+        REFUSES_FIRST,
+        "server 6, a follower that lags behind, replied Err='ErrWrongGroup'",
+    ),
+    "follower rightly refuses": (
+        "TestGetAfterMove",
+        {**REFUSES_FIRST, INSTALL: "pass"},
+        "does the group install the shard",
+    ),
+    "installs, and does not serve": ("TestGetAfterMove", NEVER_SERVES, "although its leader has stored the shard"),
+    "hang after an unreadable transfer": (
+        "TestGetAfterMove",
+        REVERSES_VALUES_IN_TRANSFERS | NEVER_SERVES,
+        "still refuses the key",
+    ),
+    "loss after an unreadable transfer": (
+        "TestGetAfterMove",
+        {**REVERSES_VALUES_IN_TRANSFERS, 'shard.Data.get(args.Key, "")': '""'},
+        "the server still had the value",
+    ),
+    "clerk keeps its configuration": (
+        "TestGetAfterMove",
+        {"self.sm.Query(-1)": "self.sm.Query(1)"},
+        "does it ask the controller",
+    ),
+    "clerk ignores its configuration": (
+        "TestGetAfterMove",
+        {"self.config.Shards[key2shard(args.Key)]": "100"},
+        "the clerk has fetched configuration 2",
+    ),
+    "deletes its shards": ("TestSavedSize", {}, "each key is in the tables of only one group"),
+    "keeps its shards": (
+        "TestSavedSize",
+        {"self.Shards.pop(shard, None)": "pass"},
+        "does the old owner delete a shard",
+    ),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("case", STEPS)
+def test_cause_asks_only_about_a_step_that_the_trial_does_not_show(tmp_path, case):
+    test, edits, expected = STEPS[case]
+    failure = failure_of(trial_of(tmp_path, test, shardkv=write_service(tmp_path, "shardkv", edits)))
+    assert expected in failure.causes[0]
+
+
 # --- inspections ---
 
 
@@ -297,7 +386,7 @@ def test_inspection_names_the_line_that_changes_a_command_in_the_log(tmp_path):
     assert {finding.kind for finding in findings} == {"changes a command"}
     assert findings[0].place.endswith(line_with("shard.Data[op.Key] = ", REPOSITORY / "shardkv/server.py"))
     assert findings[0].text.startswith("in group 101 (servers 6 to 8): ")
-    assert "Does that line run?" not in findings[0].text
+    assert "does that line run" not in findings[0].text.lower()
 
 
 def test_inspection_warns_of_a_call_with_a_lock_that_handlers_need(tmp_path):
