@@ -68,12 +68,21 @@ def lab_and_file_of(test: str) -> tuple[Lab, Path]:
 
 
 @paused_garbage_collector()
-def diagnose(path: Path, test: str, seed: int, *, if_passed: bool = True, recorded: bool = True) -> Diagnosed:
+def diagnose(
+    path: Path,
+    test: str,
+    seed: int,
+    *,
+    if_passed: bool = True,
+    recorded: bool = True,
+    defined_in: tuple[Lab, Path] | None = None,
+) -> Diagnosed:
     """Run a test on a Raft or a service in virtual time, and look for causes; with `if_passed`, even if it passes.
 
     The lab's other pieces are references. Unless `recorded`, the causes are those that real threads would get.
+    `defined_in` has the lab and the file of a test that is not one of the lab's.
     """
-    lab, file = lab_and_file_of(test)
+    lab, file = defined_in or lab_and_file_of(test)
     own = lab.subject if is_service(path) else lab.pieces[0]
     found = Solutions.of(*(locate.find(str(path) if p == own else p.default, HOME, p) for p in lab.pieces))
     trial = VirtualTimeRun(
