@@ -257,7 +257,9 @@ class ServiceIndex:
             elif _has_value(took.command, command, value) and _is_about_key(took.command, command, operation.key):
                 with_value[value] += waiting or self.calls(operation)[:1]
 
-        operations = [max(calls, key=likelihood).operation for calls in with_value.values()]
+        # A value may occur in a command only as a part of another one, as "red" does in "red-2".
+        whole_values = [value for value in with_value if value in getattr(took.command, "fields", {}).values()]
+        operations = [max(with_value[value], key=likelihood).operation for value in whole_values or with_value]
         is_legible = bool(operations)
         if without_value and not operations:
             likeliest = max(without_value, key=likelihood)

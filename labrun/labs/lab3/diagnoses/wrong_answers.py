@@ -253,7 +253,9 @@ def _instead_of_waiting(observation: str, service: ServiceIndex, entry: Entry, a
         observation += f" after another command had taken index {index}, which Start had returned"
         if len(service.log[index].operations) == 1:
             (rival,) = service.log[index].operations
-            observation += f"; that command was client {rival.client}'s {rival.as_call}"
+            is_earlier = rival.client == answer.operation.client and rival.called < answer.operation.called
+            whose = "the same client's earlier" if is_earlier else f"client {rival.client}'s"
+            observation += f"; that command was {whose} {rival.as_call}"
         finding = Finding(observation, "does the handler check that the applied operation is its own?")
         return _about_handler(finding, service, answer)
 

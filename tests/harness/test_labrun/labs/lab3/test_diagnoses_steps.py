@@ -23,7 +23,7 @@ def TestDeposedGet(make_config):
         deposed, first, second = depose(scenario)
         for _ in range(10):
             second.Get("a")
-        second.Put("a", "banana")
+        second.Put("a", "apple pie")  # its command also contains the first value
         scenario.aim_at(deposed, first.Get, "a")
         scenario.deliver(scenario.numbers_of(first))
         scenario.finish_and_check("a")
