@@ -52,7 +52,8 @@ class StudentHistory:
 
     def for_next_attempt(self) -> StudentHistory:
         times = [time for time in (*self.earlier_attempt_times, *self.attempt_times) if time.strip("-")]
-        return StudentHistory(offered=self.offered, earlier_attempt_times=times, earlier_files=self.files)
+        offered = [] if self.attempt_times else self.offered  # before the first class list, as in moodle.csv
+        return StudentHistory(offered=offered, earlier_attempt_times=times, earlier_files=self.files)
 
     def note_files(self, files: str) -> None:
         """Note this attempt's files, if they are graded only after a gradebook has shown the attempt."""
