@@ -223,6 +223,33 @@ def skipped_index(make_config: Callable[..., Config]) -> None:
         scenario.finish_and_check("a")
 
 
+def repeats_at_deposed_leader(make_config: Callable[..., Config]) -> None:
+    """Clerks repeat executed operations at a deposed leader, just before it gets a snapshot that has them."""
+    with make_config(3, maxraftstate=1000) as cfg, cfg.scenario as scenario:
+        deposed, successor, follower = scenario.depose(scenario.one_group())
+        writer, reader, other = scenario.new_client(), scenario.new_client(), scenario.new_client(avoiding=deposed)
+        clerks = scenario.numbers_of(writer, reader)
+        cfg.delays.drop_requests(clerks, [deposed])
+        other.write("a", "apple")
+        scenario.lose_reply(successor, writer.write, "a", "banana")
+        scenario.lose_reply(successor, reader.read, "a")
+        for _ in range(8):
+            other.overwrite("b", "cherry" * 30)
+        scenario.wait_for_snapshots([successor], "cherry")
+
+        cfg.delays.stop_holding()
+        scenario.separate([deposed], [successor, follower])
+        cfg.delays.drop_requests(clerks, [successor, follower])
+        cfg.delays.hold_requests(clerks, [deposed])
+        cfg.delays.lose()
+        scenario.hold_entries(successor, deposed)
+        for clerk in clerks:
+            scenario.wait_until_held([clerk], [deposed])
+        scenario.deliver(clerks)
+        scenario.deliver([successor])
+        scenario.finish_and_check("a")
+
+
 def snapshot_within_a_batch(make_config: Callable[..., Config]) -> None:
     """Many writes are committed at once and cause a snapshot, from which all servers restart."""
     with make_config(3, maxraftstate=1000) as cfg, cfg.scenario as scenario:
@@ -268,6 +295,7 @@ WITH_SNAPSHOTS = [
     repeats_at_latecomer,
     repeats_after_restart,
     skipped_index,
+    repeats_at_deposed_leader,
     snapshot_within_a_batch,
     log_of_one_operation,
 ]

@@ -143,6 +143,18 @@ def repeats_at_new_owner(make_config: Callable[..., Config]) -> None:
         scenario.finish_and_check(key)
 
 
+def repeats_at_third_owner(make_config: Callable[..., Config]) -> None:
+    """A clerk gets no reply until the shard has passed through a group that the clerk has never used."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        first, second, third = scenario.join(3)
+        key = scenario.key_of(first)
+        scenario.lose_reply(scenario.wait_for_leader(first)[0], cfg.makeClient().Append, key, "apple")
+        for group in (second, third):
+            scenario.move(key, group)
+            scenario.wait_for_transfer(key)
+        scenario.finish_and_check(key)
+
+
 def refused_repetition(make_config: Callable[..., Config]) -> None:
     """A clerk gets no reply for a write, and its repetition reaches the old owner after the shard has moved."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -207,6 +219,48 @@ def new_leaders_during_transfer(make_config: Callable[..., Config]) -> None:
             cfg.delays.drop_requests([leader], followers)
             scenario.wait_for_leader(followers)
         scenario.finish_and_check(key)
+
+
+def latecomers_during_transfer(make_config: Callable[..., Config]) -> None:
+    """A follower of each group learns of two moves only from a snapshot, and then leads during the second one."""
+    with make_config(3, maxraftstate=100) as cfg, cfg.scenario as scenario:
+        shard = scenario.moving_shard()
+        latecomers = [scenario.wait_for_leader(group)[-1] for group in (shard.old, shard.new)]
+        for server in latecomers:
+            scenario.crash(server)
+        shard.move()
+        shard.write()
+        cfg.wait_for_transfers(2)
+        scenario.separate(shard.old, shard.new)
+        shard.move()
+        cfg.sleep(0.5)  # the running servers take the configuration
+
+        scenario.restart(*latecomers)
+        for server in latecomers:
+            scenario.elect(server)
+        shard.finish_and_check()
+
+
+def slow_commits_during_transfers(make_config: Callable[..., Config]) -> None:
+    """Two moves are due while one group commits nothing, so that it logs each step of the first one several times."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        shard = scenario.moving_shard()
+        keys = shard.key, shard.other_key_of(shard.new)
+        slow_group = shard.new  # it loses both shards, and then gets them back
+        for fruit in ("apple", "banana"):
+            for key in keys:
+                cfg.makeClient().Append(key, f"{fruit}-{key}")
+            cfg.wait_for_transfers(2)
+            scenario.separate(shard.old, shard.new)
+            shard.move()
+            scenario.move(keys[1], shard.new)
+            scenario.wait_for_configuration(shard.old, shard.new)
+            cfg.sleep(0.3)  # a group may take the second configuration, too
+
+            cfg.delays.stop_holding()
+            cfg.delays.drop_replies(slow_group, slow_group)
+            cfg.sleep(1.5)  # longer than most timeouts for an entry
+            scenario.finish_and_check(*keys)
 
 
 def same_leaders_again(make_config: Callable[..., Config]) -> None:
@@ -293,10 +347,13 @@ SCENARIOS: list[FixedScenario] = [
     new_owner_lags,
     moves_on_before_arrival,
     repeats_at_new_owner,
+    repeats_at_third_owner,
     refused_repetition,
     repeats_after_arrival,
     restart_during_transfer,
     new_leaders_during_transfer,
+    latecomers_during_transfer,
+    slow_commits_during_transfers,
     same_leaders_again,
     restart_without_clerks,
     crossing_transfers,

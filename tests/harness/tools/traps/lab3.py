@@ -275,6 +275,18 @@ PLANTED = [
         CONFIRMS_SKIPPED_INDEX,
         found_by="skipped_index",
     ),
+    # The same, but the request repeats a Get that the successor has executed.
+    plant(
+        "3B",
+        "Skipped indices",
+        "snapshot-confirms-get-without-value",
+        {
+            'if op.Kind == "Get":': 'if op.Kind == "Get":\n            self.state.Done[op.Clerk] = op.Number',
+            "waiter.finish(None, (ErrWrongLeader, None))": "waiter.finish(None if self.is_new(waiter.op) else waiter.op, (OK, None))",
+        },
+        ONE_DESIGN,
+        found_by="repeats_at_deposed_leader",
+    ),
     # Raft holds its lock in `put`, while the service holds its own lock in Start or Snapshot.
     plant(
         "3B",

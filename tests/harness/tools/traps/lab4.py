@@ -174,6 +174,18 @@ PLANTED = [
         ONE_TABLE,
         found_by="repeats_after_arrival",
     ),
+    # A's reply to an Append is lost, and the shard moves on from B before the repetition.
+    plant(
+        "4B",
+        "The duplicate table",
+        "passes-on-only-own-clerks",
+        {
+            "dict(self.table(shard))": "{c: n for c, n in self.table(shard).items() if c in self.table(-1)}",
+            "table[op.Clerk] = op.Number": "table[op.Clerk] = self.table(-1)[op.Clerk] = op.Number",
+        },
+        designs("queues+fetched"),
+        found_by="repeats_at_third_owner",
+    ),
     # A write follows the configuration in A's log. A refuses it, and then hands over a table that lists it.
     plant(
         "4B",
@@ -252,6 +264,18 @@ PLANTED = [
         PUSHED,
         found_by="late_in_later_move",
     ),
+    # A logs B's confirmation twice, while a second shard waits for its turn.
+    plant(
+        "4B",
+        "A late transfer",
+        "confirmation-deletes-oldest-shard",
+        {
+            "Outgoing.pop((op.Num, op.Shard), None)": "Outgoing.pop(min(self.state.Outgoing, default=None), None)",
+            "transfer not in self.busy:": "not self.busy:",
+        },
+        designs("queues+pushed"),
+        found_by="slow_commits_during_transfers",
+    ),
     # B restarts from a snapshot in which it awaits the shard, and logs A's retry before it has applied its log again.
     plant(
         "4B",
@@ -329,6 +353,15 @@ PLANTED = [
         snapshot_without("Incoming"),
         MIXED,
         found_by="restart_during_transfer",
+    ),
+    # A follower of B learns of a move only from its leader's snapshot, and leads before the shard has come.
+    plant(
+        "4B",
+        "An incomplete snapshot",
+        "installs-snapshot-without-incoming-shards",
+        {"self.decode(snapshot)": "dataclasses.replace(self.decode(snapshot), Incoming=self.state.Incoming)"},
+        MIXED,
+        found_by="latecomers_during_transfer",
     ),
     # A makes a snapshot before it has handed over a lost shard, and restarts.
     plant(
