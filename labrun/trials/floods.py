@@ -56,13 +56,14 @@ class _Burst:
 class FloodWatch:
     """Counts the exchanges between the servers of a trial in virtual time. It has no scheduling point until it fails.
 
-    `cfg` is the trial's Config, and `now` reads the world's clock.
+    `cfg` is the trial's Config, `now` reads the world's clock, and `thread` returns the number of its running thread.
     """
 
-    def __init__(self, cfg: Any, stalls: Stalls, now: Callable[[], float]) -> None:
+    def __init__(self, cfg: Any, stalls: Stalls, now: Callable[[], float], thread: Callable[[], int]) -> None:
         self._cfg = cfg
         self._stalls = stalls
         self._now = now
+        self._thread = thread
         self._exchanges: Counter[Exchange] = Counter()  # between peers
         self._since = now()
         self._bursts: dict[Exchange, _Burst] = {}  # between groups
@@ -76,8 +77,9 @@ class FloodWatch:
         groups = self._cfg._numbers_of_groups
         if any(sender in group and receiver in group for group in groups):
             is_flood = self._count_between_peers((sender, receiver, hash((request.args, reply))))
-        elif receiver in groups[0]:  # the controller, whose clerk may give each Query a new number
-            is_flood = self._count_between_groups((sender, receiver, hash(reply)))
+        elif receiver in groups[0]:
+            # The controller's clerk may give each Query a new number. Several threads may ask, each with its pauses.
+            is_flood = self._count_between_groups((sender, receiver, hash((self._thread(), reply))))
         else:
             is_flood = self._count_between_groups((sender, receiver, hash((request.args, reply))))
         if is_flood:

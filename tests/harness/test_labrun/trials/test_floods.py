@@ -21,11 +21,12 @@ class Cluster:
     def __init__(self):
         self.failures = []
         self.now = 0.0
+        self.thread = 1
         self._numbers_of_groups = [CONTROLLER, GROUP, OTHER_GROUP]
         self.is_stalling = False
         self.delays = SimpleNamespace(delays_a_service=False)
         self._trial = SimpleNamespace(failure=None, fail_later=self.failures.append)
-        self._watch = FloodWatch(self, self, lambda: self.now)
+        self._watch = FloodWatch(self, self, lambda: self.now, lambda: self.thread)
 
     def checkFinished(self):
         return False
@@ -84,6 +85,14 @@ def test_new_numbers_hide_no_flood_of_queries(called, is_flood):
     for number in range(3100):
         cluster.exchange(1, args=b"%d" % number, sender=GROUP[0], receiver=called[0])
     assert bool(cluster.failures) == is_flood
+
+
+def test_queries_of_several_threads_count_apart():
+    cluster = Cluster()
+    for number in range(2000):
+        cluster.thread = number % 5
+        cluster.exchange(1, sender=GROUP[0], receiver=CONTROLLER[0], gap=0.002)
+    assert not cluster.failures
 
 
 def test_repetitions_count_only_after_a_stall_and_a_delay_of_a_service():
