@@ -25,7 +25,7 @@ __tracebackhide__ = True
 
 LAST_MISS = TIME_LIMIT / 2  # s since the test began. A later wait in vain ends the scenario, before the time limit does
 MAX_GROWTH_TIME = 0.5  # s after which `fill_log` concludes that a design does not log a kind of entry
-MAX_FILLINGS = 200  # entries of 40 bytes exceed the limit of 8,000 bytes by then
+MAX_FILLINGS = 200  # entries of more than 40 bytes exceed the limit of 8,000 bytes by then
 
 
 class ServiceSteering(Steering):

@@ -10,7 +10,7 @@
 Students design the RPCs of a transfer themselves. So a message is named by its caller's part in the newest move, and by
 its method: "old owner's PushShard" is a request, and "reply to the old owner's PushShard" is its reply.
 
-Each wait is for a state, and has a limit. After a wait in vain the scenario goes on (kvraft._harness.steering). It has
+Each wait has a limit. After a wait in vain the scenario goes on (kvraft._harness.steering). It has
 missed its situation if a message was not sent or was held for too long, or if a move has not ended in time.
 """
 
@@ -172,15 +172,18 @@ class MovingShard:
             scenario.wait_until(
                 "other shards reach the new leader", lambda: len(for_successor) == FILLING_SHARDS, MAX_MOVE
             )
-            scenario.happens(lambda: False, MAX_RETRY)  # the caller tries each server
+            time.sleep(MAX_RETRY)  # the caller tries each server
             scenario.hold_entries(successor, deposed)
 
             delays.stop_holding()
             scenario.separate([deposed], others)
             callee = scenario.wait_for_leader(route.called)[0] if route.is_reply else deposed
             self._hold(message, [deposed], callee)
-            # The first message may get the index of the new leader's empty entry.
-            scenario.happens(lambda: delays.count_held(route.senders, [deposed]) > 1, MAX_RETRY / 2)
+            # The first message may get the index of the new leader's empty entry. So wait for a second one, which a
+            # sender with a single thread sends only after the first one has timed out.
+            if not scenario.happens(lambda: delays.count_held(route.senders, [deposed]) > 1, MAX_RETRY / 2):
+                scenario.deliver(route.senders)
+                scenario.happens(lambda: delays.count_held(route.senders, [deposed]), MAX_MOVE)
             yield route.senders, route.receivers, successor
 
     def watch_move(self) -> list[str]:

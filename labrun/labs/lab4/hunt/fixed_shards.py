@@ -322,7 +322,7 @@ def log_of_one_change(make_config: Callable[..., Config]) -> None:
         shards = scenario.moving_shards()
         client = cfg.makeClient()
         for key in shards.keys:
-            client.Put(key, "pear" * 450)
+            client.Put(key, "pear" * 450)  # the five shards together exceed the limit of 8,000 bytes
         scenario.fill_log(shards.new, scenario.move, shards.key, shards.new)  # no shard moves
 
         scenario.separate(shards.old, shards.new)
@@ -332,10 +332,16 @@ def log_of_one_change(make_config: Callable[..., Config]) -> None:
         scenario.happens(scenario.watch_replies(shards.new, scenario.numbers_of(client)), 1)
         scenario.fill_log(shards.new)
 
-        cfg.delays.stop_holding()
-        cfg.delays.drop_requests(scenario.numbers_of(client), shards.new)
-        if not scenario.happens(lambda: scenario.has_snapshots(shards.new, "pear"), 3):
-            cfg.check_sizes()  # not after a snapshot: a Raft may keep its last entry, which may have all shards
+        for old_owner_commits in (False, True):  # at first it confirms no deletion, which would add further entries
+            cfg.delays.stop_holding()
+            cfg.delays.drop_requests(scenario.numbers_of(client), shards.new)
+            if not old_owner_commits:
+                cfg.delays.drop_replies(shards.old, shards.old)
+            cfg.sleep(0.5)
+            # Any snapshot is enough: a Raft may keep the snapshot's last entry, and that entry may have all shards.
+            has_arrived = scenario.has_saved(shards.new, "pear")
+            if has_arrived and not scenario.happens(lambda: scenario.has_snapshots(shards.new, "pear"), 2):
+                scenario.fill_log(shards.new)
         scenario.finish_and_check(*shards.keys)
 
 
