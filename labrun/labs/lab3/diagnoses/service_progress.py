@@ -145,7 +145,7 @@ def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[Finding]:
         f"the state of server {server} grew from {full.state} bytes at {time_of(full)} to {known.saves[-1].state} bytes"
     )
     if made:  # the service has had a second to react to these entries
-        applied = [put for put in applied if put.index > made[-1].index and put.time < service.trial.end - 1]
+        applied = [put for put in applied if made[-1].time < put.time < service.trial.end - 1]
     if applied:
         state, size_check = service.trial.state, service.places.size_check()
         owner = Owner(service.part, server, len(known.starts))
