@@ -25,4 +25,4 @@ class Decisions:
     late_mark: tuple[int, bool] | None = None  # Canvas's number for a corrected upload, and whether it says LATE
     removed: bool = False  # `remove`; until its files change
     answered_status: Status = ""  # the platform's status that `accept` or `remove` has answered; until its files change
-    delay: Delay | None = None  # `--late NAME=HOURS`; until its files change, or its delay in the class list
+    delay: Delay | None = None  # `--late NAME=HOURS`; until its files change, or a new list has fewer

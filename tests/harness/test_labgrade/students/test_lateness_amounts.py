@@ -183,11 +183,12 @@ def test_staffs_hours_do_not_outlast_the_facts(daily, file, code, result):
     assert results() == [result]
 
 
-def test_staffs_hours_give_way_to_a_shorter_delay_in_a_new_list(daily):
+@pytest.mark.parametrize(("hours", "result"), [(50, ("26", "7")), (2, ("2", "9"))])
+def test_staffs_hours_give_way_only_to_a_shorter_delay_in_a_new_list(daily, hours, result):
     daily.write("in/bosada_LATE_11_5001_raft.py", PASSES)
-    daily.grade("--late=bosada=50")
+    daily.grade(f"--late=bosada={hours}")
     grade_with(daily, f"Ada Bos,2027-03-13 01:59,{DUE},2027-03-11")
-    assert results() == [("26", "7")]
+    assert results() == [result]
 
 
 def test_exact_delay_outlasts_a_worksheet_that_rounds_it(daily):
