@@ -28,6 +28,7 @@ class Difference:
     last_grade: str = ""  # if the gradebook has gone back to an earlier grade: the grade that it had in between
     is_repeated: bool = False  # whether the staff has already answered a question with these numbers
     was_kept: bool = False  # whether the staff has kept this grade before, or `last_grade`
+    files: str = ""  # the digest of the submission
     why_skipped: str = ""  # if the platform's import may skip a row with the lab's score
 
     @property

@@ -47,18 +47,12 @@ class StudentHistory:
     kept_grades: list[str] = field(default_factory=list)  # these outlast their answers, until an `accept`
     attempt_times: list[str] = field(default_factory=list)  # the times of submission that gradebooks have had
     earlier_attempt_times: list[str] = field(default_factory=list)  # the same before this attempt
-    files: str = ""  # the digest of this attempt's submission
-    earlier_files: str = ""  # the same for the attempt before this one
+    answered_files: str = ""  # the digest of the submission that the answer was about
 
     def for_next_attempt(self) -> StudentHistory:
         times = [time for time in (*self.earlier_attempt_times, *self.attempt_times) if time.strip("-")]
         offered = [] if self.attempt_times else self.offered  # before the first class list, as in moodle.csv
-        return StudentHistory(offered=offered, earlier_attempt_times=times, earlier_files=self.files)
-
-    def note_files(self, files: str) -> None:
-        """Note this attempt's files, if they are graded only after a gradebook has shown the attempt."""
-        if self.files in ("", self.earlier_files):
-            self.files = files
+        return StudentHistory(offered=offered, earlier_attempt_times=times)
 
     def see(self, grade: str, column: ScoreColumn) -> None:
         """Note the grade in a gradebook. One that the student had before is the newest only if an upload has had it."""
@@ -201,7 +195,7 @@ class UploadHistory:
         for student, cell in cells.items():
             difference = self._difference_of(student, _number(cell), column, matches)
             if difference:
-                self.differences[key_of(student)] = difference
+                self.differences[key_of(student)] = replace(difference, files=files.get(student, ""))
             if difference is None or difference.state == "replaced":
                 uploaded[student] = cell
         self._note_old_answers()  # version 1.6 stored no difference for an accepted score
@@ -254,17 +248,15 @@ class UploadHistory:
         key = key_of(student)
         history = self.students[key]
         if time in history.attempt_times:
-            history.note_files(files)
             return
         if is_ungraded:
-            if history.answer == "kept" and (files == history.files or student.status != "submitted"):
+            if history.answer == "kept" and (files == history.answered_files or student.status != "submitted"):
                 return  # until new files are graded, the lab's score is the one that the staff has overruled
             history = self.students[key] = history.for_next_attempt()
             self.accepted.pop(key, None)
             for upload in self.uploads:
                 upload.pop(key, None)
         history.attempt_times.append(time)
-        history.files = files
 
     def _arrived_rows(self, roster: Roster, column: ScoreColumn) -> set[str]:
         """Return the keys of the students who had a row in each upload that can have brought some grade.
@@ -324,8 +316,8 @@ class UploadHistory:
         if upload and upload not in self.uploads:
             self.uploads.append(upload)
 
-    def has_files_of_earlier_attempt(self, student: Student, files: str) -> bool:
-        return files == self.students[key_of(student)].earlier_files != ""
+    def has_earlier_attempt(self, student: Student) -> bool:
+        return bool(self.students[key_of(student)].earlier_attempt_times)
 
     def differences_of(self, submission: str, students: Collection[Student]) -> dict[str, Difference]:
         """Return the differences of a submission by their keys, or only those of some of its students."""
@@ -338,6 +330,7 @@ class UploadHistory:
     def answer(self, differences: Mapping[str, Difference], answer: Answer) -> None:
         for key, difference in differences.items():
             self.students[key].decide(answer, difference.grade, float(difference.score))
+            self.students[key].answered_files = difference.files
             # An earlier `accept` has not replaced a grade that is still in the gradebook.
             others = [each for each in self.accepted.get(key, ()) if each.grade != difference.grade]
             self.accepted[key] = [*others, replace(difference, state="replaced")] if answer == "replaced" else others

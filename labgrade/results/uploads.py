@@ -43,7 +43,7 @@ from labgrade.students.student import Student
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import alike
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import MAX_LISTED, counted, listed, shown_path
+from labrpc.harness.wording import MAX_LISTED, counted, listed, shown_path, whole_path
 
 
 @dataclass(frozen=True)
@@ -298,12 +298,13 @@ def _write_for_class_list(
     if results.history:
         files = {x: g.digest for g in results.grades.values() for x in results.matches.students.get(g.name, ())}
         cells = results.history.plan_upload(roster, cells, column, results.matches, files)
-        upload.notes += [
-            f"{student.label} has a new attempt on {roster.platform.title}, but the upload has the score of the "
-            "earlier files. If there are new files, download and `grade` them before you upload"
-            for student in cells
-            if results.history.has_files_of_earlier_attempt(student, files.get(student, ""))
-        ]
+        for student in filter(results.history.has_earlier_attempt, cells):
+            if not column.grade(student):
+                path = whole_path(shown_path(results.submissions[results.matches.submissions[student.who][0]].path))
+                upload.notes.append(
+                    f"{student.label}'s attempt has changed on {roster.platform.title}, and gets the score of {path}. "
+                    "If there are newer files, download and `grade` them before you upload"
+                )
         digest = hashlib.sha256(roster.data).hexdigest()
         upload.has_new_list = bool(roster.paths) and digest != results.history.gradebook
         results.history.gradebook = digest

@@ -25,7 +25,7 @@ def as_version_1_8():
     history = json.loads(file.read_text())
     del history["assignment"], history["other_assignments"]
     for student in history["students"].values():
-        del student["attempt_times"], student["earlier_attempt_times"], student["files"], student["earlier_files"]
+        del student["attempt_times"], student["earlier_attempt_times"], student["answered_files"]
     file.write_text(json.dumps(history))
 
 
@@ -89,8 +89,8 @@ def pass_worksheet(course, grade, submitted, graded, status="Submitted for gradi
     return course.grade("--roster=class.csv")
 
 
-def download_new_files(course, comment="better"):
-    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", f"{PASSES}# {comment}", hours_ago=-1)
+def download_new_files(course):
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", f"{PASSES}# better", hours_ago=-1)
 
 
 @pytest.fixture
@@ -124,13 +124,18 @@ def test_overruled_score_does_not_go_to_a_new_attempt_before_its_files(moodle):
     assert moodle.upload()
 
 
-def test_note_names_a_new_attempt_until_its_files_are_graded(moodle):
+def test_note_names_the_files_for_a_new_attempt_until_it_has_a_grade(moodle):
     moodle.run("accept", "out", "Ada Bos")
-    for time in SECOND, GRADED:
-        assert "Ada Bos has a new attempt" in pass_worksheet(moodle, "", time, "-")
-        download_new_files(moodle, time)
-        moodle.grade()
-        assert "new attempt" not in moodle.run("status", "out")
+    assert "gets the score of in/Ada Bos_11_" in pass_worksheet(moodle, "", SECOND, "-")
+    assert not moodle.corrections()
+    pass_worksheet(moodle, "10.00", SECOND, GRADED)
+    assert "attempt" not in moodle.run("status", "out")
+
+
+def test_first_submission_is_no_new_attempt(course):
+    download_new_files(course)
+    pass_worksheet(course, "", "-", "-", "No submission")
+    assert "attempt" not in pass_worksheet(course, "", FIRST, "-")
 
 
 def test_download_of_an_earlier_attempt_leaves_no_trace(moodle):
