@@ -112,3 +112,12 @@ def test_autograder_applies_a_penalty_for_each_day(course, monkeypatch, created,
 
 def test_each_field_of_the_scoring_is_a_key_of_the_policy():
     assert {field.name for field in fields(Scoring)} <= set(policy.KEYS)
+
+
+@pytest.mark.parametrize(
+    ("hunt", "rules", "expected"),
+    [(0, "list", (0, False, False)), (5, "count", (0.5, True, False)), (5, "all", (0.5, True, True))],
+)
+def test_hunt_and_extended_rules_count_only_if_the_policy_says_so(hunt, rules, expected):
+    made = policy.Grading(hunt=hunt, hunt_cost=0.5, extended_rules=rules).policy_for(TESTS)
+    assert (made.hunt_cost, made.counts_extended_rules, made.counts_duties) == expected

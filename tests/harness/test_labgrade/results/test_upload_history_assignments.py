@@ -5,11 +5,13 @@ from pathlib import Path
 
 import pytest
 
+from labgrade.results.upload_history import StudentHistory, UploadHistory
 from labgrade.running import batch
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 
 FIRST, SECOND = "Friday, 18 December 2026, 3:02 PM", "Tuesday, 22 December 2026, 3:02 PM"
+NEW_OUT = "grade SUBMISSIONS --out out-2B --policy POLICY -m '2A or 2B'"
 GRADED = "Wednesday, 23 December 2026, 9:00 AM"
 
 
@@ -63,13 +65,14 @@ def test_cleared_grade_outlasts_a_new_order_of_ids_in_any_list(course):
 
 
 def add_part(course, monkeypatch, *options, status=0):
-    monkeypatch.setattr(batch, "collect", lambda grading: {"TestInitialElection2A": "2A", "TestBasicAgree2B": "2B"})
+    tests = {"2A": "TestInitialElection2A", "2B": "TestBasicAgree2B"}
+    monkeypatch.setattr(batch, "collect", lambda grading: {tests[part]: part for part in grading.parts.split(" or ")})
     return course.run("grade", *map(str, Path("in").iterdir()), "--out=out", "-m2A or 2B", *options, status=status)
 
 
 def test_further_part_needs_one_answer_and_changes_nothing_before(canvas, monkeypatch):
     before = {file: file.read_bytes() for file in Path("out").rglob("*.json")}
-    assert "grade SUBMISSIONS --out out-2B " in add_part(canvas, monkeypatch, status=2)
+    assert f"{NEW_OUT} --roster CLASS_LIST --column 'NEW TITLE=Score'`" in add_part(canvas, monkeypatch, status=2)
     assert {file: file.read_bytes() for file in Path("out").rglob("*.json")} == before
     add_part(canvas, monkeypatch, "--add-parts")
     add_part(canvas, monkeypatch)
@@ -82,10 +85,10 @@ def test_further_part_needs_no_answer_without_an_upload(course, monkeypatch):
     add_part(course, monkeypatch)
 
 
-def pass_worksheet(course, grade, submitted, graded, status="Submitted for grading", can_change="Yes"):
+def pass_worksheet(course, grade, submitted, graded, status="Submitted for grading", can_change="Yes", more=""):
     titles = "Identifier,Full name,Status,Grade,Maximum grade,Grade can be changed"
     row = f'Participant 11,Ada Bos,{status},{grade},10.00,{can_change},"{graded}","{submitted}"'
-    course.write("class.csv", f"{titles},Last modified (grade),Last modified (submission)\n{row}")
+    course.write("class.csv", f"{titles},Last modified (grade),Last modified (submission)\n{row}\n{more}")
     return course.grade("--roster=class.csv")
 
 
@@ -112,6 +115,7 @@ def test_only_a_new_attempt_gets_its_row_unasked(moodle, is_old_folder, row, has
     if is_old_folder:
         as_version_1_8()
     download_new_files(moodle)
+    moodle.grade()
     assert ("questions" not in pass_worksheet(moodle, "", *row)) == has_row
     assert bool(moodle.upload()) == has_row
 
@@ -153,3 +157,70 @@ def test_lines_about_a_row_say_if_moodle_skips_it(moodle, code, can_change, cave
     printed = pass_worksheet(moodle, "7.00", FIRST, GRADED, can_change=can_change)
     assert ("0 now, not in the upload" in printed) == (code == FAILS)
     assert moodle.run("accept", "out", "Ada Bos").count(f", but Moodle {caveat}") == 2
+
+
+@pytest.mark.parametrize("assignments", [("(1)", ""), ("", "(1)")])
+def test_list_that_names_no_assignment_continues_the_history(assignments):
+    history = UploadHistory({"ada": StudentHistory()})
+    for assignment in assignments:
+        history = history.for_assignment(assignment)
+    assert (list(history.students), history.assignment) == (["ada"], "(1)")
+
+
+def test_question_about_a_further_part_names_only_the_lists_in_use(course, monkeypatch):
+    download_new_files(course)
+    course.grade()
+    assert f"{NEW_OUT}`" in add_part(course, monkeypatch, status=2)
+    pass_worksheet(course, "", FIRST, "-")
+    course.write("groups.csv", "Name,Group\nAda Bos,Owls")
+    assert f"{NEW_OUT} --roster CLASS_LIST --groups GROUPS`" in add_part(
+        course, monkeypatch, "--groups=groups.csv", status=2
+    )
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "is_new"),
+    [
+        (FIRST, "Freitag, 18. Dezember 2026, 15:02", False),
+        ("18. joulukuuta 2026, 15.02", "22. joulukuuta 2026, 15.02", True),
+    ],
+)
+def test_attempts_are_told_apart_in_any_language(course, first, second, is_new):
+    download_new_files(course)
+    pass_worksheet(course, "10.00", first, GRADED)
+    pass_worksheet(course, "", second, "-")
+    assert bool(course.upload()) == is_new
+
+
+def test_score_for_an_earlier_attempt_is_not_taken_for_the_labs_own(course):
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
+    pass_worksheet(course, "", FIRST, "-", "Submitted for grading - 2 hours late")
+    pass_worksheet(course, "", SECOND, "-")
+    assert "the gradebook has 5, and the lab 10" in pass_worksheet(course, "5.00", SECOND, GRADED)
+
+
+@pytest.mark.parametrize(
+    ("rows", "is_cleared"),
+    [([(FIRST, GRADED)], True), ([(FIRST, "-")], False), ([(SECOND, "-"), (SECOND, GRADED)], False)],
+    ids=["cleared", "skipped by the import", "new attempt with a comment"],
+)
+def test_classmates_grade_shows_only_that_this_attempts_grade_was_cleared(course, rows, is_cleared):
+    download_new_files(course)
+    course.write("in/Ben Eng_12_assignsubmission_file/raft.py", PASSES)
+    ben = f'Participant 12,Ben Eng,Submitted for grading,GRADE,10.00,Yes,"{GRADED}","{FIRST}"'
+    pass_worksheet(course, "", FIRST, "-", more=ben.replace("GRADE", ""))
+    for row in rows:
+        printed = pass_worksheet(course, "", *row, more=ben.replace("GRADE", "10.00"))
+    assert ("may have cleared" in printed) == is_cleared
+
+
+@pytest.mark.parametrize(("answer", "has_row"), [("", True), ("keep", False)])
+def test_upgrade_ends_only_an_open_question_about_an_ungraded_attempt(course, answer, has_row):
+    download_new_files(course)
+    pass_worksheet(course, "10.00", FIRST, GRADED)
+    assert "may have cleared" in pass_worksheet(course, "", FIRST, "-")  # as version 1.8 asked for any attempt
+    if answer:
+        course.run(answer, "out", "Ada Bos")
+    as_version_1_8()
+    assert "questions" not in course.run("return", "out")
+    assert bool(course.upload()) == has_row
