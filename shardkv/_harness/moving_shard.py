@@ -10,8 +10,8 @@
 Students design the RPCs of a transfer themselves. So a message is named by its caller's part in the newest move, and by
 its method: "old owner's PushShard" is a request, and "reply to the old owner's PushShard" is its reply.
 
-Each wait has a limit. After a wait in vain the scenario goes on (kvraft._harness.steering). It has
-missed its situation if a message was not sent or was held for too long, or if a move has not ended in time.
+Each wait has a limit. After a wait in vain the scenario goes on (kvraft._harness.steering). It has missed its
+situation if a message was not sent or was held for too long, or if a move has not ended in time.
 """
 
 from __future__ import annotations
@@ -300,9 +300,8 @@ class HeldMessage:
         held = {request.args for request in self._delays.held_requests(self.senders, self.receivers)}
 
         def is_retried() -> bool:
-            return held <= {
-                each.request.args for each in self._shard._requests[since:] if each.receiver == self._callee
-            }
+            sent = {each.request.args for each in self._shard._requests[since:] if each.receiver == self._callee}
+            return held <= sent
 
         self._delays.stop_holding()
         self._shard._lose_at_peers(route, self._callee)
