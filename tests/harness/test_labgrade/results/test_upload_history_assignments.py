@@ -224,3 +224,18 @@ def test_upgrade_ends_only_an_open_question_about_an_ungraded_attempt(course, an
     as_version_1_8()
     assert "questions" not in course.run("return", "out")
     assert bool(course.upload()) == has_row
+
+
+def test_upgrade_keeps_a_grade_from_a_reopened_attempt(moodle):
+    for _ in range(2):  # first with the answer, and then with the open question about it
+        as_version_1_8()
+        assert "has kept" in pass_worksheet(moodle, "", SECOND, "-", "Reopened")
+
+
+def test_upload_raises_a_score_from_before_the_first_worksheet(course):
+    download_new_files(course)
+    course.grade("--late=Ada Bos")
+    course.run("return", "out", "--on-time=Ada Bos")
+    pass_worksheet(course, "", FIRST, "-")
+    as_version_1_8()
+    assert "Ada Bos: 5 by 10" in pass_worksheet(course, "5.00", FIRST, GRADED)

@@ -211,3 +211,16 @@ def test_single_share_needs_no_amount(course):
     course.write("in/bosada_LATE_11_5001_raft.py", PASSES)
     assert "questions" not in course.grade()
     assert results() == [("", "5")]
+
+
+@pytest.mark.parametrize("row", ["Ada", f"Ada,2027-03-13 01:59,{DUE},Friday"], ids=["no dates", "unread extension"])
+def test_staffs_hours_also_decide_that_the_work_is_late(daily, row):
+    daily.write("in/ada.py", PASSES)
+    grade_with(daily, row)
+    daily.run("return", "out", "--late=ada=30")
+    assert results() == [("30", "7")]
+
+
+def test_question_names_a_missing_zone(daily):
+    daily.write("in/ada.py", PASSES)
+    assert "its time zone" in grade_with(daily, f"Ada,2027-03-12T05:00Z,{DUE}")
