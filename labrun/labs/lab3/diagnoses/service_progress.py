@@ -149,9 +149,8 @@ def _explain_long_log(service: ServiceIndex, server: int) -> Iterator[Finding]:
     if applied:
         state, size_check = service.trial.state, service.places.size_check()
         owner = Owner(service.part, server, len(known.starts))
-        skipped_check = (
-            list(why_not_reached(state, owner, [size_check], applied[0].time)) if state and size_check else []
-        )
+        since = applied[len(applied) // 2].time  # the first entries may be of a kind that reaches the check
+        skipped_check = list(why_not_reached(state, owner, [size_check], since)) if state and size_check else []
         yield Finding(
             f"{said}, and its service did not call Snapshot from the applied entry {applied[0].index} on",
             "does every server compare RaftStateSize() with maxraftstate after each kind of entry?",

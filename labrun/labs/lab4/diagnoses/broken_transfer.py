@@ -41,7 +41,7 @@ def confirmed_without_commit(situation: str, way: ShardWay, group: GroupModel) -
 
     server, method, reply = call.sent.to, call.sent.method_name, fields_of_reply(call)
     observation = f"{situation}; server {server} answered {method} with {reply} at {time_of(call.ended)}"
-    if not _is_plain_confirmation(call.ended.reply):
+    if not is_plain_confirmation(call.ended.reply):
         return Finding(
             f"{observation}, its entry at index {took.index} was never committed, and no retry has got further",
             "does the caller repeat a request until it is confirmed, and does the handler confirm only its own entry?",
@@ -77,7 +77,7 @@ def _was_committed(call: Call, group: GroupModel, index: int) -> bool:
     return False
 
 
-def _is_plain_confirmation(reply: bytes | None) -> bool:
+def is_plain_confirmation(reply: bytes | None) -> bool:
     """Whether a reply says "OK", or has a flag such as Success. The lab cannot tell what other replies mean."""
     for name, value in fields_of(reply).items():
         text = name if value is True else value

@@ -7,10 +7,6 @@ from collections.abc import Iterator
 
 from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel
 from labwatch.findings.finding import DEFECT, FLOOD, Finding, detects
-from labwatch.journal import Sent
-from labwatch.source.lines import Line
-
-MAX_LINES = 3  # the Call, and the callers among which its loop probably is
 
 
 @detects(FLOOD, DEFECT)
@@ -32,16 +28,5 @@ def flood_between_groups(trial: ShardedModel) -> Iterator[Finding]:
         "does its loop pause after each attempt, and end when the request is no longer needed?",
         servers=[sender, receiver],
         times=[repeated[-1].time],
-        lines=_own_stack(trial, repeated)[:MAX_LINES],
+        lines=trial.lines_that_sent(repeated),
     )
-
-
-def _own_stack(trial: ShardedModel, requests: list[Sent]) -> list[Line]:
-    """Return the solution's lines that sent the last recorded one of these requests, the innermost first."""
-    recording = trial.evidence.recording
-    if recording is None:
-        return []
-    for sent in reversed(requests):
-        if origin := recording.origins.get(sent.number):
-            return [line for line in origin.stack if line.file not in trial.evidence.references]
-    return []

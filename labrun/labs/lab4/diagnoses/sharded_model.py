@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+from collections.abc import Sequence
 from typing import cast
 
 from labrun.labs.lab3.diagnoses.stages import LONG
@@ -13,6 +14,7 @@ from labwatch.findings.evidence import Evidence
 from labwatch.findings.finding import Finding
 from labwatch.grouped_model import GroupedModel
 from labwatch.groups import in_group
+from labwatch.journal import Sent
 from labwatch.source import Line, Source
 from labwatch.state.recording import Change
 from shardctrler._harness.invariants import Violation, violations
@@ -106,6 +108,14 @@ class ShardedModel(GroupedModel[GroupModel]):
     @property
     def shard_groups(self) -> list[GroupModel]:
         return [group for group in self.of_groups.values() if group.serves_shards]
+
+    def lines_that_sent(self, requests: Sequence[Sent]) -> list[Line]:
+        """Return the solution's Call of the last recorded request, and its callers, among which a loop probably is."""
+        recording = self.evidence.recording
+        for sent in reversed(requests):
+            if recording and (origin := recording.origins.get(sent.number)):
+                return [line for line in origin.stack if line.file not in self.evidence.references][:3]
+        return []
 
     def group_with(self, server: int) -> GroupModel:
         return self.of_groups[self.group_of(server)]

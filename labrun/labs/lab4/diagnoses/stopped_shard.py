@@ -16,7 +16,11 @@ from labrun.labs.lab3.diagnoses.handling import Handler, lines_of
 from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
 from labrun.labs.lab3.diagnoses.stages import Hang
 from labrun.labs.lab3.service_model import fields_of
-from labrun.labs.lab4.diagnoses.broken_transfer import confirmed_without_commit, only_copy_deleted
+from labrun.labs.lab4.diagnoses.broken_transfer import (
+    confirmed_without_commit,
+    is_plain_confirmation,
+    only_copy_deleted,
+)
 from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay, Transfer
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labrun.labs.lab4.diagnoses.transfers import acceptance_of
@@ -210,11 +214,16 @@ class StoppedShard:
         return None
 
     def _still_calling(self, observation: str, calls: list[Call]) -> Finding:
-        """A group still calls another one. Show what the handler does with the request."""
+        """A group still calls another one. Show what the handler does with the request, unless it confirms it."""
         recent = [call for call in calls if self._is_recent(call) and self._way.is_about_shard(call)]
         call = last_telling_call(self._trial, recent or calls)
         sent = call.sent
         observation += f"; {describe_call(self._trial, call, verb='still sent')}"
+        confirmed = [each.sent for each in calls if _is_confirmed_copy(each, call)]
+        if sent in confirmed[1:]:
+            question = "why does the sender repeat a request that was confirmed?"
+            lines = self._trial.lines_that_sent(confirmed)
+            return Finding(observation, question, lines=lines, servers=[sent.server, sent.to], times=[sent.time])
         handler = Handler(self._trial.group_with(sent.to).service, self._recorded_like(call) if call.ended else call)
         waiting = [] if call.ended else handler.waiting_lines(sent.method_name, sent.to)[:1]
         if waiting:
@@ -302,6 +311,12 @@ class StoppedShard:
                 facts=self._hang.facts,
                 places=owner.taking_configurations(),
             )
+
+
+def _is_confirmed_copy(call: Call, original: Call) -> bool:
+    """Whether a Call has the same request as another one, and its sender has got a confirmation."""
+    is_copy = (call.sent.method_name, call.sent.request.args) == (original.sent.method_name, original.sent.request.args)
+    return is_copy and call.delivered is not None and is_plain_confirmation(call.delivered.reply)
 
 
 def _was_turned_away(transfer: Transfer) -> bool:

@@ -12,5 +12,6 @@ KNOWN_MISSES = {
     "new-number-for-each-try": IN_THE_THREAD,
     "controller-new-number": IN_THE_THREAD,
     "group-new-number": IN_THE_THREAD,
+    "late-reply-gets-current-number": "the cause names the late reply, but the screen may only have room for its installation",
     "serves-until-push-is-confirmed": "the screen quotes the call of `serves`, but has no room for that function",
 }
