@@ -59,7 +59,9 @@ def check_further_parts(out: Path, grading: Grading, tests: Mapping[str, str], r
         return
     further_parts = sorted(set(tests.values()) - set(tests_before.values()))
     has_upload = any(own_file(out, name).exists() for name in (SCORES, *PLATFORM_CSV.values()))
-    if not (further_parts and has_upload):
+    # Otherwise an upload replaces no known grade: Moodle skips graded students, and Canvas's title names the parts.
+    has_column = grading.assignment or (roster and ScoreColumn(roster, "").index < len(roster.titles))
+    if not (further_parts and has_upload and has_column):
         return
     folder = shown_path(out)
     words = [

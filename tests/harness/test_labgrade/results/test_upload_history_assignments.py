@@ -7,7 +7,7 @@ import pytest
 
 from labgrade.results.upload_history import StudentHistory, UploadHistory
 from labgrade.running import batch
-from support.course.small_course import FAILS, PASSES
+from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
 
 FIRST, SECOND = "Friday, 18 December 2026, 3:02 PM", "Tuesday, 22 December 2026, 3:02 PM"
@@ -79,8 +79,8 @@ def test_further_part_needs_one_answer_and_changes_nothing_before(canvas, monkey
     assert canvas.scores() == {"bosada_11": 20}
 
 
-def test_further_part_needs_no_answer_without_an_upload(course, monkeypatch):
-    course.write("in/ada.py", PASSES)
+def test_further_part_needs_no_answer_if_it_gets_a_column_of_its_own(course, monkeypatch):
+    course.write("in/bosada_11_5001_raft.py", PASSES)
     course.grade()
     add_part(course, monkeypatch)
 
@@ -169,6 +169,7 @@ def test_list_that_names_no_assignment_continues_the_history(assignments):
 
 def test_question_about_a_further_part_names_only_the_lists_in_use(course, monkeypatch):
     download_new_files(course)
+    course.write("policy.toml", f'{POLICY}assignment = "Grade"')
     course.grade()
     assert f"{NEW_OUT}`" in add_part(course, monkeypatch, status=2)
     pass_worksheet(course, "", FIRST, "-")
