@@ -59,6 +59,7 @@ def test_edited_workflow_stays(template: Path) -> None:
 @pytest.mark.parametrize(("passed", "status"), [("abc", 0), ("ab", 1)])
 def test_rounding_does_not_decide_the_status(tmp_path: Path, monkeypatch, passed: str, status: int) -> None:
     policy = {"trials": 1, "rule": "all", "warning_cost": 0, "points": {"a": 1.2, "b": 1.4, "c": 1.4}}
+    policy |= {"mode": "sim", "paper": "warn"}
     (tmp_path / "policy.json").write_text(json.dumps(policy))
     records = [Record(nodeid="", test=test, trial=0, seed=1, mode="virtual", outcome="passed") for test in passed]
     monkeypatch.delenv("GITHUB_STEP_SUMMARY", raising=False)
