@@ -16,7 +16,7 @@ from types import CodeType, ModuleType
 MOVED_MODULES: dict[str, str | tuple[str, ...]] = {
     "raft.check_events": "labrpc.harness.check_events",
     "raft.command_summary": "labrpc.harness.command_summary",
-    "raft.delays": "raft._harness.delays",
+    "raft.delays": "raft._harness.scenarios.delays",
     "raft.differences": "raft._harness.differences",
     "raft.leaks": "labrpc.harness.stacks.leaks",
     "raft.locks_in_source": "labrpc.harness.stacks.locks_in_source",

@@ -49,15 +49,15 @@ from labrpc.harness.trial import BaseTrial as BaseTrial
 from labrpc.harness.trial import Figures, Host, Makers, maker_attribute
 from labrpc.harness.without_kill import Crasher, has_kill
 from labrpc.harness.wording import MAX_TEXT, counted, short_repr
-from raft._harness.crashes import Crashes
-from raft._harness.delays import Delays
 from raft._harness.differences import describe_command, describe_commands
-from raft._harness.duties import Duties
 from raft._harness.observed_raft import check_methods
 from raft._harness.raft_group import CALLERS, RaftGroup
-from raft._harness.random_commands import RandomCommands
+from raft._harness.scenarios.crashes import Crashes
+from raft._harness.scenarios.delays import Delays
+from raft._harness.scenarios.duties import Duties
+from raft._harness.scenarios.random_commands import RandomCommands
+from raft._harness.scenarios.steering import RaftSteering
 from raft._harness.services import Services, equal
-from raft._harness.steering import RaftSteering
 from raft._harness.without_kill import RaftWithoutKill
 from raft.api import ApplyCh, ApplyMsg, MakeRaft, Raft
 

@@ -27,8 +27,8 @@ from labrpc.harness.trial import Figures
 from shardctrler import api
 from shardctrler._harness.client import ControllerClient, ControllerOperation
 from shardctrler._harness.invariants import describe_configs
-from shardctrler._harness.random_clients import RandomChanges, check_all_configs
-from shardctrler._harness.steering import ControllerSteering
+from shardctrler._harness.scenarios.random_clients import RandomChanges, check_all_configs
+from shardctrler._harness.scenarios.steering import ControllerSteering
 
 __all__ = ["Config", "ControllerClient", "Trial"]
 

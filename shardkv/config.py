@@ -32,15 +32,15 @@ from kvraft._harness.operation import Operation
 from labrpc.harness.instance import Instance
 from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.trial import Figures
-from raft._harness.crashes import Crashes
-from raft._harness.delays import Delays, Message
+from raft._harness.scenarios.crashes import Crashes
+from raft._harness.scenarios.delays import Delays, Message
 from shardctrler.config import ControllerClient
 from shardkv import api
 from shardkv._harness.ends import MortalEnd, NamedEnds
 from shardkv._harness.groups import ControllerGroup, ShardGroup
 from shardkv._harness.hangs import Hang, describe_hang, describe_threads
-from shardkv._harness.random_clients import RandomClients
-from shardkv._harness.steering import ShardSteering
+from shardkv._harness.scenarios.random_clients import RandomClients
+from shardkv._harness.scenarios.steering import ShardSteering
 
 __all__ = ["Client", "Config", "Trial"]
 
@@ -82,7 +82,7 @@ class Config(ClerkConfig):
     controller  the controller's servers
     mck         the test's own clerk of the controller
     groups      the groups that serve shards. Methods name a group by its index in this list
-    delays      holds messages for hunts (raft/_harness/delays.py)
+    delays      holds messages for hunts (raft/_harness/scenarios/delays.py)
 
     It inherits spawn, wait_for_client and check_history from kvraft/_harness/clerk_config.py.
     """

@@ -20,8 +20,8 @@ from labrpc.harness.observer import Observer
 from labrpc.harness.stacks.leaks import threads_using
 from labrpc.harness.trial import Host, Makers
 from labrpc.harness.without_kill import threads_of
-from raft._harness.duties import MAX_DELAY, POLL
 from raft._harness.raft_group import CALLERS
+from raft._harness.scenarios.duties import MAX_DELAY, POLL
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 

@@ -9,8 +9,8 @@ from typing import Any
 import raft.config
 from kvraft._harness.clerk_config import ClerkConfig, ClerkTrial, ClerkUser
 from kvraft._harness.client import ClerkEnd
+from kvraft._harness.scenarios.steering import ServiceSteering
 from kvraft._harness.service_group import ServiceGroup
-from kvraft._harness.steering import ServiceSteering
 from labrpc.harness.group import Group
 from labrpc.harness.instance import Instance
 

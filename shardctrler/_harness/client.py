@@ -69,7 +69,7 @@ class ControllerClient(ClerkUser[ControllerOperation]):
         assert config is not None
         return config
 
-    # The operations of the scenarios that all services share (kvraft._harness.steering)
+    # The operations of the scenarios that all services share (kvraft._harness.scenarios.steering)
 
     def write(self, key: str, text: str) -> None:
         """Let a new group join, whose server is named by the text."""

@@ -1,6 +1,7 @@
 """Fixed scenarios (labrun.hunt.fixed) for the traps of lab 3, which also apply to the controller and to shards.
 
-Parts 4A and 4B run the same functions, so these use only the methods that kvraft._harness.steering names for all labs.
+Parts 4A and 4B run the same functions, so these use only the methods that all services share
+(kvraft._harness.scenarios.steering).
 """
 
 from collections.abc import Callable

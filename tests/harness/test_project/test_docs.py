@@ -17,7 +17,7 @@ import pytest
 
 import labgob
 from conftest import REPOSITORY, needs_fork
-from kvraft._harness.duties import ServiceDuties
+from kvraft._harness.scenarios.duties import ServiceDuties
 from kvraft.config import Config as ServiceConfig
 from labgrade.__main__ import _parser
 from labgrade.base import policy
@@ -29,16 +29,16 @@ from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS
 from labrun.trials.stalls import Stalls
-from raft._harness.crashes import Crashes
-from raft._harness.delays import Delays
-from raft._harness.random_commands import RandomCommands
-from raft._harness.steering import RaftSteering
+from raft._harness.scenarios.crashes import Crashes
+from raft._harness.scenarios.delays import Delays
+from raft._harness.scenarios.random_commands import RandomCommands
+from raft._harness.scenarios.steering import RaftSteering
 from raft.config import Config as RaftConfig
 from raft.persister import Persister
 from raft.raft import LogEntry
 from shardkv._harness.groups import ShardGroup
-from shardkv._harness.random_clients import RandomClients
-from shardkv._harness.steering import ShardSteering
+from shardkv._harness.scenarios.random_clients import RandomClients
+from shardkv._harness.scenarios.steering import ShardSteering
 from shardkv.config import Config as ShardConfig
 from support.changes import REFERENCE, changed, write_raft, write_service
 from support.course.own_lab_example import write_example

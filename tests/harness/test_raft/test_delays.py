@@ -1,4 +1,4 @@
-"""Tests of raft._harness.delays, on a network whose servers only note what reaches them."""
+"""Tests of raft._harness.scenarios.delays, on a network whose servers only note what reaches them."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from dataclasses import dataclass
 import pytest
 
 import labrpc
-from raft._harness import delays
-from raft._harness.delays import Delays
+from raft._harness.scenarios import delays
+from raft._harness.scenarios.delays import Delays
 
 
 @dataclass

@@ -1,11 +1,11 @@
-"""The limits of the liveness checks in raft._harness.duties, with scripted Rafts and a clock that counts seconds."""
+"""The limits of the liveness checks in raft._harness.scenarios.duties, with scripted Rafts and a clock that counts seconds."""
 
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
 
-from raft._harness.duties import Duties, favouring
+from raft._harness.scenarios.duties import Duties, favouring
 from raft.config import Trial
 from support.scripted_servers import Clock, Raft, raises
 
@@ -48,7 +48,7 @@ class Cluster:
 
 @pytest.fixture
 def cluster(monkeypatch):
-    monkeypatch.setattr("raft._harness.duties.LOSS_TIME", 0)
+    monkeypatch.setattr("raft._harness.scenarios.duties.LOSS_TIME", 0)
     cluster = Cluster()
     yield cluster
     cluster.cfg.cleanup()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raft._harness.idle_traffic import describe_excess
+from raft._harness.scenarios.idle_traffic import describe_excess
 
 
 @pytest.mark.parametrize("rates", [[61], [60, 60, 60], [200, 20, 200], [20, 30, 40], [20, 23, 25, 28], [5, 20, 20, 20]])

@@ -1,4 +1,4 @@
-"""The duties that a scenario has put in question, and the servers that must show them (raft._harness.duties).
+"""The duties that a scenario has put in question, and the servers that must show them (raft._harness.scenarios.duties).
 
 A cluster works for as long as one server can lead. So the last check of a scenario misses a server whose threads have
 ended, or whose flags are stuck, since it changed its role. Each duty takes time to check, so one server stands for all

@@ -14,7 +14,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.likely import LikelyModel, agreed_length, last_index, snapshot_index
 from labrun.labs.lab2.model.message_fields import Vocabulary
 from labwatch import journal as j
-from raft._harness.delays import MAX_SERVICE_HOLD
+from raft._harness.scenarios.delays import MAX_SERVICE_HOLD
 from raft.config import SnapShotInterval
 
 

@@ -2,7 +2,7 @@
 
 Only about 40 random scenarios of a sharded service fit into a minute, and few of them disturb one message at the right
 moment. The sweep does that systematically. `undisturbed_move` learns the messages, and `cases_of` gives each of them to
-each scenario. shardkv/_harness/moving_shard.py explains their names.
+each scenario. shardkv/_harness/scenarios/moving_shard.py explains their names.
 
 Most scenarios move five shards at once. Two move a single shard, because they write to a key that stays with the
 message's receiver, and a group that leaves has no such key.
@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 
 from labrun.hunt.plan import FixedScenario, Sweep
-from shardkv._harness.moving_shard import FILLING_SHARDS, REPLY_TO
+from shardkv._harness.scenarios.moving_shard import FILLING_SHARDS, REPLY_TO
 from shardkv.config import Config
 
 

@@ -1,4 +1,4 @@
-"""`cfg.scenario` in the labs with clerks (see raft._harness.steering): operations that stay open during faults.
+"""`cfg.scenario` for services (see raft._harness.scenarios.steering): operations that stay open during faults.
 
 A scenario runs with the key/value service, the controller and the sharded service if it gets its servers from
 `one_group` and its clients from `new_client`, calls only their `write`, `overwrite` and `read`, and ends with
@@ -15,11 +15,11 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Any, cast
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
+from kvraft._harness.scenarios.similar_operations import PlannedOperation, similar_pairs
 from kvraft._harness.service_group import ServiceGroup
-from kvraft._harness.similar_operations import PlannedOperation, similar_pairs
 from labrpc.harness.cluster import TIME_LIMIT
-from raft._harness.delays import Delays, Message
-from raft._harness.steering import HANDLING_TIME, MAX_WAIT, Steering
+from raft._harness.scenarios.delays import Delays, Message
+from raft._harness.scenarios.steering import HANDLING_TIME, MAX_WAIT, Steering
 
 __tracebackhide__ = True
 

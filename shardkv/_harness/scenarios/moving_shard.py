@@ -10,7 +10,7 @@
 Students design the RPCs of a transfer themselves. So a message is named by its caller's part in the newest move, and by
 its method: "old owner's PushShard" is a request, and "reply to the old owner's PushShard" is its reply.
 
-Each wait has a limit. After a wait in vain the scenario goes on (kvraft._harness.steering). It has missed its
+Each wait has a limit. After a wait in vain the scenario goes on (kvraft._harness.scenarios.steering). It has missed its
 situation if a message was not sent or was held for too long, or if a move has not ended in time.
 """
 
@@ -24,9 +24,9 @@ from typing import NamedTuple, Protocol
 
 import labrpc
 from kvraft._harness.client import Client
-from kvraft._harness.steering import ServiceSteering
-from raft._harness.delays import Message
-from raft._harness.steering import HANDLING_TIME
+from kvraft._harness.scenarios.steering import ServiceSteering
+from raft._harness.scenarios.delays import Message
+from raft._harness.scenarios.steering import HANDLING_TIME
 
 __tracebackhide__ = True
 
@@ -59,7 +59,7 @@ class Route(NamedTuple):
 
 
 class Shards(Protocol):
-    """The calls of part 4B's `cfg.scenario` that concern configurations (shardkv._harness.steering)."""
+    """The calls of part 4B's `cfg.scenario` that concern configurations (shardkv._harness.scenarios.steering)."""
 
     def key_of(self, group: range, unlike: str = "") -> str: ...
     def wait_for_configuration(self, *groups: range) -> None: ...

@@ -1,4 +1,4 @@
-"""Checks that a key/value service still does its duties after faults, as `cfg.duties` (see raft._harness.duties).
+"""Liveness checks for a key/value service after faults, as `cfg.duties` (see raft._harness.scenarios.duties).
 
 cfg.duties.check_leader(2, "x")   # server 2 becomes the leader, and answers a clerk that puts the value "x"
 cfg.duties.check_clerks()         # clerks leave a leader that is cut off, and get their answers from the majority
@@ -15,7 +15,7 @@ from typing import Any, NoReturn
 from kvraft._harness.client import Client
 from kvraft._harness.operation import Operation
 from kvraft._harness.service_config import ServiceConfig
-from raft._harness.duties import MAX_DELAY, Due, Duties, Looks
+from raft._harness.scenarios.duties import MAX_DELAY, Due, Duties, Looks
 
 __tracebackhide__ = True
 

@@ -23,7 +23,7 @@ from typing import cast
 from labrpc.harness.cluster import Cluster
 from labrpc.harness.group import Group
 from labrpc.harness.instance import Instance
-from raft._harness.delays import POLL, Delays, Message
+from raft._harness.scenarios.delays import POLL, Delays, Message
 
 __tracebackhide__ = True
 

@@ -1,10 +1,10 @@
-"""`cfg.scenario` in part 4A (see kvraft._harness.steering)."""
+"""`cfg.scenario` in part 4A (see kvraft._harness.scenarios.steering)."""
 
 from __future__ import annotations
 
-from kvraft._harness.steering import ServiceSteering
+from kvraft._harness.scenarios.steering import ServiceSteering
 from shardctrler._harness.client import FIRST_GID
-from shardctrler._harness.random_clients import check_all_configs
+from shardctrler._harness.scenarios.random_clients import check_all_configs
 
 __tracebackhide__ = True
 

@@ -8,7 +8,7 @@
 
 No wait judges the solution, because a correct design may rule out the state for which it waits. A wait in vain ends the
 `with` block, and sets `missed`. In lab 2, a liveness check then decides whether a server has owed an action. A
-service's scenario goes on instead (kvraft._harness.steering).
+service's scenario goes on instead (kvraft._harness.scenarios.steering).
 
 Servers are numbers in the trial. The waits read no field of a message, so they work with any names.
 """
@@ -22,10 +22,10 @@ from typing import Any, Self, cast
 from labrpc.harness.cluster import Cluster
 from labrpc.harness.persister import Persister
 from labrpc.harness.wording import named_servers
-from raft._harness.crashes import stop_in_save
-from raft._harness.delays import Delays, Message
-from raft._harness.duties import Duties, favouring
 from raft._harness.raft_group import RaftGroup
+from raft._harness.scenarios.crashes import stop_in_save
+from raft._harness.scenarios.delays import Delays, Message
+from raft._harness.scenarios.duties import Duties, favouring
 from raft._harness.services import Services
 
 __tracebackhide__ = True

@@ -1,4 +1,4 @@
-"""`cfg.scenario` in part 4B (see kvraft._harness.steering). A group is the range of its servers' numbers."""
+"""`cfg.scenario` in part 4B (see kvraft._harness.scenarios.steering). A group is the range of its servers' numbers."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from collections.abc import Callable, Hashable, Sequence
 
 from kvraft._harness.clerk_config import ClerkConfig
 from kvraft._harness.client import Client
-from kvraft._harness.steering import ServiceSteering
-from raft._harness.delays import Delays, Message
+from kvraft._harness.scenarios.steering import ServiceSteering
+from raft._harness.scenarios.delays import Delays, Message
 from shardctrler._harness.client import ControllerClient
 from shardkv._harness.groups import ShardGroup
-from shardkv._harness.moving_shard import MovingShard
+from shardkv._harness.scenarios.moving_shard import MovingShard
 from shardkv.api import NShards, key2shard
 
 __tracebackhide__ = True

@@ -22,10 +22,10 @@ from typing import Any, NamedTuple, NoReturn
 import labrpc
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.wording import named_servers
-from raft._harness.delays import LOSS_TIME
-from raft._harness.idle_traffic import PERIOD, IdleTraffic
 from raft._harness.observed_raft import last_accepted
 from raft._harness.raft_group import RaftGroup
+from raft._harness.scenarios.delays import LOSS_TIME
+from raft._harness.scenarios.idle_traffic import PERIOD, IdleTraffic
 from raft._harness.services import Services
 
 __tracebackhide__ = True

@@ -16,7 +16,7 @@ from kvraft._harness.clerk_config import ClerkConfig
 from kvraft._harness.client import Client
 from kvraft._harness.workers import Workers
 from shardctrler._harness.client import ControllerClient
-from shardctrler._harness.random_clients import check_all_configs
+from shardctrler._harness.scenarios.random_clients import check_all_configs
 from shardkv.api import NShards, key2shard
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
