@@ -9,7 +9,7 @@ import functools
 from pathlib import Path
 
 from labrun.catalog import LABS, PIECES
-from labrun.catalog.record import Lab
+from labrun.catalog.description import Lab
 from labrun.home import HOME as HOME
 from labrun.home import TESTS as TESTS
 

@@ -16,7 +16,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labrpc.harness.wording import joined, shown_path
 from labrun import HOME
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.lab_files import SOLUTIONS, harness_files
 from labrun.solution.locate import Solution, SolutionError, find
 

@@ -51,8 +51,8 @@ from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted
 from labrun import PACKAGES
 from labrun.catalog import DEFAULT_LAB
+from labrun.catalog.description import Lab, Piece
 from labrun.catalog.own import FILE_NAME, LabError, own_lab_around
-from labrun.catalog.record import Lab, Piece
 from labrun.command_line.options import PaperRules
 from labrun.hunt.search import MAX_SHRINK_RUNS
 from labrun.lab_files import MANIFEST, TOOLS

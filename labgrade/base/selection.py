@@ -18,7 +18,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
 from labrun import HOME
-from labrun.catalog.record import Lab
+from labrun.catalog.description import Lab
 from labrun.solution.lab_of_tests import notes_on_file, replaces_lab
 from labrun.worker.exchange import Listing, worker_arguments
 

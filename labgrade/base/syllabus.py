@@ -10,8 +10,8 @@ from labgrade.base.errors import GradingError
 from labgrade.base.paths import lab_tests
 from labrpc.harness.wording import joined
 from labrun.catalog import LABS
+from labrun.catalog.description import Lab, Part, Piece
 from labrun.catalog.own import FILE_NAME, LabError, own_lab_in
-from labrun.catalog.record import Lab, Part, Piece
 
 
 @dataclass(frozen=True)

@@ -50,7 +50,7 @@ from labgrade.store.trial_results import Graded
 from labgrade.submissions.submission import Submission
 from labrpc.harness.stacks.source_files import parse
 from labrun.catalog import PARTS, lab_of_part
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Found, Hunt

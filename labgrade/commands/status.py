@@ -19,7 +19,7 @@ from labgrade.store.trial_results import Graded
 from labgrade.students.matching import match
 from labgrade.worker.run_folder import RunFolder
 from labrpc.harness.wording import counted, shown_path
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.trials_table import table
 
 

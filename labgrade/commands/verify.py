@@ -25,7 +25,7 @@ from labgrade.store.grades_folder import GradesFolder, disk_errors
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, shown_path
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 
 SOLUTION, SKELETON = "solution", "skeleton"  # the names of the submissions
 

@@ -24,7 +24,7 @@ from labgrade.submissions.find_solution import Work
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import RunFolder
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.solution.locate import Solution
 from labrun.trial_id import Key
 from labrun.trials.which_half import TRIALS, compare_pieces

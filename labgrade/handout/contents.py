@@ -36,8 +36,8 @@ from labgrade.handout.readme import README, Rules, readme_of_own_lab, readme_of_
 from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manifest
 from labrpc.harness.wording import listed
 from labrun.catalog import LABS
+from labrun.catalog.description import Lab
 from labrun.catalog.own import FILE_NAME
-from labrun.catalog.record import Lab
 from labrun.lab_files import MANIFEST, TESTS, TOOLS
 from labrun.version import digests_of_harness, digests_of_tests, lab_version, running_python
 

@@ -11,7 +11,7 @@ from string import Template
 from labgrade.base.package_files import package_files
 from labgrade.base.paths import lab_tests
 from labrun import PACKAGES, TESTS
-from labrun.catalog.record import Lab
+from labrun.catalog.description import Lab
 from labrun.version import RELEASE
 
 TEMPLATES = Path(__file__).parent / "templates"

@@ -20,7 +20,7 @@ from labgrade.students.roster import Roster
 from labgrade.submissions.decisions import NOBODY
 from labgrade.submissions.submission import LeftOut, Submission
 from labrpc.harness.wording import one_line, shown_path, whole_path
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 
 
 class Correction(NamedTuple):

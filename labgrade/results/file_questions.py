@@ -16,7 +16,7 @@ from labgrade.submissions.export_names import group_files
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, one_line, shown_path, whole_path
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 
 
 def describe_doubt(s: Submission, piece: Piece, work: Work) -> str:

@@ -36,7 +36,7 @@ from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted, listed, shown, shown_path, whole_path
 from labrun.catalog import part_in_name
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.mistakes import failures_by_mistake
 from labrun.record import Cause, Record, without_numbers
 from labrun.scoring import cost_of_hunt

@@ -29,7 +29,7 @@ from labgrade.students.matching import Matches, joined_names
 from labgrade.students.roster import Roster
 from labgrade.students.student import Student
 from labrpc.harness.wording import counted, joined, listed, shown_seeds
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.command_line import shell
 from labrun.trials_table import table
 

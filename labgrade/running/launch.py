@@ -28,7 +28,7 @@ from labgrade.submissions.find_solution import Work, folder_of
 from labgrade.submissions.given_modules import add_modules
 from labgrade.worker.run_folder import Plan, RunFolder, Stage
 from labrun import HOME, PACKAGES
-from labrun.catalog.record import Lab
+from labrun.catalog.description import Lab
 from labrun.lab_files import SOLUTIONS
 from labrun.record import Mode
 from labrun.trial_id import Key

@@ -28,7 +28,7 @@ from labgrade.students.roster import Roster
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.scoring import Counted, Policy
 from labrun.trial_id import Key, hunt_of
 

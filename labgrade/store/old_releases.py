@@ -22,7 +22,7 @@ from labgrade.store.trial_results import Graded, TrialCounts
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import MAX_TEXTS, Plan, RunFolder
 from labrpc.harness.wording import counted
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.record import Record
 from labrun.scoring import Counted
 from labrun.trial_id import Key

@@ -15,8 +15,8 @@ from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
 from labgrade.submissions.similar_submissions import long_outlines
 from labrpc.harness.wording import joined, listed, one_line
 from labrun.catalog import LABS, pieces_from
+from labrun.catalog.description import Piece
 from labrun.catalog.own import FILE_NAME
-from labrun.catalog.record import Piece
 from labrun.solution.in_folder import LAB, TooMuchSource
 
 RESERVED = LAB - {lab.package for lab in LABS if lab.yields_parts}

@@ -23,7 +23,7 @@ from labgrade.submissions.export_names import plain_name
 from labgrade.submissions.safe_copy import Copy, Refused, is_folder, is_ignored, open_file
 from labgrade.submissions.submission_copy import can_hold_solution, copy_submission
 from labrpc.harness.wording import listed, one_line, shown_path
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 
 
 @dataclass(frozen=True)

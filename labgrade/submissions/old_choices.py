@@ -13,7 +13,7 @@ from labgrade.submissions.safe_copy import Copy, Refused
 from labgrade.submissions.submission import Submission, rebuild_old_copy
 from labgrade.submissions.submission_copy import copy_submission
 from labrun.catalog import pieces_from
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.solution.in_folder import Folder, TooMuchSource
 
 KEPT = (

@@ -36,7 +36,7 @@ from labgrade.submissions.submission_copy import (
     name_modules,
 )
 from labrpc.harness.wording import one_line
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 
 MAX_TRIES = 256  # selections of a student's uploads
 

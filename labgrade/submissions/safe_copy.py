@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import IO, Protocol
 
 from labrpc.harness.wording import one_line
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.isolated.protocol.machine_errors import is_machine_error
 from labrun.solution.in_folder import Folder, parts_of_environment
 

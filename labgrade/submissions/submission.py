@@ -41,7 +41,7 @@ from labgrade.submissions.safe_copy import Copy, Refused
 from labgrade.submissions.submission_copy import copy_submission
 from labrpc.harness.wording import one_line
 from labrun.catalog import DEFAULT_LAB
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.isolated.protocol.machine_errors import is_machine_error
 
 DEFAULT_PIECE = DEFAULT_LAB.subject

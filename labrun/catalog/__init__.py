@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from labrun.catalog import lab2, lab3, lab4
-from labrun.catalog.record import Lab, Piece
+from labrun.catalog.description import Lab, Piece
 
 LABS = tuple(
     lab

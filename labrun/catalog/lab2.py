@@ -1,6 +1,6 @@
 """The record of lab 2, Raft."""
 
-from labrun.catalog.record import EntryPoint, File, Lab, Part, Piece
+from labrun.catalog.description import EntryPoint, File, Lab, Part, Piece
 from labrun.home import HOME, TESTS
 
 RAFT = Piece(

@@ -1,7 +1,7 @@
 """The record of lab 3, a key/value service on Raft."""
 
 from labrun.catalog import lab2
-from labrun.catalog.record import EntryPoint, File, Lab, Part, Piece
+from labrun.catalog.description import EntryPoint, File, Lab, Part, Piece
 from labrun.home import HOME, TESTS
 
 SERVICE = Piece(

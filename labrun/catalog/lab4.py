@@ -4,7 +4,7 @@ Each part has a record of its own, because the parts differ in their pieces and 
 """
 
 from labrun.catalog import lab2, lab3
-from labrun.catalog.record import EntryPoint, File, Lab, Part, Piece
+from labrun.catalog.description import EntryPoint, File, Lab, Part, Piece
 from labrun.home import HOME, TESTS
 
 _MODULES = ("server", "client", "common")

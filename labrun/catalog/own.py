@@ -11,7 +11,7 @@ from pathlib import Path, PurePosixPath
 
 import msgspec
 
-from labrun.catalog.record import EntryPoint, File, Lab, Part, Piece
+from labrun.catalog.description import EntryPoint, File, Lab, Part, Piece
 from labrun.home import TESTS
 from labrun.toml_text import parse_toml
 

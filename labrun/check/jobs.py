@@ -12,7 +12,7 @@ import msgspec
 
 from labrun.check.checks import HUNT, Check, Part
 from labrun.check.workers import Workers
-from labrun.items.trial.claims import Answer
+from labrun.items.lifecycle.claims import Answer
 from labrun.known_failures.store import KnownFailure, SavedScenario
 from labrun.record import from_line
 from labrun.trial_id import Key

@@ -16,7 +16,7 @@ import pytest
 from labrun.check.checks import HUNT, ORDER, TESTS, Check, Part
 from labrun.check.entries import Entry, entries_of, group_entries
 from labrun.hunt.rounds import Tries
-from labrun.items.trial.claims import Answer
+from labrun.items.lifecycle.claims import Answer
 from labrun.mistakes import Level
 from labrun.tally import FAILURES, Tally, Verdict
 from labrun.watchers.polling import Polling

@@ -16,8 +16,8 @@ import pytest
 
 from labrpc.harness.wording import counted, joined, listed
 from labrun.catalog import LABS, PARTS, lab_of_part
+from labrun.catalog.description import Lab
 from labrun.catalog.own import FILE_NAME, own_lab_around
-from labrun.catalog.record import Lab
 from labrun.check import results as saved_results
 from labrun.check.checks import HUNT, Part, checks_for, name_in_check
 from labrun.check.estimate import graded_tests, read_policy

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from labrun.catalog import DEFAULT_LAB, LABS, PIECES, own
-from labrun.catalog.record import Lab, Piece
+from labrun.catalog.description import Lab, Piece
 from labrun.command_line.options import get_option, words_of
 from labrun.solution.locate import Solution, find
 from labrun.solution.solutions import Solutions

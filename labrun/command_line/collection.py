@@ -12,8 +12,8 @@ import pytest
 
 from labrun import HOME, TESTS
 from labrun.catalog import DEFAULT_LAB, LABS, PARTS, PIECES
+from labrun.catalog.description import Lab
 from labrun.catalog.own import own_lab_around
-from labrun.catalog.record import Lab
 from labrun.command_line.chosen_solutions import is_chosen, own_lab
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE, LAB_TEST, is_saved_scenario

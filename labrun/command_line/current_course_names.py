@@ -7,7 +7,7 @@ import re
 import pytest
 
 from labrun.catalog import DEFAULT_LAB, PARTS, lab_of_part
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.command_line import shell
 from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, is_chosen, own_lab
 from labrun.command_line.collection import names_in_part, selecting_text

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from labrun import released_names
-from labrun.catalog.record import Lab
+from labrun.catalog.description import Lab
 from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, ChosenSolutions, main_lab, own_lab
 from labrun.command_line.options import (
     OPTIONS,

@@ -24,7 +24,7 @@ from labrun.items import RUNNER, WORKER
 from labrun.items.hunt_runner import HuntFailure, HuntRunner, to_saved
 from labrun.items.identities import TRIAL, id_of_trial
 from labrun.items.item_runner import ItemRunner
-from labrun.items.trial.explaining import diagnose
+from labrun.items.lifecycle.explaining import diagnose
 from labrun.items.unexplained import plain_failure
 from labrun.known_failures.old_releases import OldFailures
 from labrun.known_failures.store import (

@@ -32,8 +32,8 @@ from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario, Step
 from labrun.items.identities import TRIAL
 from labrun.items.item_runner import ItemRunner
-from labrun.items.trial.claims import Answer, claims_of
-from labrun.items.trial.explaining import diagnose
+from labrun.items.lifecycle.claims import Answer, claims_of
+from labrun.items.lifecycle.explaining import diagnose
 from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.known_failures.store import SavedScenario
 from labrun.record import Record, cause_of, facts_of, message_of

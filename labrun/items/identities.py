@@ -13,7 +13,7 @@ import pytest
 
 from labrun import TESTS
 from labrun.catalog import PARTS, lab_of_part
-from labrun.catalog.record import Lab
+from labrun.catalog.description import Lab
 from labrun.command_line import pytest_internals
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE, Settings

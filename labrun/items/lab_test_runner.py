@@ -1,7 +1,7 @@
 """The life of a lab test's trial, in three stages.
 
-1. Judging (labrun.items.trial.judging) runs the trial, and decides its verdict.
-2. Explaining (labrun.items.trial.explaining) owns all other hidden runs, and cannot change the verdict.
+1. Judging (labrun.items.lifecycle.judging) runs the trial, and decides its verdict.
+2. Explaining (labrun.items.lifecycle.explaining) owns all other hidden runs, and cannot change the verdict.
 3. Making the record (labrun.items.item_runner) happens in pytest's report hook, and runs nothing.
 
 Import this module only when lab tests run, because it imports the lab, the simulator and all checks.
@@ -24,9 +24,9 @@ from labrun.command_line.settings import terminal_width
 from labrun.guards.refused_calls import debugger_refused, exit_refused
 from labrun.items import WORKER, time_limit
 from labrun.items.item_runner import ItemRunner
-from labrun.items.trial.explaining import Explaining
-from labrun.items.trial.judging import Judging
-from labrun.items.trial.lab_item import LabItem
+from labrun.items.lifecycle.explaining import Explaining
+from labrun.items.lifecycle.judging import Judging
+from labrun.items.lifecycle.lab_item import LabItem
 from labrun.layout.sections import code_of, rows_of
 from labrun.record import Record
 from labrun.trials.evidence import complaints_of_labgob

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from labrun import pinned_files
-from labrun.catalog.record import Lab
+from labrun.catalog.description import Lab
 from labrun.command_line.settings import get_settings
 from labrun.items import WORKER
 from labrun.items.shared_folder import agree_on

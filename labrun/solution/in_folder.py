@@ -22,7 +22,7 @@ from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from labrun.catalog import LABS, PIECES
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.lab_files import HOME, LAB_MODULES, PACKAGES, SOLUTIONS, STUDENT_PACKAGES, TOOLS, has_references, module_of
 from labrun.solution.needed_files import imported_by, with_modules
 from labrun.solution.parsed_file import ParsedFile, outline_of

@@ -21,7 +21,7 @@ from pathlib import Path
 
 from labrun import pinned_files
 from labrun.catalog import DEFAULT_LAB
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.lab_files import BASES, HOME, PACKAGES, STUDENT_PACKAGES, TESTS
 from labrun.solution.needed_files import imported_by, with_data, with_modules
 

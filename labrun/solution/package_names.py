@@ -22,7 +22,7 @@ from pathlib import Path
 from types import ModuleType
 
 from labrun.catalog import LABS
-from labrun.catalog.record import Lab
+from labrun.catalog.description import Lab
 from labrun.lab_files import HOME, PACKAGES
 from labrun.solution.imports import LOADERS
 

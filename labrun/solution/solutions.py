@@ -9,7 +9,7 @@ from types import ModuleType
 from typing import Any
 
 from labrun.catalog import LABS
-from labrun.catalog.record import Lab, Piece
+from labrun.catalog.description import Lab, Piece
 from labrun.lab_files import has_references
 from labrun.solution.locate import Solution, find
 

@@ -7,7 +7,7 @@ import pkgutil
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
-from labrun.catalog.record import Lab
+from labrun.catalog.description import Lab
 
 if TYPE_CHECKING:
     from labrun.watchers.rule_check import RuleSet

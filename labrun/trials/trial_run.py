@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from labrpc.harness.config import Config, Trial
 from labrpc.harness.observer import Observer
 from labrun.catalog import PARTS, part_in_name
-from labrun.catalog.record import EntryPoint, Lab
+from labrun.catalog.description import EntryPoint, Lab
 from labrun.lab_files import harness_of
 from labrun.scoring import ExtendedRules
 from labrun.solution.locate import Solution

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 
 from labrpc.harness.wording import joined
-from labrun.catalog.record import Lab, Piece
+from labrun.catalog.description import Lab, Piece
 
 TRIALS = 5  # of each combination, unless an earlier one fails
 

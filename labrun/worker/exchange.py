@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 from labrun.hunt.rounds import Tries
-from labrun.items.trial.claims import Answer
+from labrun.items.lifecycle.claims import Answer
 from labrun.known_failures.store import SavedScenario
 from labrun.record import Record
 from labrun.trial_id import Key, TrialId

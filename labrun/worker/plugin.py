@@ -17,8 +17,8 @@ from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings, report_folder
 from labrun.items import RUNNER, WORKER
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
+from labrun.items.lifecycle.claims import claims_of
 from labrun.items.substitute_record import substitute_record
-from labrun.items.trial.claims import claims_of
 from labrun.known_failures.store import SavedScenario
 from labrun.record import Record, to_line
 from labrun.trial_id import Key

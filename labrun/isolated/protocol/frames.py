@@ -40,7 +40,7 @@ import msgspec
 
 import labgob
 from labrpc.harness.wording import MAX_TEXT, shown
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.solution.locate import Solution
 
 __tracebackhide__ = True

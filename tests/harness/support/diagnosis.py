@@ -14,7 +14,7 @@ from typing import NamedTuple
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import HOME
 from labrun.catalog import LABS
-from labrun.catalog.record import Lab
+from labrun.catalog.description import Lab
 from labrun.layout.shortening import short_ids
 from labrun.record import COSTLY, cause_of, message_of
 from labrun.solution import locate

@@ -1,7 +1,7 @@
 """The second stage in the life of a trial: explain its verdict.
 
 A lab test's hidden runs start here, unless they serve the verdict. They take time, so a trial first claims their
-subject (labrun.items.trial.claims). Only Ctrl-C escapes from this stage, so it cannot change the verdict.
+subject (labrun.items.lifecycle.claims). Only Ctrl-C escapes from this stage, so it cannot change the verdict.
 """
 
 from __future__ import annotations
@@ -10,13 +10,13 @@ from dataclasses import dataclass, field, replace
 
 from labrpc.harness.stacks.thread_report import describe_deadlock
 from labrpc.harness.wording import shown
-from labrun.catalog.record import Piece
+from labrun.catalog.description import Piece
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import report_folder
 from labrun.items import time_limit
-from labrun.items.trial.claims import Answer, claims_of
-from labrun.items.trial.judging import Verdict
-from labrun.items.trial.lab_item import LabItem
+from labrun.items.lifecycle.claims import Answer, claims_of
+from labrun.items.lifecycle.judging import Verdict
+from labrun.items.lifecycle.lab_item import LabItem
 from labrun.items.trial_report import whole_message
 from labrun.items.unexplained import plain_failure
 from labrun.record import COSTLY, Kind, Record, WordedFinding, cause_of, message_of

@@ -1,7 +1,7 @@
-"""The record that describes a lab to the code that runs, checks and grades its tests.
+"""The description of a lab, for the code that runs, checks and grades its tests.
 
 The defaults know no protocol, so an instructor's own lab (labrun.catalog.own) needs only its parts and its solution.
-Records contain only data, because pytest reads them in every project of its environment.
+Descriptions contain only data, because pytest reads them in every project of its environment.
 """
 
 from __future__ import annotations

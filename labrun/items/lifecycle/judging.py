@@ -16,8 +16,8 @@ import pytest
 from labrun.command_line import pytest_internals
 from labrun.command_line.settings import FIXTURE
 from labrun.items import time_limit
+from labrun.items.lifecycle.lab_item import LabItem
 from labrun.items.refused_by_graders import warn_of_grading
-from labrun.items.trial.lab_item import LabItem
 from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.record import cause_of, message_of
 from labrun.trials.busy_machine import TooBusy, blamed_on_busy_machine
