@@ -63,21 +63,13 @@ from typing import Any, BinaryIO
 
 import msgspec
 
-from labgob.annotations import (  # noqa: F401 - earlier releases offer all of them here
-    check_field_names,
-    dataclass_in,
-    field_types,
-    is_foreign,
-    is_named_tuple,
-    kind_of,
-    name_of,
-    without_names,
-    without_none,
-)
+from labgob.annotations import check_field_names, dataclass_in, field_types, name_of
 from labgob.decode_check import check_decoded
 from labgob.error_messages import describe_undecodable, describe_unencodable
 from labgob.errors import LabgobError, LabgobWarning
 from labgob.headers import read_header, write_header, written_type
+from labgob.old_releases import *  # noqa: F403
+from labgob.old_releases import allow_dict_access, plain
 from labgob.packing import ZERO_TYPES, encoder, pack_alone, pack_saved, register, registered, struct_packer
 from labgob.unpacking import (
     UNDECODABLE,
@@ -189,9 +181,7 @@ class LabDecoder:
                 raise LabgobError(f"{e}; the value was encoded as `{written.annotation}`") from None
             raise
         check_decoded(value, target, data, of_type)
-        if registered and type(value) in (list, tuple, dict) and dataclass_in(target) is None:
-            for cls in _classes_in(value).intersection(registered.values()):
-                _allow_use_as_dict(cls)
+        allow_dict_access(value, target)
         return value
 
 
@@ -270,50 +260,3 @@ def fill(data: bytes, instance: Any) -> Any:
         path = "$" if name == "$" else f"$.{name}"
         raise LabgobError(describe_undecodable(cls, e, path)) from None
     return instance
-
-
-# --- earlier releases ----------------------------------------------------------------------------------------------
-
-
-def _classes_in(value: Any) -> set[type]:
-    """Return the classes of a decoded value and of all objects inside it."""
-    found: set[type] = set()
-    seen: set[int] = set()  # a `__post_init__` may link dataclasses in a cycle
-    level = [value]
-    while level:
-        classes = set(map(type, level))
-        found |= classes
-        inner: list[Any] = []
-        for cls in classes:
-            instances: Iterator[Any] = (each for each in level if type(each) is cls)
-            if cls is dict:
-                inner += chain.from_iterable(map(dict.values, instances))
-            elif cls in (list, tuple):
-                inner += chain.from_iterable(instances)
-            elif dataclasses.is_dataclass(cls):
-                new = [each for each in instances if id(each) not in seen]
-                seen.update(map(id, new))
-                for name in struct_packer(cls).public:
-                    inner += (getattr(each, name, None) for each in new)
-        level = inner
-    return found
-
-
-def _allow_use_as_dict(cls: type) -> None:
-    """Let `LogEntry(**e)`, `e["Term"]` and `e.get("Term")` work for the instances `e` of a registered dataclass.
-
-    `Decode(list)` returns such instances. In earlier releases it returned dicts, which solutions convert in these ways.
-    """
-    names = [field.name for field in dataclasses.fields(cls)]
-    methods = {
-        "keys": lambda self: [name for name in names if not name.startswith("_")],
-        "get": lambda self, name, default=None: getattr(self, name) if name in names else default,
-        "__getitem__": lambda self, name: getattr(self, name),
-    }
-    for name, method in methods.items():
-        if name not in names and not hasattr(cls, name):
-            setattr(cls, name, method)
-
-
-plain = decode_plain
-plain_but = plain_decoder

@@ -32,7 +32,6 @@ import functools
 import threading
 import time
 from collections.abc import Callable
-from types import FrameType
 from typing import Any, Self
 
 import labrpc
@@ -48,9 +47,12 @@ from labrpc.harness.stacks.leaks import LeakWarning
 from labrpc.harness.trial import BaseTrial as BaseTrial
 from labrpc.harness.trial import Figures, Host, Makers, maker_attribute
 from labrpc.harness.without_kill import Crasher, has_kill
-from labrpc.harness.wording import MAX_TEXT, counted, short_repr
+from labrpc.harness.wording import counted, short_repr
 from raft._harness.differences import describe_command, describe_commands
 from raft._harness.observed_raft import check_methods
+from raft._harness.old_releases import MAX_NOTE as MAX_NOTE
+from raft._harness.old_releases import OldTrialMethods
+from raft._harness.old_releases import serves_killed_raft as serves_killed_raft
 from raft._harness.raft_group import CALLERS, RaftGroup
 from raft._harness.scenarios.crashes import Crashes
 from raft._harness.scenarios.delays import Delays
@@ -88,75 +90,6 @@ class Config(shared.Config, RaftGroup):
     def __init__(self, trial: Trial, n: int, unreliable: bool, snapshot: bool) -> None:
         self._snapshot_interval = SnapShotInterval if snapshot else None
         super().__init__(trial, n, unreliable)
-
-    def _prepare(self) -> None:
-        super()._prepare()
-        self.delays = Delays(self.net, self._routes, self._note, self._trial.seed)
-        self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
-        self._services.pause = self.delays.pause_service
-        self._services.own_intervals = self.delays.snapshot_intervals
-        self._channels: list[ApplyCh] = []
-        self._duties = Duties(self, self._services, self.one)
-        self._random_commands = RandomCommands(self, self._trial.seed)
-
-    @functools.cached_property
-    def duties(self) -> Duties:
-        """The checks with which some scenarios of a hunt end."""
-        return self._duties
-
-    @functools.cached_property
-    def random_commands(self) -> RandomCommands:
-        """The commands that flow during some scenarios of a hunt."""
-        return self._random_commands
-
-    @functools.cached_property
-    def crashes(self) -> Crashes:
-        """The crashes at an event, which some scenarios of a hunt have."""
-        return Crashes(self, self.delays)
-
-    @functools.cached_property
-    def scenario(self) -> RaftSteering:
-        """The waits with which a fixed scenario of a hunt reaches its situation."""
-        return RaftSteering(self, self.delays, self._services, self._duties)
-
-    def _time_limit(self) -> float:
-        return TIME_LIMIT  # of this module, where a course may change it
-
-    # --- starting Rafts ---
-
-    def _make_server(
-        self, i: int, instance: Instance, ends: list[labrpc.ClientEnd], persister: Persister
-    ) -> list[labrpc.Service]:
-        """The part of `start1` that knows Raft: call Make, and start the applier. Return the Raft's RPC handlers."""
-        applier_state, error = self._services.restart(i, persister.ReadSnapshot())
-        if error:
-            self.fail(error)
-        applyCh = ApplyCh()
-        self._channels.append(applyCh)
-        made = self._trial.make_instance("Make", "raft", instance, ends, i, persister, applyCh)
-        service = self._trial.host.service(made)
-        check_methods(made)
-        if not has_kill(made) and isinstance(service, labrpc.Service):  # and not a proxy for another process
-            self._without_kill.append(crasher := Crasher(made, ends, persister, applyCh))
-            made = RaftWithoutKill(made, crasher, applyCh)
-        rf = self._keep_raft(i, instance, made)
-        threading.Thread(
-            target=self._services.applier if self._snapshot_interval is None else self._services.applierSnap,
-            args=(i, instance.incarnation, applier_state, applyCh, rf),
-            name=f"the test's reader of applyCh {i}",
-            daemon=True,
-        ).start()
-        return [service]
-
-    def _apply_failed(self, error: str, facts: str) -> None:
-        self._fail_later(LabFailure(error, facts or f"at {self.seconds():.2f} s", kind="wrong result"))
-
-    def _release_threads(self) -> None:
-        super()._release_threads()
-        self.delays.close()
-        self._random_commands.stop()
-        for channel in self._channels:
-            channel.close()
 
     # --- checks ---
 
@@ -322,6 +255,55 @@ class Config(shared.Config, RaftGroup):
     def _applied_facts(self, index: int) -> str:
         return f"servers that applied index {index}: {describe_commands(self._services.applied(index))}"
 
+    # --- setting up and cleaning up ---
+
+    def _prepare(self) -> None:
+        super()._prepare()
+        self.delays = Delays(self.net, self._routes, self._note, self._trial.seed)
+        self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
+        self._services.pause = self.delays.pause_service
+        self._services.own_intervals = self.delays.snapshot_intervals
+        self._channels: list[ApplyCh] = []
+        self._duties = Duties(self, self._services, self.one)
+        self._random_commands = RandomCommands(self, self._trial.seed)
+
+    def _time_limit(self) -> float:
+        return TIME_LIMIT  # of this module, where a course may change it
+
+    def _make_server(
+        self, i: int, instance: Instance, ends: list[labrpc.ClientEnd], persister: Persister
+    ) -> list[labrpc.Service]:
+        """The part of `start1` that knows Raft: call Make, and start the applier. Return the Raft's RPC handlers."""
+        applier_state, error = self._services.restart(i, persister.ReadSnapshot())
+        if error:
+            self.fail(error)
+        applyCh = ApplyCh()
+        self._channels.append(applyCh)
+        made = self._trial.make_instance("Make", "raft", instance, ends, i, persister, applyCh)
+        service = self._trial.host.service(made)
+        check_methods(made)
+        if not has_kill(made) and isinstance(service, labrpc.Service):  # and not a proxy for another process
+            self._without_kill.append(crasher := Crasher(made, ends, persister, applyCh))
+            made = RaftWithoutKill(made, crasher, applyCh)
+        rf = self._keep_raft(i, instance, made)
+        threading.Thread(
+            target=self._services.applier if self._snapshot_interval is None else self._services.applierSnap,
+            args=(i, instance.incarnation, applier_state, applyCh, rf),
+            name=f"the test's reader of applyCh {i}",
+            daemon=True,
+        ).start()
+        return [service]
+
+    def _apply_failed(self, error: str, facts: str) -> None:
+        self._fail_later(LabFailure(error, facts or f"at {self.seconds():.2f} s", kind="wrong result"))
+
+    def _release_threads(self) -> None:
+        super()._release_threads()
+        self.delays.close()
+        self._random_commands.stop()
+        for channel in self._channels:
+            channel.close()
+
     # --- counting ---
 
     @property
@@ -332,8 +314,30 @@ class Config(shared.Config, RaftGroup):
     def _count_commands(self) -> int:
         return self.maxIndex
 
+    # --- for the scenarios of hunts; the lab's tests do not use these ---
 
-class Trial(shared.Trial):
+    @functools.cached_property
+    def duties(self) -> Duties:
+        """The liveness checks that end some scenarios."""
+        return self._duties
+
+    @functools.cached_property
+    def random_commands(self) -> RandomCommands:
+        """A background stream of commands."""
+        return self._random_commands
+
+    @functools.cached_property
+    def crashes(self) -> Crashes:
+        """Crashes that an event triggers."""
+        return Crashes(self, self.delays)
+
+    @functools.cached_property
+    def scenario(self) -> RaftSteering:
+        """The waits that steer the servers into the situation of a fixed scenario."""
+        return RaftSteering(self, self.delays, self._services, self._duties)
+
+
+class Trial(OldTrialMethods, shared.Trial):
     """One run of one lab test. `make` is the solution's Make, which has the role "raft"."""
 
     make: MakeRaft = maker_attribute("raft")
@@ -367,20 +371,3 @@ class Trial(shared.Trial):
     def make_config(self, n: int, *, unreliable: bool = False, snapshot: bool = False) -> Config:
         """Return a cluster of n connected servers. With `snapshot`, their services make snapshots (part 2D)."""
         return Config(self, n, unreliable, snapshot)
-
-    def service(self, rf: Raft) -> labrpc.Service:  # with the released name of its parameter, as in `crash`
-        return super().service(rf)
-
-    def crash(self, rf: Raft) -> bool:
-        return super().crash(rf)
-
-
-# --- names of earlier releases ---
-
-MAX_NOTE = MAX_TEXT
-
-
-def serves_killed_raft(frame: FrameType) -> bool:
-    """Whether a frame is the service of a Raft that the harness has killed."""
-    appliers = Services.applier.__code__, Services.applierSnap.__code__
-    return any(frame.f_code is code for code in appliers) and frame.f_locals["rf"]._instance.is_killed

@@ -66,11 +66,6 @@ class Config(ServiceConfig):
     _callers = (*ServiceConfig._callers, ControllerClient.__module__)
     _trial: Trial
 
-    @functools.cached_property
-    def scenario(self) -> ControllerSteering:  # type: ignore[override]
-        """The waits with which a fixed scenario of a hunt reaches its situation."""
-        return ControllerSteering(self, self.delays, lambda: self.makeClient(self.All()))
-
     def makeClient(self, to: Collection[int]) -> ControllerClient:
         """Return a client whose clerk can reach the servers in `to`."""
         instance = self._new_client()
@@ -81,14 +76,6 @@ class Config(ServiceConfig):
             client.ends[i] = str(end.endname)
             end.client = client
         return client
-
-    def start_clients(self, count: int) -> None:
-        """Start clients that make random changes and Queries until `finish_clients` is called. For --hunt."""
-        self._random_changes = RandomChanges(self, count, lambda: self.makeClient(self.All()))
-
-    def finish_clients(self) -> None:
-        """Stop the clients, and check the invariants of their history. All servers must be up and connected."""
-        self._random_changes.finish(self)
 
     def _result_line(self, figures: Figures) -> str:
         return PASSED
@@ -145,3 +132,18 @@ class Config(ServiceConfig):
         facts = f"Query returned {' and '.join(describe_configs(*configs))}"
         self._trial.rejected = configs
         self.fail(message, facts, kind="wrong result")
+
+    # --- for the scenarios of hunts; the lab's tests do not use these ---
+
+    @functools.cached_property
+    def scenario(self) -> ControllerSteering:  # type: ignore[override]
+        """The waits that steer the servers into the situation of a fixed scenario."""
+        return ControllerSteering(self, self.delays, lambda: self.makeClient(self.All()))
+
+    def start_clients(self, count: int) -> None:
+        """Start clients that make random changes and Queries until `finish_clients` is called."""
+        self._random_changes = RandomChanges(self, count, lambda: self.makeClient(self.All()))
+
+    def finish_clients(self) -> None:
+        """Stop the clients, and check the invariants of their history. All servers must be up and connected."""
+        self._random_changes.finish(self)

@@ -109,16 +109,6 @@ class Config(ClerkConfig):
     def __repr__(self) -> str:
         return f"<Config of a controller and the groups {GIDS}, at {self.seconds():.2f} s>"
 
-    @functools.cached_property
-    def crashes(self) -> Crashes:
-        """The crashes at an event, which some scenarios of a hunt have."""
-        return Crashes(self, self.delays)
-
-    @functools.cached_property
-    def scenario(self) -> ShardSteering:
-        """The waits with which a fixed scenario of a hunt reaches its situation."""
-        return ShardSteering(self, self.delays, self.groups, self.mck, self.makeClient)
-
     def _result_line(self, figures: Figures) -> str:
         return shardctrler.config.PASSED
 
@@ -200,12 +190,6 @@ class Config(ClerkConfig):
             end.client = client
         return client
 
-    @property
-    def random_clients(self) -> RandomClients:
-        """The clients of a hunt, which are made at the first use."""
-        self._random_clients = self._random_clients or RandomClients(self, self.makeClient, self.mck)
-        return self._random_clients
-
     def make_controller_client(self, controller: ControllerGroup) -> ControllerClient:
         """Return a client of a controller."""
         instance = self._new_client()
@@ -279,6 +263,24 @@ class Config(ClerkConfig):
         client = self.make_controller_client(self.controller)
         self.wait_for(self.spawn("last Query", lambda: configs.append(client.Query(-1))), LAST_QUERY)
         return configs[0] if configs else None
+
+    # --- for the scenarios of hunts; the lab's tests do not use these ---
+
+    @functools.cached_property
+    def crashes(self) -> Crashes:
+        """Crashes that an event triggers."""
+        return Crashes(self, self.delays)
+
+    @functools.cached_property
+    def scenario(self) -> ShardSteering:
+        """The waits that steer the servers into the situation of a fixed scenario."""
+        return ShardSteering(self, self.delays, self.groups, self.mck, self.makeClient)
+
+    @property
+    def random_clients(self) -> RandomClients:
+        """The clients of a hunt, which are made at the first use."""
+        self._random_clients = self._random_clients or RandomClients(self, self.makeClient, self.mck)
+        return self._random_clients
 
 
 def _endname(sender: Instance, receiver: int | None = None) -> str:
