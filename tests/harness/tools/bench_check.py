@@ -1,9 +1,10 @@
-"""Count the mistakes that one default `pytest --check` lists.
+"""Count how many mistakes a single run of `pytest --check` reports with its default settings.
 
     python -m tests.harness.tools.bench_check
 
-Each of ten Rafts, in four styles, gets three to five of support.rare_mistakes. An entry of the list stands for the first
-mistake whose sign it has and that no earlier entry stands for. Any other entry is a repetition or an effect.
+The benchmark plants three to five mistakes from support.rare_mistakes in each of ten Rafts, written in four styles.
+Each reported finding is credited to the first mistake whose pattern it matches and that has not been credited yet.
+All other findings count as duplicates or side effects.
 """
 
 from __future__ import annotations
@@ -51,9 +52,11 @@ def check(python: str, source: str, seed: int) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("rafts", type=int, nargs="*", default=range(RAFTS), help="their numbers (0 to 9)")
-    parser.add_argument("--python", default=sys.executable, help="of an environment with another version of the lab")
-    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument(
+        "rafts", type=int, nargs="*", default=range(RAFTS), help="the Rafts to check, from 0 to 9 (default: all)"
+    )
+    parser.add_argument("--python", default=sys.executable, help="interpreter that has another lab version installed")
+    parser.add_argument("--seed", type=int, default=1, help="seed for each check (default: 1)")
     parser.add_argument("-v", action="store_true", help="print the output of each check")
     options = parser.parse_args()
     total = found = surplus = 0

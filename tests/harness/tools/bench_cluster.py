@@ -1,15 +1,15 @@
-"""Grade on a cluster while its processes are killed.
+"""Test that grading on a cluster survives killed processes, and measure the speedup.
 
     python -m tests.harness.tools.bench_cluster [SUBMISSIONS]
 
-The cluster consists of a Dask scheduler and its workers, which are processes of this machine.
+The cluster consists of a Dask scheduler and its workers, all running on this machine.
 
 1. Grade the submissions (200 by default) on four workers. Kill one worker after half of the trials, and stop the
-   scheduler after three quarters, which ends the grading. Then give the same command again.
+   scheduler after three quarters, which aborts the run. Then rerun the command to resume.
 2. Grade the same submissions without a cluster. `grades.csv` must be the same, byte for byte.
 3. Grade some of the submissions on four workers and on one, and compare the times.
 
-The submissions are the shipped Raft and broken ones from the gallery, each with a comment of its own.
+The submissions are copies of the reference Raft and of broken Rafts from the gallery, each with a unique comment.
 """
 
 from __future__ import annotations
@@ -169,7 +169,9 @@ def bench(submissions: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("submissions", nargs="?", type=int, default=200, metavar="SUBMISSIONS", help="default: 200")
+    parser.add_argument(
+        "submissions", nargs="?", type=int, default=200, metavar="SUBMISSIONS", help="class size (default: 200)"
+    )
     bench(parser.parse_args().submissions)
 
 

@@ -1,4 +1,4 @@
-"""Measure labgob beside msgspec alone, which has none of labgob's checks.
+"""Compare the speed of labgob with plain msgspec, which performs none of labgob's checks.
 
     python -m tests.harness.tools.bench_encoding
 

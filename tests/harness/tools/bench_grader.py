@@ -1,14 +1,15 @@
-"""Measure the grader without the trials.
+"""Measure the grader's overhead, excluding the time spent in trials.
 
     python -m tests.harness.tools.bench_grader
 
-It grades 100, 1,000 and 2,000 submissions of 317 lines (a whole Raft), and 1,000 of 151 lines (a Raft for part 2A), with
-5 trials of each test of 2A; and 100 submissions with 50 trials.
+The benchmark grades classes of 100, 1,000 and 2,000 submissions of 317 lines (a complete Raft), and a class of 1,000
+submissions of 151 lines (a Raft for part 2A), with 5 trials per 2A test. It also grades 100 submissions with 50
+trials per test.
 
-The processes that would run the trials find finished records, so they end at once. The rest is the grader's own
-work: it examines and copies submissions, starts and watches processes, reads records, computes scores and writes all
-files. For each class, a process of its own prints the grader's processor time for each submission and its peak memory.
-The time to parse one submission is printed for comparison with other machines.
+The trial records are prepared in advance, so the trial processes exit immediately. The remaining time is the grader's
+own work: examining and copying submissions, starting and monitoring processes, reading records, computing scores and
+writing the output files. Each class is graded in a separate process, which prints the grader's CPU time per
+submission and its peak memory. The time to parse one submission is printed as a baseline for comparing machines.
 """
 
 from __future__ import annotations
@@ -105,8 +106,10 @@ def grade(submissions: int, trials: int, file: Path = WHOLE) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("submissions", nargs="?", type=int, help="grade only one class, of this size")
-    parser.add_argument("trials", nargs="?", type=int, default=5, help="of each test in that class (default: 5)")
-    parser.add_argument("file", nargs="?", type=Path, default=WHOLE, help="its Raft (default: a whole Raft)")
+    parser.add_argument("trials", nargs="?", type=int, default=5, help="trials per test for that class (default: 5)")
+    parser.add_argument(
+        "file", nargs="?", type=Path, default=WHOLE, help="the Raft to submit (default: a complete one)"
+    )
     options = parser.parse_args()
     if options.submissions is not None:
         grade(options.submissions, options.trials, options.file)

@@ -1,9 +1,9 @@
-"""Measure the cost of the journal.
+"""Measure the overhead of the journal, which records the events of a trial.
 
     python -m tests.harness.tools.bench_journal [PAIRS]
 
-It runs part 2A on real threads, by turns without a journal and with one, and prints the medians of the processor time;
-then the same for a single Call. A suite takes 15 s.
+The benchmark runs part 2A on real threads, alternately without and with a journal, and prints the median CPU times.
+It then does the same for a single Call. One run of part 2A takes 15 s.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ def compare(what: str, unit: str, measure: Callable[..., float], tests: ModuleTy
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("pairs", nargs="?", type=int, default=5, metavar="PAIRS", help="of suites (default: 5)")
+    parser.add_argument("pairs", nargs="?", type=int, default=5, metavar="PAIRS", help="pairs of runs (default: 5)")
     pairs = parser.parse_args().pairs
     spec = importlib.util.spec_from_file_location("test_2a", HOME / "tests/test_2a.py")
     assert spec is not None

@@ -1,8 +1,8 @@
-"""Measure the costs of labsim and print them.
+"""Measure the overhead of labsim, the virtual-time simulator.
 
     python -m tests.harness.tools.bench_labsim
 
-Each figure is processor time, the median of several rounds. Run the benchmark on an otherwise idle machine.
+Each figure is the median CPU time of several rounds. Run the benchmark on an otherwise idle machine.
 """
 
 from __future__ import annotations

@@ -1,10 +1,11 @@
-"""Measure the grader's commands in a large class.
+"""Benchmark the grader's commands on a large class.
 
     python -m tests.harness.tools.bench_large_class
 
-The class comes from Moodle, with its worksheet. Each student has a whole Raft of their own; some have zipped it, some
-are late, and some fail a test. The trials are faked without processes, so the figures are the grader's own work. Each
-command runs in a fresh process. With `--beside PYTHON`, the grader of another environment runs each command, too.
+The class is a generated Moodle download with a grading worksheet. Each student submits a distinct, complete Raft;
+some submissions are zipped, some are late, and some fail a test. Trials are faked and start no processes, so the
+figures cover only the grader's own work. Each command runs in a fresh process. With `--beside PYTHON`, each command
+also runs with the grader installed for that interpreter, for comparison.
 """
 
 from __future__ import annotations

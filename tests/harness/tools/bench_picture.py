@@ -1,13 +1,13 @@
-"""Measure the picture of a trial in Chromium.
+"""Measure how fast Chromium renders the picture of a trial.
 
     python -m tests.harness.tools.bench_picture
 
-| what it prints | goal |
+| measurement | goal |
 | --- | --- |
-| the time until a page of 10,000 messages is drawn | 2 s |
+| the time to draw a page with 10,000 messages | 2 s |
 | frames per second while the picture moves, with 7 servers and 600 messages | 60 |
 | the same with 10,000 messages | 30 |
-| processor time of the page's scripts for a frame, with 600 and with 10,000 messages | 8 ms, 20 ms |
+| CPU time per frame spent in the page's scripts, with 600 and with 10,000 messages | 8 ms, 20 ms |
 | the time to create a page, and its size | |
 """
 

@@ -1,14 +1,14 @@
-"""Measure the lab on real threads and print the results.
+"""Benchmark the lab on real threads.
 
     python -m tests.harness.tools.bench_real
 
-**A Call** has to wake another thread, and to be woken by it. So its real time is printed as a ratio to the time of such a
-handoff without a Call. The two are measured in turns: first with both threads on one core, then with one core for each,
-which takes much longer. All figures are medians.
+A Call has to wake another thread and then be woken by it, so its wall-clock time is printed relative to a bare
+handoff between two threads. The two are measured alternately: first with both threads on one core, then on separate
+cores, which is much slower. All figures are medians.
 
-**The tests of part 2A** are measured in processor time, from the end of their collection. For comparison, the benchmark
-measures threads that do nothing else: as many as the tests start, one for each RPC. Each thread hands over to another
-one and back, and ends.
+The tests of part 2A are measured in CPU time, excluding test collection. As a baseline, the benchmark starts as many
+threads as the tests do (one per RPC). Each of these threads only hands control to another thread, gets it back, and
+exits.
 """
 
 from __future__ import annotations

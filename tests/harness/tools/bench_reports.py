@@ -1,12 +1,13 @@
-"""Count how often the last screen leads to a random change.
+"""Count how often the final screen of a failure report points to a randomly planted mistake.
 
     python -m tests.harness.tools.bench_reports FOLDER
 
-The first run draws changes of single statements (mutation/changes.py) until enough of them fail one of the quicker
-tests of their lab, and keeps each failure in FOLDER. Later runs repeat these failures, also with another version.
+The first run mutates random statements (mutation/changes.py) until enough mutants fail one of their lab's faster
+tests, and stores each failure in FOLDER. Later runs replay the stored failures, optionally with another version of
+the lab.
 
-A screen names the function if it has FILE:LINE of a line in the changed function. It shows the line if it quotes it.
-A deleted statement becomes `pass`.
+A screen "names the function" if it contains the FILE:LINE of any line in the mutated function. It "shows the line" if
+it quotes the mutated line. A deleted statement is replaced with `pass`.
 """
 
 from __future__ import annotations
@@ -145,11 +146,13 @@ def row_of(title: str, scores: Sequence[Score]) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", type=Path, metavar="FOLDER")
-    parser.add_argument("--python", help="of an environment with another version of the lab")
-    parser.add_argument("--failures", type=int, default=100, help="to draw (default: 100)")
-    parser.add_argument("--seed", type=int, default=1, help="for drawing (default: 1)")
+    parser.add_argument("--python", help="interpreter that has another lab version installed")
+    parser.add_argument("--failures", type=int, default=100, help="number of failures to collect (default: 100)")
+    parser.add_argument("--seed", type=int, default=1, help="seed for choosing the mutations (default: 1)")
     for option, piece in PIECES.items():
-        parser.add_argument(f"--{option}", default=piece.default, help=f"to change; relative to {HARNESS.name}/")
+        parser.add_argument(
+            f"--{option}", default=piece.default, help=f"solution to mutate, relative to {HARNESS.name}/"
+        )
     options = parser.parse_args()
     if not options.folder.exists():
         draw_failures(options)

@@ -2,7 +2,8 @@
 
     python -m tests.harness.tools.bench_stalls 0.7 3 -m 2B --trials 8 -n 12
 
-It stops a run of pytest again and again, and counts the failures that the lab has excused, and those that it has not.
+The benchmark repeatedly suspends a pytest run. It counts the failures that the lab attributes to a busy machine
+("excused") and the failures that it blames on the Raft. Any other options are passed to pytest.
 """
 
 from __future__ import annotations
@@ -40,8 +41,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False
     )
-    parser.add_argument("stall", type=float, help="its seconds")
-    parser.add_argument("gap", type=float, help="the mean seconds between two stalls")
+    parser.add_argument("stall", type=float, help="duration of each stall, in seconds")
+    parser.add_argument("gap", type=float, help="mean time between stalls, in seconds")
     own, for_pytest = parser.parse_known_args()
     records = run_with_stalls(own.stall, own.gap, for_pytest)
     lines: Counter[str] = Counter()

@@ -2,16 +2,18 @@
 
     python -m tests.harness.tools.check_causes [PATH ...]
 
-Each PATH is a Raft, a service, or a folder of them; without any, the gallery (the folders `broken*/`),
-`student_mistakes/` and the correct solutions (`styles/`, `right/`, `service_styles/`) are run, in virtual time. The
-last paragraph of a broken solution's docstring (in `server.py`, if a service is a folder) says what to expect:
+Each PATH is a Raft, a service, or a folder of them. The default is the gallery (the `broken*/` folders),
+`student_mistakes/` and the correct solutions (`styles/`, `right/`, `service_styles/`). All trials run in virtual
+time. The last paragraph of a broken solution's docstring (in `server.py`, if the service is a folder) lists the
+expected results:
 
-    Caught by: TestReElection2A: expected no leader    the tests that fail; `Test: TestReElection2A` does, too
-    Cause: needless election                           the kind of a correct diagnosis; there may be several such lines
-    Message: is CommandValid                           a part of a failure's message that needs no diagnosis
+    Caught by: TestReElection2A: expected no leader    the failing tests; `Test: TestReElection2A` also works
+    Cause: needless election                           a correct kind of diagnosis; this line may be repeated
+    Message: is CommandValid                           a substring of a failure message that needs no diagnosis
 
-A diagnosis of another kind is wrong, and so is every diagnosis of a correct Raft. A correct one has no such lines, or a
-`Test` for each test that it passes. A failure is explained as with `--sim`. Exits with 1 if a diagnosis was wrong.
+Any other kind of diagnosis counts as wrong, as does any diagnosis of a correct Raft. A correct Raft's docstring has
+either none of these lines, or one `Test` line for each test that it passes. Failures are explained as with `--sim`.
+The exit status is 1 if any diagnosis was wrong.
 """
 
 from __future__ import annotations
@@ -65,7 +67,7 @@ def main() -> int:
     )
     parser.add_argument("--trials", type=int, default=3, help="trials of each test (default: 3)")
     parser.add_argument("--seed", type=int, default=0, help="the first trial's seed (default: 0)")
-    parser.add_argument("--jobs", type=int, default=2, help="processes (default: 2)")
+    parser.add_argument("--jobs", type=int, default=2, help="number of processes (default: 2)")
     parser.add_argument("--whole-parts", action="store_true", help="run all tests of the parts that a docstring names")
     parser.add_argument("-v", action="store_true", help="print every diagnosis")
     options = parser.parse_args()

@@ -1,9 +1,10 @@
-"""Compare how often `--sim` and `--sim --isolate` fail each broken solution of the gallery, in the test that catches it.
+"""Compare the failure rates of the gallery's broken solutions under `--sim` and `--sim --isolate`.
 
     python -m tests.harness.tools.compare_modes [--real N] [NAME ...]
 
-Each solution gets 10 trials in both modes, and up to 80 while the rates differ. With `--real`, solutions whose rates
-still differ also run on real threads, which show the mode that is wrong. Exits with 1 if any rates differ.
+Each solution runs the test that catches it: 10 trials in each mode, and up to 80 if the rates differ. With `--real`,
+solutions whose rates still differ also run on real threads, to show which mode is wrong. The exit status is 1 if any
+rates differ.
 """
 
 from __future__ import annotations
@@ -68,8 +69,8 @@ def compare(run: Callable[[Sequence[str], int, int], Failures]) -> tuple[Failure
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("names", nargs="*", metavar="NAME", help="of broken solutions; by default all")
-    parser.add_argument("--real", type=int, default=0, metavar="N", help="trials on real threads where rates differ")
+    parser.add_argument("names", nargs="*", metavar="NAME", help="the broken solutions to run (default: all)")
+    parser.add_argument("--real", type=int, default=0, metavar="N", help="run N real-thread trials if the rates differ")
     args = parser.parse_args()
     bugs = [bug for bug in gallery.bugs() if bug.test and (bug.name in args.names or not args.names)]
     if unknown := set(args.names) - {bug.name for bug in bugs}:

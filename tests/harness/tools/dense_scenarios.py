@@ -1,8 +1,8 @@
-"""Look for false alarms in dense scenarios and stalls.
+"""Look for false alarms in dense scenarios and in scenarios with stalled threads.
 
     python -m tests.harness.tools.dense_scenarios
 
-Without a solution, it runs the generated correct Rafts. Exits with 1 after a failure or a warning.
+By default, the tool runs generated correct Rafts. The exit status is 1 if there is any failure or warning.
 """
 
 from __future__ import annotations
@@ -53,14 +53,14 @@ def try_seed(options: argparse.Namespace, seed: int) -> list[str]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("part", nargs="?", help="default: one of lab 2, by the seed")
-    parser.add_argument("solution", nargs="?", type=Path, help="the value of the part's option, such as --raft")
-    parser.add_argument("--first", type=int, default=1, metavar="SEED", help="default: 1")
-    parser.add_argument("--seeds", type=int, default=1, metavar="N", help="default: 1")
-    parser.add_argument("--scenarios", type=int, default=20, metavar="N", help="for each seed (default: 20)")
+    parser.add_argument("part", nargs="?", help="the part to run (default: a part of lab 2, chosen by the seed)")
+    parser.add_argument("solution", nargs="?", type=Path, help="path to the solution, as for --raft or --service")
+    parser.add_argument("--first", type=int, default=1, metavar="SEED", help="first seed (default: 1)")
+    parser.add_argument("--seeds", type=int, default=1, metavar="N", help="number of seeds (default: 1)")
+    parser.add_argument("--scenarios", type=int, default=20, metavar="N", help="scenarios per seed (default: 20)")
     parser.add_argument("--inspect", action="store_true", help="also look for wrong steps")
     parser.add_argument("--fixed", nargs="+", default=(), metavar="NAME", help="first run these fixed scenarios")
-    parser.add_argument("-n", type=int, default=1, help="processes (default: 1)")
+    parser.add_argument("-n", type=int, default=1, help="number of processes (default: 1)")
     options = parser.parse_args()
     seeds, passed = range(options.first, options.first + options.seeds), 0
     with multiprocessing.Pool(options.n, maxtasksperchild=1) as pool:

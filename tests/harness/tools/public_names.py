@@ -1,15 +1,15 @@
-"""List the public names and signatures of a release, and compare such a list with today's code.
+"""List the public names and signatures of a release, so that the current code can be compared with them.
 
     python -m tests.harness.tools.public_names COMMIT
 
-writes the list of a commit into LISTS. It has an entry for each module. A word that begins with a dot is a member of the
-class before it:
+The command writes the list for COMMIT to the folder that the constant LISTS names. The list has one entry per module.
+A name with a leading dot is a member of the preceding class:
 
     raft.persister: Persister(observer=None) .Copy(observer=None) .RaftStateSize()
 
-A name is public if its module defines it or lists it in `__all__`, and if it does not begin with `_`. Hooks of pytest are
-left out. A signature has no annotations, and `...` stands for a default that is no number, word, bool or None. A class
-has only the members that this project defines. So a list is the same on all versions of Python.
+A name is public if it does not begin with `_`, and its module defines it or lists it in `__all__`. pytest hooks are
+omitted. Signatures omit annotations, and show `...` for any default other than a number, a word, a bool or None.
+Classes list only the members that this project defines. This makes the list identical on all Python versions.
 """
 
 from __future__ import annotations
@@ -253,7 +253,7 @@ def accepts_all_calls(new: Signature, old: Signature) -> bool:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("commit", metavar="COMMIT", help="the release, as RELEASES names it")
+    parser.add_argument("commit", metavar="COMMIT", help="the release's commit, as listed in RELEASES")
     write_list(parser.parse_args().commit)
 
 

@@ -2,8 +2,9 @@
 
     python -m tests.harness.tools.retake_pictures [NAME ...]
 
-picture.png shows the failing trial of docs/students.md. class-page.png shows the first grading of
-docs/grading-tutorial.md, which needs Linux and bubblewrap. Look at the new pictures, and at the texts beside them.
+picture.png shows the failing trial in docs/students.md. class-page.png shows the first grading run in
+docs/grading-tutorial.md, which requires Linux and bubblewrap. Afterwards, check that the new pictures still match the
+surrounding text.
 """
 
 from __future__ import annotations
@@ -136,7 +137,7 @@ PICTURES = {"picture.png": open_failing_trial, "class-page.png": open_class_page
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"{' or '.join(PICTURES)} (default: both)")
-    parser.add_argument("--out", type=Path, default=DOCS, metavar="FOLDER", help="for the pictures (default: docs)")
+    parser.add_argument("--out", type=Path, default=DOCS, metavar="FOLDER", help="output folder (default: docs)")
     options = parser.parse_args()
     if unknown := set(options.names) - PICTURES.keys():
         parser.error(f"the manual has no picture {min(unknown)}; write {' or '.join(PICTURES)}")

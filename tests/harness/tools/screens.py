@@ -1,8 +1,9 @@
-"""Rewrite the stored last screens.
+"""Regenerate the expected final screens of the failure reports in tests/harness/screens/.
 
     python -m tests.harness.tools.screens [FILE ...]
 
-Read the result with `git diff`. To add a failure, write its file in screens/ without a screen (screens/__init__.py).
+Review the result with `git diff`. To add a failure, create its file without the screen, and run this tool.
+screens/__init__.py describes the file format.
 """
 
 from __future__ import annotations

@@ -1,14 +1,14 @@
-"""Measure the lab in virtual time. Run it on an otherwise idle machine.
+"""Benchmark the lab in virtual time. Use an otherwise idle machine.
 
     python -m tests.harness.tools.bench_suite                   # this checkout, with the reference Raft
     python -m tests.harness.tools.bench_suite --beside FOLDER   # compare it with another checkout
     python -m tests.harness.tools.bench_suite --tables          # tables for the parts and for long logs
 
-The figures are processor time and peak memory, medians over several seeds. With a second checkout, the two take turns with each seed, so
-that other work on the machine affects both alike. The last column is the median of the ratios.
+The figures are CPU time and peak memory, as medians over several seeds. With `--beside`, the two checkouts alternate
+for each seed, so that background load affects both equally. The last column is the median ratio.
 
-The figures for `--race` are those of `--race-share 0`. A higher share adds scheduling points, so that the same seed
-would give another run, which may take twice as long.
+`--race` is measured with `--race-share 0`. A higher share adds scheduling points, so the same seed would produce a
+different run, which may take twice as long.
 """
 
 from __future__ import annotations
@@ -220,9 +220,13 @@ def print_tables(seeds: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--beside", type=Path, help="another checkout; its figures come first")
-    parser.add_argument("--seeds", type=int, default=15, help="of the cheap figures; the others take a third (15)")
-    parser.add_argument("--grading", action="store_true", help="only grade; also possible beside a released version")
+    parser.add_argument("--beside", type=Path, help="another checkout to compare with; its figures are printed first")
+    parser.add_argument(
+        "--seeds", type=int, default=15, help="number of seeds; slow benchmarks use a third as many (default: 15)"
+    )
+    parser.add_argument(
+        "--grading", action="store_true", help="only benchmark grading; --beside may then name a released version"
+    )
     parser.add_argument("--tables", action="store_true", help="only print tables for the parts and for long logs")
     options = parser.parse_args()
     homes = [options.beside.resolve()] if options.beside else []

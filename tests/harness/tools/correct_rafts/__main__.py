@@ -4,7 +4,7 @@
     python -m tests.harness.tools.correct_rafts --with ticks pipelining --modes hunt --scenarios 50
     python -m tests.harness.tools.correct_rafts --first 17 --write FOLDER
 
-The command shrinks each fault to the variations that cause it, and ends with status 1 if it has found one.
+The tool shrinks each false alarm to the design variations that cause it. The exit status is 1 if it finds any.
 """
 
 from __future__ import annotations
@@ -27,15 +27,27 @@ SANDBOX_INTERVAL = 10  # seeds
 def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
-    add("--first", type=int, default=1, metavar="SEED", help="default: 1")
+    add("--first", type=int, default=1, metavar="SEED", help="first seed (default: 1)")
     add("--seeds", type=int, default=10, metavar="N", help="the number of Rafts (default: 10)")
-    add("--with", dest="names", nargs="*", choices=VARIATIONS, metavar="NAME", help="these variations for each seed")
-    add("--modes", nargs="+", choices=MODES, help="default: the first five, and the sandbox for every tenth seed")
-    add("--scenarios", type=int, default=Run.scenarios, metavar="N", help="of each hunt (default: %(default)s)")
-    add("--no-shrink", action="store_true", help="report a fault with all variations of its Raft")
-    add("--python", default=sys.executable, help="of an environment with another version of the lab")
-    add("--write", type=Path, metavar="FOLDER", help="only write the first Raft into this new folder")
-    add("-n", type=int, default=1, help="the number of Rafts that run at once")
+    add(
+        "--with",
+        dest="names",
+        nargs="*",
+        choices=VARIATIONS,
+        metavar="NAME",
+        help="use these variations instead of random ones",
+    )
+    add(
+        "--modes",
+        nargs="+",
+        choices=MODES,
+        help="modes to run (default: the first five, plus sandbox every tenth seed)",
+    )
+    add("--scenarios", type=int, default=Run.scenarios, metavar="N", help="scenarios per hunt (default: %(default)s)")
+    add("--no-shrink", action="store_true", help="do not shrink false alarms; list all of the Raft's variations")
+    add("--python", default=sys.executable, help="interpreter that has another lab version installed")
+    add("--write", type=Path, metavar="FOLDER", help="write the first Raft to this new folder, and exit")
+    add("-n", type=int, default=1, help="the number of Rafts to run in parallel (default: 1)")
     options = parser.parse_args(argv)
     if options.write and options.write.exists():
         parser.error(f"--write: {options.write} exists; name a new folder")

@@ -1,4 +1,4 @@
-"""Make small changes in a correct Raft or service, and measure which step of the lab catches each one.
+"""Mutate a correct Raft or service, and measure which of the lab's checks catches each change.
 
     python -m tests.harness.tools.mutation                      # the reference Raft; takes hours
     python -m tests.harness.tools.mutation --service kvraft
@@ -7,8 +7,8 @@
     python -m tests.harness.tools.mutation --vary slow-elections --sample 40
     python -m tests.harness.tools.mutation --vary names --write varied    # only write the varied Raft
 
-The command continues where it was interrupted. It ends with status 1 if a change passes that is not listed in
-`judged/`, or if a listed change no longer exists or no longer passes.
+Rerun an interrupted command to resume. The exit status is 1 if a change survives and is not listed in `judged/`, or
+if a listed change no longer exists or no longer survives.
 """
 
 from __future__ import annotations
@@ -42,25 +42,36 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     solution.add_argument("--raft", default=str(SHIPPED), help="the Raft to change (default: the reference Raft)")
     solution.add_argument("--service", help="the key/value service to change")
     add = parser.add_argument
-    add("--vary", choices=VARIATIONS, help="also give the Raft other names, other times or another design")
-    add("--sample", type=int, metavar="N", help="only N changes, always the same ones")
-    add("--only", type=regex, default="", metavar="REGEX", help="only the changes with such a name")
-    add("--tests", type=regex, default="", metavar="REGEX", help="only the lab tests with such a name")
-    add("--seeds", type=int, nargs="+", default=[1, 2, 3], help="a majority of them must catch a change (1 2 3)")
-    add("--hunt", type=amount_or_zero, default="60", help="processor seconds, scenarios as in 100x, or 0 (default: 60)")
+    add("--vary", choices=VARIATIONS, help="also vary the Raft's names, timing or design")
+    add("--sample", type=int, metavar="N", help="run a fixed sample of N changes")
+    add("--only", type=regex, default="", metavar="REGEX", help="only run changes whose name matches REGEX")
+    add("--tests", type=regex, default="", metavar="REGEX", help="only run lab tests whose name matches REGEX")
+    add(
+        "--seeds",
+        type=int,
+        nargs="+",
+        default=[1, 2, 3],
+        help="seeds to run; a change is caught if a majority of them catch it (default: 1 2 3)",
+    )
+    add(
+        "--hunt",
+        type=amount_or_zero,
+        default="60",
+        help="length of each hunt: CPU seconds, a scenario count such as 100x, or 0 to skip it (default: 60)",
+    )
     add(
         "--harmless-hunt",
         type=amount_or_zero,
         default="100x",
         metavar="HUNT",
-        help="the same for harmless changes (100x)",
+        help="like --hunt, for changes that are listed as harmless (default: 100x)",
     )
-    add("--again", choices=["tests", "hunt"], help="measure this stage again where no lab test has caught the change")
-    add("--results", type=Path, default=FOLDER, metavar="FOLDER", help="keeps the results")
-    add("--report", action="store_true", help="measure nothing, and report the stored results")
-    add("--causes", action="store_true", help="also report which lines the facts and likely causes name")
-    add("--show", action="store_true", help="measure nothing, and print each change as a diff")
-    add("--write", type=Path, metavar="FOLDER", help="measure nothing, and write the solution; with --only, changed")
+    add("--again", choices=["tests", "hunt"], help="rerun this stage for the changes that no lab test caught")
+    add("--results", type=Path, default=FOLDER, metavar="FOLDER", help="folder in which to store the results")
+    add("--report", action="store_true", help="print the stored results, and exit")
+    add("--causes", action="store_true", help="also report which lines the facts and likely causes point to")
+    add("--show", action="store_true", help="print each change as a diff, and exit")
+    add("--write", type=Path, metavar="FOLDER", help="write the solution (mutated, with --only) to FOLDER, and exit")
     options = parser.parse_args(argv)
     if options.vary and (options.service or options.causes):
         parser.error("--vary cannot be combined with --service or --causes")

@@ -1,11 +1,11 @@
-"""Measure the share of situations that the patterns of hunts reach in each correct Raft of the project.
+"""Measure how many of their target situations the hunt's scenario patterns reach in each correct Raft.
 
     python -m tests.harness.tools.mutation.reach
     python -m tests.harness.tools.mutation.reach --only 'pool|one-call' --situations snapshot --tries 10
     python -m tests.harness.tools.mutation.reach --raft myraft.py
 
-A pattern runs until it reaches its situation, at most as often as in the first round of a hunt. The command ends with
-status 1 if a scenario has failed or has given a warning.
+Each pattern is retried until it reaches its situation, by default up to the same limit as in the first round of a
+hunt. The exit status is 1 if any scenario fails or produces a warning.
 """
 
 from __future__ import annotations
@@ -47,11 +47,17 @@ class Reach:
 def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
-    add("--raft", nargs="+", metavar="FILE", help="measure these Rafts, and not the project's")
-    add("--only", type=regex, default="", metavar="REGEX", help="only the Rafts with such a name")
-    add("--situations", type=regex, default="", metavar="REGEX", help="only the situations with such a text")
-    add("--tries", type=int, default=MAX_FIRST_TRIES, help=f"of each pattern, at most (default: {MAX_FIRST_TRIES})")
-    add("--seed", type=int, default=1, help="of the scenarios (default: 1)")
+    add("--raft", nargs="+", metavar="FILE", help="measure these Rafts instead of the project's correct Rafts")
+    add("--only", type=regex, default="", metavar="REGEX", help="only run Rafts whose name matches REGEX")
+    add(
+        "--situations",
+        type=regex,
+        default="",
+        metavar="REGEX",
+        help="only try situations whose description matches REGEX",
+    )
+    add("--tries", type=int, default=MAX_FIRST_TRIES, help=f"maximum tries per pattern (default: {MAX_FIRST_TRIES})")
+    add("--seed", type=int, default=1, help="seed for the scenarios (default: 1)")
     return parser.parse_args(argv)
 
 

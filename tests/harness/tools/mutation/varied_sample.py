@@ -1,10 +1,10 @@
-"""Measure how many changes in the reference Raft the rules and hunts catch, also if the Raft is varied.
+"""Measure how many planted changes the rules and hunts catch in the reference Raft and in variations of it.
 
     python -m tests.harness.tools.mutation.varied_sample
     python -m tests.harness.tools.mutation.varied_sample --vary names --only InstallSnapshot --seeds 1
 
-The changes are listed in `varied_sample.txt`. The command continues where it was interrupted, unless the lab's source
-has changed since. It ends with status 1 if a change is not caught.
+The changes are listed in `varied_sample.txt`. Rerun an interrupted command to resume; it starts over if the lab's
+source has changed. The exit status is 1 if any change is not caught.
 """
 
 from __future__ import annotations
@@ -32,12 +32,23 @@ UNVARIED = "none"
 def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add, variations = parser.add_argument, [UNVARIED, *VARIATIONS]
-    add("--vary", nargs="+", choices=variations, default=variations, help="only these variations")
-    add("--only", type=regex, default="", metavar="REGEX", help="only the changes with such a name")
-    add("--tests", type=regex, default="", metavar="REGEX", help="only the lab tests with such a name")
-    add("--seeds", type=int, nargs="+", default=[1, 2, 3], help="a majority of them must catch a change (1 2 3)")
-    add("--hunt", type=amount, default="500x", help="scenarios, or processor seconds as in 60 (default: 500x)")
-    add("--results", type=Path, default=FOLDER, metavar="FOLDER", help="keeps the results")
+    add("--vary", nargs="+", choices=variations, default=variations, help="only run these variations")
+    add("--only", type=regex, default="", metavar="REGEX", help="only run changes whose name matches REGEX")
+    add("--tests", type=regex, default="", metavar="REGEX", help="only run lab tests whose name matches REGEX")
+    add(
+        "--seeds",
+        type=int,
+        nargs="+",
+        default=[1, 2, 3],
+        help="seeds to run; a change is caught if a majority of them catch it (default: 1 2 3)",
+    )
+    add(
+        "--hunt",
+        type=amount,
+        default="500x",
+        help="length of each hunt: scenarios (500x, the default) or CPU seconds (60)",
+    )
+    add("--results", type=Path, default=FOLDER, metavar="FOLDER", help="folder in which to store the results")
     return parser.parse_args(argv)
 
 

@@ -1,9 +1,10 @@
-"""See whether the lab finds each planted trap, and whether its last screen leads to the mistake.
+"""Check that the lab finds each planted trap, and that the final screen of its report points to the mistake.
 
     python -m tests.harness.tools.traps [PART or NAME ...]
 
-Each design of a mistake runs only the test or fixed scenario that should find it. The first finding then runs again with
-the student's command, and reports.py judges its screen. Exits with 1 after a miss that known_misses.py does not have.
+Each mistake is planted in one or more designs of a solution, which run only the test or fixed scenario that should
+find it. The first finding is then reproduced with the command that a student would use, and reports.py evaluates the
+screen. The exit status is 1 if there is a miss that is not listed in known_misses.py.
 """
 
 from __future__ import annotations
@@ -91,16 +92,18 @@ def print_totals(results: list[Measured]) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("selected", nargs="*", metavar="PART or NAME")
-    parser.add_argument("--seed", type=int, default=1, help="the first one (default: 1)")
-    parser.add_argument("--seeds", type=int, default=3, help="how many (default: 3)")
+    parser.add_argument("--seed", type=int, default=1, help="first seed (default: 1)")
+    parser.add_argument("--seeds", type=int, default=3, help="number of seeds (default: 3)")
     parser.add_argument(
-        "--among", choices=["tests", "scenarios"], help="try all of the part's, up to the first finding"
+        "--among",
+        choices=["tests", "scenarios"],
+        help="run all of the part's tests or scenarios until one finds the mistake",
     )
-    parser.add_argument("--designs", type=int, help="of each mistake, how many (default: all)")
-    parser.add_argument("--python", help="read the screens of another version, with the Python of its environment")
-    parser.add_argument("--screens", type=Path, metavar="FOLDER", help="keep the screens there")
-    parser.add_argument("--write", type=Path, metavar="FOLDER", help="only write the broken solutions")
-    parser.add_argument("-n", type=int, default=2, help="processes (default: 2)")
+    parser.add_argument("--designs", type=int, help="number of designs per mistake (default: all)")
+    parser.add_argument("--python", help="produce the screens with the lab version installed for this interpreter")
+    parser.add_argument("--screens", type=Path, metavar="FOLDER", help="save the screens in FOLDER")
+    parser.add_argument("--write", type=Path, metavar="FOLDER", help="write the broken solutions to FOLDER, and exit")
+    parser.add_argument("-n", type=int, default=2, help="number of processes (default: 2)")
     options = parser.parse_args()
     selected = [p for p in PLANTED.values() if not options.selected or {p.part, p.name} & set(options.selected)]
     cases = [(planted.name, design) for planted in selected for design in list(planted.designs)[: options.designs]]

@@ -1,14 +1,14 @@
-"""Change the code that decides verdicts and points, and list the changes that the quick tests do not notice.
+"""Mutate the code that decides verdicts and points, and list the mutants that survive the quick tests.
 
     python -m tests.harness.tools.verdict_mutants --sample 60 --seed 1
     python -m tests.harness.tools.verdict_mutants --only lateness --tests tests/harness/test_labgrade/students
 
-The tool copies the project, with its uncommitted changes, and runs the quick tests once to learn which of them reach
-each mutant's line. For each mutant, it then runs only these tests. It does not notice that a test depends on a line in the
-grader's sandbox or through a cached result, so the README's command may catch a few of the survivors.
+The tool copies the project, including uncommitted changes, and runs the quick tests once to find out which tests
+cover each mutated line. It then runs only those tests for each mutant. It cannot detect coverage inside the grader's
+sandbox or through a cached result, so the README's test command may catch a few of the survivors.
 
-A seed always draws the same mutants, as far as their statements still exist. Not every survivor is a gap: a mutant may
-change only a wording, or nothing at all.
+The same seed selects the same mutants, as long as their statements still exist. Not every survivor is a gap in the
+tests: a mutant may change only the wording of a message, or have no effect.
 """
 
 from __future__ import annotations
@@ -38,13 +38,13 @@ def path_in_project(text: str) -> str:
 
 def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--sample", type=int, default=60, metavar="N", help="draw N mutants (default: %(default)s)")
-    parser.add_argument("--seed", type=int, default=1, help="of the sample (default: %(default)s)")
+    parser.add_argument("--sample", type=int, default=60, metavar="N", help="sample N mutants (default: %(default)s)")
+    parser.add_argument("--seed", type=int, default=1, help="seed for the sample (default: %(default)s)")
     parser.add_argument(
         "--only",
         default="",
         metavar="TEXT",
-        help=f"draw among the mutants whose name contains TEXT; a name begins with its subject: {', '.join(SUBJECTS)}",
+        help=f"only sample mutants whose name contains TEXT; each name begins with its subject: {', '.join(SUBJECTS)}",
     )
     parser.add_argument(
         "--tests",
