@@ -57,8 +57,7 @@ Not promised: the encoding itself, which may change between releases, and the or
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Iterator
-from itertools import chain
+from collections.abc import Callable
 from typing import Any, BinaryIO
 
 import msgspec

@@ -17,6 +17,8 @@ class _Finder:
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         if not name.startswith(("raft.", "kvraft.", "labwatch.")):
             return None
+        if not os.path.isfile(_TABLE):  # the port also runs without labrun
+            return None
         table = ModuleType("moved_modules")
         table.__file__ = _TABLE
         SourceFileLoader(table.__name__, _TABLE).exec_module(table)
