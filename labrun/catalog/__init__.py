@@ -1,7 +1,7 @@
 """The list of labs, with their parts and pieces.
 
-A lab has three places: its package for students, its record here, and its tools in labrun.labs. All other code learns
-of the lab from its record.
+A lab has three places: its package for students, its description here, and its tools in labrun.labs. All other code
+knows the lab only through its description.
 """
 
 from __future__ import annotations

@@ -98,7 +98,7 @@ class Lab:
     """A lab: its parts, the pieces that students write, its harness, and the tools that know its protocol."""
 
     name: str
-    number: int = 0  # the records of one lab's parts share it; 0 for an instructor's own lab
+    number: int = 0  # the descriptions of one lab's parts share it; 0 for an instructor's own lab
     home: Path  # the folder to which the files of its pieces are relative
     tests: Path  # the folder with the files of its parts
     parts: tuple[Part, ...]

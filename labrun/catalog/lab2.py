@@ -1,4 +1,4 @@
-"""The record of lab 2, Raft."""
+"""The description of lab 2, Raft."""
 
 from labrun.catalog.description import EntryPoint, File, Lab, Part, Piece
 from labrun.home import HOME, TESTS

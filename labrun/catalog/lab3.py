@@ -1,4 +1,4 @@
-"""The record of lab 3, a key/value service on Raft."""
+"""The description of lab 3, a key/value service on Raft."""
 
 from labrun.catalog import lab2
 from labrun.catalog.description import EntryPoint, File, Lab, Part, Piece

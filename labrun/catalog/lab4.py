@@ -1,6 +1,6 @@
-"""The records of lab 4, a sharded key/value service.
+"""The descriptions of lab 4, a sharded key/value service.
 
-Each part has a record of its own, because the parts differ in their pieces and in their harness.
+Each part has its own description, because the parts differ in their pieces and in their harness.
 """
 
 from labrun.catalog import lab2, lab3

@@ -106,8 +106,8 @@ TRIALS_HELP = "run each lab test N times, each time with another seed"
 FLAG: dict[str, Any] = {"action": "store_true"}
 
 OPTIONS: dict[str, dict[str, Any]] = {
-    **{piece.option: {"metavar": "WHAT", "help": piece.help} for piece in PIECES},
-    own.OPTION: {"metavar": "WHAT", "help": own.HELP},
+    **{piece.option: {"metavar": "PATH", "help": piece.help} for piece in PIECES},
+    own.OPTION: {"metavar": "PATH", "help": own.HELP},
     "--check": {
         "metavar": "SECONDS",
         "nargs": "?",

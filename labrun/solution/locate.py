@@ -1,6 +1,6 @@
-"""Find the solution that an option such as `--raft WHAT` names.
+"""Find the solution that an option such as `--raft PATH` names.
 
-WHAT is one of these:
+PATH is one of these:
 
 - a Python file; for a piece of several files, the main one, or one with all entry points;
 - a folder, in which the grader's rules find the file (labrun.solution.in_folder). Where the grader would ask, the

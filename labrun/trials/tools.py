@@ -29,7 +29,7 @@ class Diagnostics(NamedTuple, Generic[Model]):
 
 
 class Tools:
-    """The tools for any protocol. A lab's folder in labrun.labs has a subclass, which its record names.
+    """The tools for any protocol. A lab's folder in labrun.labs has a subclass, which its description names.
 
     Each method imports the code that it returns, because a run that passes needs little of this code. A subclass may
     add `hunts` (labrun.hunt.plan.HuntTools) and `judge` (labrun.isolated.judge.judge.JudgeTools).

@@ -133,8 +133,8 @@ class Lock:
         """Begin as the repr of a real lock does. Unlike `locked`, this is no scheduling point."""
         if self._holder is None:
             return f"<unlocked {self}>"
-        remark = ", who waits for it" if self._holder.waits_for is self else ""
-        return f"<locked {self} owner={self._holder.number}{remark}>"
+        suffix = ", who waits for it" if self._holder.waits_for is self else ""
+        return f"<locked {self} owner={self._holder.number}{suffix}>"
 
 
 class RLock(Lock):

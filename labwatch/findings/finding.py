@@ -41,7 +41,7 @@ class Family(Enum):
     WARNING = auto()  # safe behaviour with which the servers disturb each other
     SYMPTOM = auto()  # something that should have happened, and did not
     STAGE = auto()  # the first stage that has not happened. If the symptoms are explained, only its facts are shown
-    HINT = auto()  # a remark that explains no failure
+    HINT = auto()  # advice that explains no failure
 
 
 CONTEXT, SLIP, PITFALL, DEFECT, WRONG_STEP, WARNING, SYMPTOM, STAGE, HINT = Family
@@ -57,7 +57,7 @@ CONSEQUENCES: dict[Family, Iterable[Family]] = {
 """The families that may follow from each finding of a family."""
 
 STRICT = "this rule is stricter than safety"
-"""A remark for a rule that the protocol requires, although a server can break it without a wrong result."""
+"""A caveat for a rule that the protocol requires, although a server can break it without a wrong result."""
 
 EXCEPTION = "exception"
 """The kind of the finding with the line that has raised the exception of a failure."""

@@ -62,9 +62,9 @@ class GroupedNarrator(Narrator[Call]):
         inner = self._of_calls.get(call.sent.call)
         return inner.answer(call) if inner else super().answer(call)
 
-    def remark(self, event: j.Event) -> str:
+    def news(self, event: j.Event) -> str:
         inner = self._of_servers.get(event.server) if isinstance(event, j.OfServer) else None
-        return inner.remark(event) if inner else ""
+        return inner.news(event) if inner else ""
 
     def role(self, server: int, time: float) -> str:
         inner = self._of_servers.get(server)

@@ -65,8 +65,8 @@ class Narrator(ABC, Generic[CallType]):
         """Describe a reply in a few words. "" means that its meaning is unknown."""
         return fields_of_reply(call)
 
-    def remark(self, event: j.Event) -> str:
-        """Say what an event shows about its server, or return "". The remark on a request stands before it."""
+    def news(self, event: j.Event) -> str:
+        """Say what an event shows about its server, or return "". A request's news is printed before it."""
         return ""
 
     def role(self, server: int, time: float) -> str:

@@ -184,8 +184,8 @@ class _RowBuilder:
         for event in j.before_clean_up(events):
             if type(event) in handlers:
                 handlers[type(event)](event)
-            elif isinstance(event, j.OfServer) and (remark := narration.remark(event)):
-                self._add(event, event.server, _in_row(remark))
+            elif isinstance(event, j.OfServer) and (news := narration.news(event)):
+                self._add(event, event.server, _in_row(news))
             while waiting and waiting[0].origin.event <= event.number:
                 self._add_change(waiting.popleft())
 
@@ -225,7 +225,7 @@ class _RowBuilder:
                 self._repeated[e.server] = _Repeated(self._add_row(e, e.server, ""))
             self._repeated[e.server].add(call, name, narration.delivered if call.delivered else "lost")
             return
-        what, news = _in_row(narration.request(call)), narration.remark(e)
+        what, news = _in_row(narration.request(call)), narration.news(e)
         outcome = f"{e.to}: {_in_row(_describe_outcome(call, narration))}"
         latest = self._latest.get(e.server)
         if latest is not None and not news and latest.key == what and e.time - latest.time < TOGETHER:

@@ -66,7 +66,7 @@ class RaftNarrator(Narrator[RaftCall]):
         return Arrow(style, label, term)
 
     def counted_as(self, call: RaftCall) -> str:
-        if call.kind != "append" or self.remark(call.sent):
+        if call.kind != "append" or self.news(call.sent):
             return ""
         is_plain = not call.entries and call.yes is not False and (call.reply.term or 0) <= call.term
         if is_plain or call in self._story.lost_again:
@@ -82,8 +82,8 @@ class RaftNarrator(Narrator[RaftCall]):
     def answer(self, call: RaftCall) -> str:
         return describe_reply(call)
 
-    def remark(self, event: j.Event) -> str:
-        return self._story.remarks.get(event.number, "")
+    def news(self, event: j.Event) -> str:
+        return self._story.news.get(event.number, "")
 
     def role(self, server: int, time: float) -> str:
         stretch = self._story.roles[server].at(time)
@@ -123,22 +123,22 @@ class RaftNarrator(Narrator[RaftCall]):
 
 
 class _Story:
-    """The roles of all servers, and a remark on each event that shows something new. Crashed instances have no role."""
+    """The roles of all servers, and the news that each event reveals. Crashed instances have no role."""
 
     def __init__(self, history: History, events: Sequence[j.Event]) -> None:
         begin = events[0].time if events else 0.0
         self.roles: dict[int, ServerRoles] = defaultdict(lambda: ServerRoles(begin))
-        self.remarks: dict[int, str] = {}  # by the number of the event
+        self.news: dict[int, str] = {}  # by the number of the event
         self.lost_again: set[RaftCall] = set()  # lost AppendEntries that repeat the last one to the same peer
         self._calls = history.calls
-        self._remarked: dict[int, tuple[Role, int]] = {}  # by server: its role and term, as far as remarks show them
+        self._reported: dict[int, tuple[Role, int]] = {}  # by server: its role and term, as last reported
         self._followed: dict[int, tuple[int, int]] = {}  # by server: the leader that it follows, and the term
         self._commit: dict[int, int] = defaultdict(int)  # by leader: its last LeaderCommit
         self._lost: dict[tuple[int, int], object] = {}  # by sender and peer: the last AppendEntries, if it was lost
         handlers = handlers_of(self, "_see_")
         for event in j.before_clean_up(events):
-            if type(event) in handlers and (remark := handlers[type(event)](event)):
-                self.remarks[event.number] = remark
+            if type(event) in handlers and (news := handlers[type(event)](event)):
+                self.news[event.number] = news
         clean_up = next((event.time for event in events if type(event) is j.End), history.end)
         for roles in self.roles.values():
             roles.end(clean_up)
@@ -149,15 +149,15 @@ class _Story:
 
     def _change(self, server: int) -> tuple[tuple[Role, int], tuple[Role, int]]:
         """Return a server's role and term when this was last called, and now. An unknown role is no change."""
-        now, before = self.roles[server].now, self._remarked.get(server, ("unknown", 0))
-        self._remarked[server] = before if now.role == "unknown" else (now.role, now.term)
-        return before, self._remarked[server]
+        now, before = self.roles[server].now, self._reported.get(server, ("unknown", 0))
+        self._reported[server] = before if now.role == "unknown" else (now.role, now.term)
+        return before, self._reported[server]
 
     # --- servers ---
 
     def _see_start(self, e: j.Start) -> None:
         self.roles[e.server].start(e.time, e.incarnation)
-        self._remarked.pop(e.server, None)
+        self._reported.pop(e.server, None)
 
     def _see_crash(self, e: j.Crash) -> None:
         if roles := self._roles_of(e):

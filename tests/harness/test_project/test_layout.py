@@ -180,7 +180,7 @@ def test_lab_uses_only_the_labs_before_it() -> None:
 
 
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
-def test_record_agrees_with_its_tools(lab) -> None:
+def test_description_agrees_with_its_tools(lab) -> None:
     assert lab.has_hunts == all(part.name in hunts_of(lab) for part in lab.parts)
 
 

@@ -132,20 +132,20 @@ def term_of_request_is_adopted(server: Instance) -> Iterator[Finding]:
             continue  # the term has decreased meanwhile, which is the subject of another invariant
 
         certainty: Certainty = "proved"
-        remark = ""
+        suffix = ""
         if not exchange.is_promise:
             if not _must_have_seen_term(server, exchange):
                 continue
             if not _stays_below(server, call.term, ended.time + REACTION_TIME):
                 continue
-            remark = f" ({STRICT})"
+            suffix = f" ({STRICT})"
             if call.asks_for_vote:
                 certainty = "warning"  # the lab can only estimate how long the server may ignore candidates
 
         yield wrong_step(
             "ignores a newer term",
             f"{server} stayed in term {own_term} after {call.sent.method_name} of term {call.term} at "
-            f"{time_of(began)}{remark}",
+            f"{time_of(began)}{suffix}",
             "does the handler first adopt a newer term?",
             event=ended,
             decision=_decision_against_adoption(server, decisions_in_handler(server.state, call)),

@@ -122,12 +122,12 @@ def older_request_changes_nothing(server: Instance) -> Iterator[Finding]:
 
             # Even an old leader's snapshot has only committed entries. It is safe to install it, and keep the term.
             is_safe = call.kind == "install" and server.term.after(edit.transition.changes[-1]) >= own_term
-            remark = f" (Figure 13, rule 1; {STRICT})" if is_safe else ""
+            suffix = f" (Figure 13, rule 1; {STRICT})" if is_safe else ""
             change = edit.changes[0]
             yield wrong_step(
                 "obeys an older term",
                 f"{server} was in term {own_term}, and at {time_of(call.began)} {call.sent.method_name} of term "
-                f"{call.term} changed its {change.field}{remark}",
+                f"{call.term} changed its {change.field}{suffix}",
                 "does the handler refuse older terms first?",
                 event=call.began,
                 change=change,

@@ -403,7 +403,7 @@ def test_limits_and_polling_are_kept_for_the_next_check() -> None:
     first = Machine(details=lambda job: coverage_of(job) | {"polling": polls.get(job.trials[0].test)})
     first.check()
     screen = Machine(results=reloaded(first.results, "version")).check()
-    assert "found\nremarks (more with -v): 2 situations not reached; slow polling\n\nDone" in text_of(screen)
+    assert "found\ninfo (more with -v): 2 situations not reached; slow polling\n\nDone" in text_of(screen)
     whole = text_of(screen, is_verbose=True)
     assert "of 2A: rare\nthe hunts have ended before they tried 1 situation\nthree times\n\nDone" in whole
 
