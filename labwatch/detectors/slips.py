@@ -1,4 +1,4 @@
-"""Slips that the source alone shows. Each is a remark of one line in a failure's report, and costs no points.
+"""Slips that the source alone shows. Each is a short remark in a failure's report, and costs no points.
 
 Each detector accepts only code that no correct program needs. So it needs no symptom in the trial, and it is silent
 where the code could have a purpose.
@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from labrpc.harness.stacks.source_files import name_of
-from labrpc.harness.wording import clipped
+from labrpc.harness.wording import clipped, joined
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import SLIP, Finding, detects
 from labwatch.source import Source
@@ -104,7 +104,9 @@ def late_binding(trial: AnyModel) -> Iterator[Finding]:
         waits = any(isinstance(node, ast.Call) and name_of(node.func) in WAITS for node in _outside_functions(loops))
         if function and not waits and (variables := _free_variables(function) & _changing_variables(loops)):
             line = source.lines[function]
-            yield Finding(f"a thread at {line} may read a later `{min(variables)}`; put it in `args`", blamed=line)
+            names = joined(f"`{name}`" for name in sorted(variables))
+            advice = f"pass {'it' if len(variables) == 1 else 'them'} with `Thread(args=...)`"
+            yield Finding(f"a thread at {line} reads the loop's {names} when it runs; {advice}", blamed=line)
 
 
 def _loops_around(node: ast.AST, source: Source) -> list[ast.AST]:

@@ -373,7 +373,7 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
             "        for peer in self.others:\n            self.go(f\"candidate to {peer}\", self.askForVote, peer, args)\n",
             "        for ask in [lambda: self.askForVote(peer, args) for peer in self.others]:\n            self.go('', ask)\n",
             "TestManyElections2A",
-            r"remark: .* may read a later `peer`",
+            r"remark: .* reads the loop's `peer` when it runs",
         ),
         ("d.Decode(int | None)", "d.Decode(int)", "TestPersist22C", r"order of Encode, .* `Decode\(int \| None\)`"),
         (
