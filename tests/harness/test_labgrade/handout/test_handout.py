@@ -136,11 +136,19 @@ def test_handout_pages_omit_staff_commands(tree: Path) -> None:
     assert {page.name for page in (tree / "docs").iterdir()} == {*DEFAULT_LAB.pages}
     for page in (tree / "README.md", *tree.glob("docs/*.md")):
         text = page.read_text()
-        for word in ("python -m labgrade", "policy.toml", "myraft", "skeleton.py", "<!--", "lab of your own"):
+        for word in ("python -m labgrade", "policy.toml", "myraft", "<!--", "lab of your own"):
             assert word not in text, page
+        assert ("skeleton.py" in text) == (page.name == "README.md"), page
         assert not re.search(r"\$\w", text), page  # a placeholder
         for link in re.findall(r"\]\(([^)#]+)", text):
             assert "://" in link or (page.parent / link).exists(), f"{page.name}: {link}"
+
+
+def test_readme_lists_only_files_that_the_handout_has(tree: Path) -> None:
+    section = (tree / "README.md").read_text().partition("## Which files to read")[2].partition("\n## ")[0]
+    files = re.findall(r"`(\S+\.py)`", section)
+    assert "raft/config.py" in files
+    assert [file for file in files if not (tree / file).is_file()] == []
 
 
 def test_page_for_a_handout_names_the_file_that_students_edit() -> None:
