@@ -176,7 +176,7 @@ class Record:
         return Kind.of(self.test, self.cause, self.message)
 
     def __getitem__(self, field: str) -> Any:
-        """A field by its name: the first release had a dictionary in place of this class."""
+        """A field by its name: version 1.0 had a dictionary in place of this class."""
         return getattr(self, field)
 
     def changed(self, **fields: Any) -> Record:

@@ -6,8 +6,8 @@ from labrun.home import HOME, TESTS
 RAFT = Piece(
     name="Raft",
     option="--raft",
-    help="the solution, which defines Make: a file, a folder (a package, or one with raft.py), or a dotted module "
-    "(default: the ini setting raft, or raft/raft.py)",
+    help="the Raft to test, which must define Make: a file, a package, a folder that contains raft.py, or a dotted "
+    "module name (default: the 'raft' ini setting, or raft/raft.py)",
     entry_points=(EntryPoint("raft", "Make", "peers, me, persister, applyCh", noun="server", method="GetState"),),
     files=(File("raft/raft.py", "raft/skeleton.py"),),
     usual_files=("raft.py", "raft/raft.py", "myraft.py"),
@@ -16,17 +16,17 @@ RAFT = Piece(
     aliases=("raft",),
     released_digests=frozenset(
         {
-            "621bb6fafd2396e2",  # skeleton.py of 97a521f
-            "349c9c954ffe0141",  # skeleton.py of 79d03a1
-            "194eb583a27f789a",  # skeleton.py of b7ef8d7
-            "c5ca56a30c7c2f68",  # skeleton.py of e33de1a
-            "af356b0dfa79e24f",  # skeleton.py of 3e1d70c, 4856d3b and f1393c3
-            "38a7fb9d7864b911",  # skeleton.py of 25cf341
-            "5a952da767910d06",  # skeleton.py of c632e59
-            "baabbae43d17c4d4",  # raft.py of 97a521f
-            "a590aa2c0b08ede4",  # raft.py of 79d03a1
-            "ce1ee639d49d724b",  # raft.py of b7ef8d7 and e33de1a
-            "6be324554d262f28",  # raft.py of 3e1d70c to c632e59
+            "621bb6fafd2396e2",  # skeleton.py of version 1.0
+            "349c9c954ffe0141",  # skeleton.py of version 1.1 (79d03a1)
+            "194eb583a27f789a",  # skeleton.py of version 1.1 (b7ef8d7)
+            "c5ca56a30c7c2f68",  # skeleton.py of version 1.1 (e33de1a)
+            "af356b0dfa79e24f",  # skeleton.py of version 1.1 (3e1d70c) to 1.3
+            "38a7fb9d7864b911",  # skeleton.py of version 1.4
+            "5a952da767910d06",  # skeleton.py of version 1.5
+            "baabbae43d17c4d4",  # raft.py of version 1.0
+            "a590aa2c0b08ede4",  # raft.py of version 1.1 (79d03a1)
+            "ce1ee639d49d724b",  # raft.py of version 1.1 (b7ef8d7 and e33de1a)
+            "6be324554d262f28",  # raft.py of version 1.1 (3e1d70c) to 1.5
         }
     ),
 )

@@ -8,7 +8,7 @@ SERVICE = Piece(
     name="service",
     option="--service",
     help="for lab 3: your key/value service, a folder with server.py and client.py (default: the reference service). "
-    "It runs on the Raft that --raft names, or on the folder's own raft.py",
+    "If the folder also contains raft.py, that file is the default for --raft",
     entry_points=(
         EntryPoint("service", "StartKVServer", "servers, me, persister, maxraftstate", method="Kill"),
         EntryPoint("clerk", "MakeClerk", "servers", module="client", method="Append"),

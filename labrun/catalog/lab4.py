@@ -29,8 +29,7 @@ SHARDED_SERVICE = Piece(
     name="sharded service",
     option="--shardkv",
     help="for part 4B: your sharded key/value service, a folder with server.py and client.py (default: the reference "
-    "service). It runs with the controller that --shardctrler names, and on the Raft that --raft names, or with those "
-    "in the folder",
+    "service). If the folder also contains a controller or a Raft, these are the defaults for --shardctrler and --raft",
     entry_points=(
         EntryPoint(
             "service", "StartServer", "servers, me, persister, maxraftstate, gid, ctrlers, make_end", method="Kill"

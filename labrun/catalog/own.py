@@ -17,7 +17,7 @@ from labrun.toml_text import parse_toml
 
 FILE_NAME = "lab.toml"
 OPTION = "--solution"
-HELP = f"for a lab with a {FILE_NAME}: your solution, a file or a folder (default: the file that {FILE_NAME} names)"
+HELP = f"for a lab defined by a {FILE_NAME}: your solution, a file or a folder (default: as set in {FILE_NAME})"
 
 
 class LabError(Exception):

@@ -102,7 +102,7 @@ def parse_amount(text: str) -> Amount:
     return amount
 
 
-TRIALS_HELP = "run each lab test N times, each time with another seed"
+TRIALS_HELP = "run each lab test N times, each time with a different seed"
 FLAG: dict[str, Any] = {"action": "store_true"}
 
 OPTIONS: dict[str, dict[str, Any]] = {
@@ -113,34 +113,35 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "nargs": "?",
         "const": "",
         "type": _parse_seconds,
-        "help": "answer 'Am I done?': run the tests in every mode, such as hunts, the race detector and "
-        "real threads, on all cores, and add up the results while the solution is unchanged "
-        f"(default: while it finds new mistakes, for {MAX_CHECK} s; up to {MAX_FIRST_ROUND} s if it finds none)",
+        "help": "check whether your solution is done: run the tests in every mode, including hunts, the race "
+        "detector and real threads, on all cores. Results accumulate until you edit the solution. SECONDS "
+        f"sets the time limit (default: {MAX_CHECK}, extended up to {MAX_FIRST_ROUND} while nothing has "
+        "failed)",
     },
-    "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the ini setting trials)"},
+    "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the 'trials' ini setting)"},
     "--seed": {
         "metavar": "S",
         "type": _parse_seed,
-        "help": "the seed of the first trial; each further trial adds 1. 'last' uses the previous run's seed, and "
-        "'failed' repeats the trials that failed in the previous run (default: a random seed)",
+        "help": "use seed S for the first trial, S+1 for the second, and so on. 'last' reuses the previous run's "
+        "seed, and 'failed' reruns the trials that failed in the previous run (default: a random seed)",
     },
     "--sim": {**FLAG, "help": "run lab tests in virtual time: fast, and repeatable with the same seed"},
     "--sim-check": {
         **FLAG,
-        "help": "run each lab test twice in virtual time, in two processes, and fail if any event differs",
+        "help": "check that runs are deterministic: run each lab test twice in virtual time, in separate processes, "
+        "and fail if any event differs",
     },
-    "--isolate": {**FLAG, "help": "run each server in its own process, as graders do; also with --sim"},
+    "--isolate": {**FLAG, "help": "run each server in its own process, as the grader does; can be combined with --sim"},
     "--race": {**FLAG, "help": "run lab tests in virtual time, and fail if the solution has a data race"},
     "--race-share": {
         "metavar": "P",
         "type": _parse_share,
-        "help": "with --race: the probability of switching to another thread at an access to a variable "
-        f"(default: {RACE_SHARE})",
+        "help": f"with --race: the probability of a thread switch at each variable access (default: {RACE_SHARE})",
     },
     "--schedule": {
         "choices": ("random", "pct"),
-        "help": "how virtual time chooses the next thread: each with the same probability ('random'), or by priorities "
-        "that rarely change ('pct'), which finds some rare bugs sooner (default: random)",
+        "help": "how to choose the next thread in virtual time: 'random' chooses uniformly; 'pct' uses priorities "
+        "that rarely change, which finds some rare bugs sooner (default: random)",
     },
     "--paper": {
         **FLAG,
@@ -149,48 +150,49 @@ OPTIONS: dict[str, dict[str, Any]] = {
     },
     "--paper-rules": {
         "choices": get_args(PaperRules),
-        "help": "what a broken rule of the paper does to a trial that passes the lab's checks: nothing ('off'), a "
-        "warning ('warn', the default), or a failure ('fail', the same as --paper)",
+        "help": "how to treat a violation of the Raft paper's rules in a trial that otherwise passes: 'off' ignores "
+        "it, 'warn' prints a warning, and 'fail' fails the trial, like --paper (default: warn)",
     },
     "--extended-rules": {
         "choices": ("off", "list", "count", "all"),
-        "help": "for graders: whether the extended rules are not checked ('off'), are only listed ('list'), or count "
-        "like the paper's other rules: most of them ('count'), or all ('all', the default). 'all' also adds longer "
-        "faults and liveness checks to hunts. If you give this option, --hunt leaves out the scenarios that never "
-        "cost points, such as the fixed ones",
+        "help": "for graders: how to treat the extended rules, which docs/rules.md lists. 'off' skips them, and "
+        "'list' only reports violations. 'count' treats most of them like the paper's other rules. 'all' "
+        "includes the rest, and adds longer faults and liveness checks to hunts (default: all). If this "
+        "option is given, --hunt runs only the kinds of scenarios that the grader uses",
     },
     "--inspect": {
         **FLAG,
-        "help": "run lab tests or a hunt in virtual time, record the servers' fields, and list each wrong step "
-        "with its line, even if the test passes. This changes no verdict",
+        "help": "record the servers' fields in virtual time, and report each change that violates the protocol (a "
+        "'wrong step') with its source line. Works with lab tests and with --hunt, and does not affect "
+        "whether a test passes",
     },
     "--columns": {**FLAG, "help": "for a failed test, show messages, roles and output with one column per server"},
     "--watch": {
         "metavar": "FIELD,...",
-        "help": "in virtual time: print each change of these fields of your servers, with its line, and add the "
-        "changes to --columns. A field may be a path, such as log.entries",
+        "help": "print each change to these fields of your servers, with its source line, in virtual time. The "
+        "changes also appear in --columns. Use dots for nested fields, as in log.entries",
     },
     "--which-half": {
         **FLAG,
-        "help": "for labs 3 and 4: run a failed test again for each piece of your solution, with the reference "
-        "solutions for the others, and say which piece makes the difference",
+        "help": "for labs 3 and 4: find out whether your Raft or your service causes a failure. Reruns a failed "
+        "test once for each of your components, with reference solutions in place of the other components",
     },
     "--hunt": {
-        "metavar": "T",
+        "metavar": "LIMIT",
         "nargs": "?",
         "const": DEFAULT_AMOUNT,
-        "help": "instead of the lab's tests, run fixed and random scenarios in virtual time and shrink the first "
-        f"that fails. T is a number of seconds, or of scenarios as in 500x (default: {DEFAULT_AMOUNT}). "
-        "Implies --paper",
+        "help": "instead of the lab's tests, run predefined and random fault scenarios in virtual time, and shrink "
+        "the first one that fails. '--hunt 500' runs for 500 seconds, and '--hunt 500x' runs 500 scenarios "
+        f"(default: {DEFAULT_AMOUNT} seconds). Implies --paper",
     },
     "--picture": {
         **FLAG,
-        "help": "open a picture of the first failed test in the browser, or of the first test if all pass",
+        "help": "open a timeline of the first failed test in the browser. If all tests pass, show the first test",
     },
     "--report": {
         "metavar": "DIR",
-        "help": "write results.json, and logs and pictures of failures, into the new folder DIR (see python -m pydoc "
-        "labrun.report)",
+        "help": "create the folder DIR, and write results.json and the logs and pictures of failures to it (see "
+        "python -m pydoc labrun.report)",
     },
 }
 
@@ -213,7 +215,7 @@ def add_options(config: pytest.Config, parser: pytest.Parser) -> None:
             (everyday if name in EVERYDAY_OPTIONS else others).addoption(name, dest=_dest(name), **attributes)
             pytest_internals.add_option_alias(config, parser, name.strip("-").replace("-", "_"), _dest(name))
     config.stash[TAKEN_NAMES] = [name for name in OPTIONS if name in taken]
-    pieces = [(p.setting, f"the default of {p.option}, relative to the ini file", "") for p in PIECES if p.setting]
+    pieces = [(p.setting, f"default for {p.option}, relative to the ini file", "") for p in PIECES if p.setting]
     for ini, about, default in (*pieces, ("trials", TRIALS_HELP, "1")):
         if not pytest_internals.has_ini_setting(parser, ini):
             parser.addini(ini, about, default=default)

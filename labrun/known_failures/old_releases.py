@@ -75,7 +75,7 @@ class OldFailures:
     files_of: Callable[[str], Sequence[Path]]
 
     def move_hunt(self, part: str, way: tuple[str, ...], schedule: str, race_share: float | None) -> None:
-        """Move the scenario of the last hunt in this way. The first releases kept one scenario for all ways."""
+        """Move the scenario of the last hunt in this way. Version 1.1 (79d03a1) kept one scenario for all ways."""
         for key in (self._hunt_key(part, schedule, race_share), f"lab/hunt/{part}-{_crc(self.files_of(part)[0])}"):
             if scenario := _take(self.cache, key, SavedScenario):
                 self._add_scenario(part, way, replace(scenario, is_shrunk=True))

@@ -61,7 +61,7 @@ class Findings:
     """The findings of a trial's watchers, whether or not the test has passed."""
 
     races: Sequence[Race] = ()
-    self_deadlocks: Sequence[Any] = ()  # of labrpc.harness.stacks.threads or labsim.errors
+    self_deadlocks: Sequence[Any] = ()  # each is (thread, lock, waits_at, taken_at)
     locked_call: CallSite | None = None  # only found while the journal is kept
     busy_loop: BusyLoop | None = None
     wake_ups: WakeUps | None = None  # only counted with a recording

@@ -3,13 +3,13 @@
 `student/myraft.py` in `released/COMMIT.tar.xz` draws a random number in each trial, and fails for only a few numbers, so
 no search finds its failures again. `student/caches/` has the caches of `pytest -m 2A --raft myraft.py` with:
 
-    trials              --sim --trials 3 --seed 1. Since 25cf341, one test has failed differently with two seeds
-    real                -k Initial --seed 700 -W error::UserWarning, on real threads; since 25cf341
+    trials              --sim --trials 3 --seed 1. Since version 1.4, one test has failed differently with two seeds
+    real                -k Initial --seed 700 -W error::UserWarning, on real threads; since version 1.4
     hunt                --hunt 20 --seed 1
     check               --check --seed 1, which has listed a failure in the tests and another in a hunt
     check-after-edit    the same, an edit, and --check 3 -k Many, which has repeated neither failure
 
-Since c632e59, it also has the caches of `pytest -m PART --raft myraft.py --hunt 5x --seed 1` for 2D, 3B, 4A and 4B:
+Since version 1.5, it also has the caches of `pytest -m PART --raft myraft.py --hunt 5x --seed 1` for 2D, 3B, 4A and 4B:
 
     fixed-PART          a fixed scenario has failed at a restart
     generated-PART      a generated scenario has failed at a restart, while the Raft passed the fixed ones
@@ -17,16 +17,16 @@ Since c632e59, it also has the caches of `pytest -m PART --raft myraft.py --hunt
 These hunts ran with the services in the student's folder, because a cache names other solutions by absolute paths.
 `student/fixed-scenarios.json` has the names of all fixed scenarios, by part.
 
-Since 51d5a3f0, `student/stalling.py` is a Raft whose Start checks its role and appends in two critical sections:
+Since version 1.6, `student/stalling.py` is a Raft whose Start checks its role and appends in two critical sections:
 
     stalled             -m 2B --raft stalling.py --hunt 150x --seed 1. A dense scenario with stalls has failed
 
-Since 296c3b12, `student/dense.py` is a Raft that fails at a late restart in one dense scenario of 2D, and in one of 4B:
+Since version 1.7, `student/dense.py` is a Raft that fails at a late restart in one dense scenario of 2D, and in one of 4B:
 
     dense-2D            -m 2D --raft dense.py --hunt 5x --seed 1. The scenario crashes servers at events
     dense-4B            the same for 4B. The scenario moves a few shards back and forth, and shuts their old owner down
 
-Since 0e554b85, `student/swept.py` is a Raft that fails when it restarts from a snapshot that only the sweep of 4B writes:
+Since version 1.8, `student/swept.py` is a Raft that fails when it restarts from a snapshot that only the sweep of 4B writes:
 
     sweep               -m 4B --raft swept.py --hunt 5x --seed 1. The fixed scenario has messages as its arguments
 

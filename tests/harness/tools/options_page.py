@@ -34,7 +34,7 @@ def _describe_pytest() -> list[str]:
     parser = argparse.ArgumentParser()
     actions = {name: parser.add_argument(name, **attributes) for name, attributes in options.OPTIONS.items()}
     settings = [
-        (f"`{p.setting}`", f"the default of `{p.option}`, relative to the ini file") for p in PIECES if p.setting
+        (f"`{p.setting}`", f"default for `{p.option}`, relative to the ini file") for p in PIECES if p.setting
     ]
     return [
         "## pytest",
