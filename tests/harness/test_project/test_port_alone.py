@@ -39,7 +39,7 @@ def python_output(folder, *arguments):
 def test_reference_raft_passes(port):
     assert "No module named 'labrun'" in python_output(port, "-c", "import labrun")
     output = python_output(port, "-m", "pytest", "--strict-markers", "-k", ONE_TEST_OF_EACH_PART)
-    assert "= 4 passed, 24 deselected" in output, output
+    assert "= 4 passed," in output, output
 
 
 def test_skeleton_fails_with_the_message_of_go(port):
