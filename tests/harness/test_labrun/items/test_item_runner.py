@@ -53,7 +53,7 @@ def test_worker_of_xdist_explains_the_first_failure(lab):
 
 
 def test_different_failure_in_virtual_time_gives_no_facts(lab):
-    assert "another run" not in run(lab, RAISES_IN_REAL_TIME)
+    assert OTHER_RUN not in run(lab, RAISES_IN_REAL_TIME)
 
 
 @pytest.mark.parametrize("ending", ["fail", "skip"])
@@ -64,7 +64,7 @@ def test_ending_that_only_virtual_time_reaches_leaves_the_failure_alone(lab, end
 
 @needs_fork
 def test_isolated_solution_stays_out_of_the_judges_process(lab):
-    assert "another run" not in run(lab, RAISES, "--isolate")
+    assert OTHER_RUN not in run(lab, RAISES, "--isolate")
 
 
 @pytest.mark.parametrize(("options", "recordings"), [([], 1), (["--report=out"], 2)])
