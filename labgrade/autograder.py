@@ -4,7 +4,7 @@
 and the policy with the course's own tests or the public files of its own lab (`course/`).
 
 Gradescope unpacks it into /autograder/source and runs setup.sh once. For each submission it runs run_autograder as root
-in a new container, which calls `main`. By default this may take ten minutes, 768 MB of memory and half a processor.
+in a new container, which calls `main`. By default this may take ten minutes, 768 MB of memory and half a CPU.
 
 `main` first writes a result that says "not finished", in case Gradescope ends the container. Then it runs the first
 trial of each test, the second one of each, and so on, until the time is up. The other trials have the cause `not_run`.
@@ -84,13 +84,17 @@ def main(root: Path) -> int:
     began = time.monotonic()
     results = root / "results" / "results.json"
     results.parent.mkdir(exist_ok=True)
-    unfinished = "It was not finished in the time there is: submit again, or ask the staff"
+    unfinished = "Grading did not finish within the time limit: submit again, or ask the staff"
     replace_file(results, json.dumps({"score": 0, "output": unfinished}).encode())
     try:
         found = _graded(root, began)
     except (GradingError, OSError) as e:
         print(f"labgrade: {e}", file=sys.stderr)  # Gradescope shows it to the staff
-        found = {"score": 0, "output": "It could not be graded: ask the staff", "stdout_visibility": "hidden"}
+        found = {
+            "score": 0,
+            "output": "The submission could not be graded: ask the staff",
+            "stdout_visibility": "hidden",
+        }
     replace_file(results, json.dumps(found | {"execution_time": round(time.monotonic() - began)}, indent=1).encode())
     return 0
 

@@ -31,7 +31,7 @@ class Container:
         at_once = 1 if policy.virtual("trials") else SIDE_BY_SIDE
         policy = replace(policy, memory=min(policy.memory, rest), memory_in_all=rest // at_once)
         if policy.virtual("trials"):
-            # Processor time: on half a processor, four tests may hang, and a slow solution can still pass.
+            # CPU time: on half a CPU, four tests may hang, and a slow solution can still pass.
             policy = replace(policy, timeout=min(policy.limit, self.seconds / 10))
         if policy.rule == "all":
             policy = replace(policy, give_up=1)  # the test has lost its points, and the others need the time
@@ -40,11 +40,15 @@ class Container:
     def in_words(self, policy: Grading) -> str:
         """Tell students how a grading in this container differs from the policy."""
         fitted = self.fit(policy)
-        late = "count as failed" if policy.not_run == "fail" else "are left out, and a test without any gives no points"
+        late = (
+            "count as failed"
+            if policy.not_run == "fail"
+            else "are left out, and a test without any trials gives no points"
+        )
         hunt = " There is no hunt." if policy.hunt and policy.hunt_cost else ""
         python = "" if policy.python else f" Its Python may be newer than {policy.python_in_effect}."
         return (
             f"If your course grades on Gradescope, a trial may take {fitted.limit:g} s, and all its servers together "
-            f"{fitted.memory_in_all} MB. The whole grading has {self.seconds} s there: trials that do not fit "
+            f"{fitted.memory_in_all} MB. Grading is limited to {self.seconds} s there: trials that do not fit "
             f"{late}.{hunt}{python}"
         )

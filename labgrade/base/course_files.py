@@ -17,7 +17,7 @@ def read_course_file(file: Path, what: str, max_megabytes: int) -> bytes:
     with file.open("rb") as opened:
         data = opened.read(max_bytes + 1)
     if len(data) > max_bytes:
-        raise GradingError(f"{file} is too large for {what}, which may have {max_megabytes} MB: is it the right file?")
+        raise GradingError(f"{file} is too large for {what} (the limit is {max_megabytes} MB): is it the right file?")
     return data
 
 
@@ -29,5 +29,8 @@ def files_of_tests(tests: Iterable[Path]) -> dict[str, Path]:
         for file in files_of_test(folder / test.name):
             other = files.setdefault(file.relative_to(folder).as_posix(), file)
             if other != file and not filecmp.cmp(file, other, shallow=False):
-                raise GradingError(f"the tests need {other} and {file}, but will lie in one folder: rename one of them")
+                raise GradingError(
+                    f"the tests need {other} and {file}, but both would be copied into the same folder: rename one of "
+                    "them"
+                )
     return files

@@ -37,7 +37,9 @@ def find_solution(g: Grading, piece: Piece) -> Solution:
     except OSError as e:
         raise GradingError(f"{where}: {path}: {e.strerror}") from None
     if not piece.is_one_file and [file.name for file in solution.entry_files()] != piece.entry_files:
-        raise GradingError(f"{where}: name a folder with {joined(piece.entry_files)}, as students hand it in")
+        raise GradingError(
+            f"{where}: specify a folder that contains {joined(piece.entry_files)}, as students hand it in"
+        )
     return solution
 
 
@@ -50,16 +52,16 @@ def check_solutions(g: Grading) -> None:
         if file.resolve() in public:
             raise GradingError(
                 f"the policy's solutions.{piece.key}: students get {public[file.resolve()]}, as a skeleton or because "
-                "a test needs it: name a file that only the staff has"
+                "a test needs it: specify a file that only the staff has"
             )
     if not g.broken:
         return
     broken = Path(g.broken).resolve()
     if not broken.is_dir():
-        raise GradingError(f"the policy's broken: there is no folder {g.broken}")
+        raise GradingError(f"the policy's `broken` key: there is no folder {g.broken}")
     for file, name in public.items():
         if file.is_relative_to(broken):
-            raise GradingError(f"the policy's broken: students get {name}: keep it out of {shown_path(broken)}")
+            raise GradingError(f"the policy's `broken` key: students get {name}: keep it out of {shown_path(broken)}")
 
 
 def files_of(solution: Solution) -> list[Path]:

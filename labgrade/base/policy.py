@@ -1,28 +1,28 @@
 """The settings of a grading, from a TOML file and the command line, which takes precedence.
 
-    [tool.labgrade]                       # in the file that --policy names
-    lab = ""                              # or the folder of a lab of your own, with its lab.toml
-    parts = "2A or 2B"                    # as for pytest's -m
+    [tool.labgrade]                       # in the file passed to --policy
+    lab = ""                              # the folder of your own lab, with its lab.toml; "" for the built-in labs
+    parts = "2A or 2B"                    # parts to grade, as a pytest -m expression
     mode = "race"                         # "real" (threads), "sim" (virtual time), "race" (with the race detector)
-    python = "3.14"                       # the version that grades; by default the one that runs the command
-    trials = 50                           # of each test
-    rule = "all"                          # points only if all trials pass; or "share": in proportion
-    points = {TestReElection2A = 20}      # of a test; 10 for all others, except optional ones
-    warning_cost = 0.1                    # the share of a test's points that a warning costs, 0 to 1
-    hunt = 500                            # scenarios to hunt with, in each part with a passed test (0: no hunt)
-    hunt_cost = 0.1                       # the share of a part's points that a failing scenario costs, 0 to 1
-    late_penalty = [0.1, 0.3, 0.5]        # the share lost on each started day of delay, or one share for any delay
-    paper = "fail"                        # a broken rule of the lab's paper: "off", "warn" (only listed) or "fail"
-    extended_rules = "count"              # they count like the others; "all" (duties too), "list" (no cost) or "off"
-    not_run = "fail"                      # trials without time to run; or "leave out", so slow solutions run fewer
-    give_up = 3                           # slow failures in a row, after which a test's other trials fail unrun
-    timeout = 60                          # s for one trial: of real time, or in virtual time of processor time
-    memory = 1024                         # MB for one server
-    sandbox = "auto"                      # or "bwrap", "user", "none"
-    tests = ["test_mine.py"]              # lab tests of your own, beside this file
-    solutions = {raft = "ours.py"}        # your own solution of each piece, by the name of pytest's option for it
-    broken = "broken"                     # a folder with your broken solutions, for the gallery
-    assignment = "Raft, part 2A (4711)"   # its name in Canvas's gradebook, with its number
+    python = "3.14"                       # Python version required for grading (default: the running version)
+    trials = 50                           # number of trials per test
+    rule = "all"                          # "all": points only if every trial passes; "share": proportional points
+    points = {TestReElection2A = 20}      # points per test; unlisted tests are worth 10, or skipped if optional
+    warning_cost = 0.1                    # fraction of a test's points deducted for warnings, 0 to 1
+    hunt = 500                            # number of scenarios for each part in which a test passed (0: no hunt)
+    hunt_cost = 0.1                       # fraction of a part's points deducted if a scenario fails, 0 to 1
+    late_penalty = [0.1, 0.3, 0.5]        # total fraction deducted on late day 1, 2, 3 or later; or one flat fraction
+    paper = "fail"                        # checks of the paper's rules: "off", "warn" (report violations) or "fail"
+    extended_rules = "count"              # "off", "list" (report only), "count" (most can cost points) or "all"
+    not_run = "fail"                      # how to score trials that Gradescope had no time for: "fail" or "leave out"
+    give_up = 3                           # fail a test's remaining trials after this many slow failures in a row
+    timeout = 60                          # time limit per trial, in seconds (CPU time in the modes "sim" and "race")
+    memory = 1024                         # memory limit per server, in MB
+    sandbox = "auto"                      # "auto", "bwrap", "user" or "none"
+    tests = ["test_mine.py"]              # files with your own lab tests, relative to this file
+    solutions = {raft = "ours.py"}        # your own solution for each piece; the keys match pytest's options (--raft)
+    broken = "broken"                     # a folder with your broken solutions, for the `gallery` command
+    assignment = "Raft, part 2A (4711)"   # title of the score column in the class list, such as Canvas's gradebook
 
 Every key is optional. The key `confirm`, from earlier releases, adds that many trials of each test. `read` raises
 GradingError for an unknown key and for a value that is not allowed. `in_words` describes the policy to students.
@@ -75,7 +75,7 @@ PythonVersion = Annotated[str, Meta(pattern=r"^(3\.(1[1-9]|[2-9][0-9]))?\Z")]  #
 MAX_MEGABYTES = 1  # of a policy's file
 MODES: dict[Mode, str] = {"real": "real time", "sim": "virtual time", "race": "virtual time with the race detector"}
 TIMEOUTS: dict[Mode, float] = {"real": 120.0, "sim": 300.0, "race": 300.0}
-"""s for one trial: the lab's own limit; in virtual time, several times the processor time that a correct solution
+"""s for one trial: the lab's own limit; in virtual time, several times the CPU time that a correct solution
 needs. One that saves its whole log at each change takes 110 s for the longest test on a 2 GHz Xeon."""
 
 
@@ -88,13 +88,13 @@ class Grading:
     confirm: Count = 0  # added to `trials`: in earlier releases only these trials were isolated, and now all are
     seed: Count = 0  # of the first trial
     mode: Mode = "real"
-    timeout: Amount = 0.0  # s without any progress: real, or in virtual time processor time; 0 for TIMEOUTS
+    timeout: Amount = 0.0  # s without any progress: real, or in virtual time CPU time; 0 for TIMEOUTS
     memory: Positive = 1024  # MB for one server; for a trial in all, several times that
     memory_in_all: int = 0  # MB for a process and all that it has started, on a small machine; 0 for no limit
     sandbox: Kind = "auto"  # around each process that runs a submission (labgrade.sandbox)
     give_up: Count = 3  # costly failures of a test in a row before its other trials are given up; 0 for never
     rule: Rule = "all"  # points only if all trials pass, or the share of those that pass
-    points: dict[str, Amount] = field(default_factory=dict)  # of a test; POINTS for the others
+    points: dict[str, Amount] = field(default_factory=dict)  # by test; labrun.scoring.POINTS for unlisted tests
     warning_cost: Share = 0.0  # the share of a test's points that it loses if a trial passed with a warning
     hunt: Count = 0  # scenarios in each part with a passed test (labrun.hunt); 0 for no hunt
     hunt_cost: Share = 0.0  # the share of its part's points that a failing scenario costs; 0 only lists it
@@ -156,7 +156,7 @@ class Grading:
         """Say that the policy names another Python than the running one; "" if it does not."""
         if self.python_in_effect == running_python():
             return ""
-        return f"the policy names Python {self.python}, and this is Python {running_python()}"
+        return f"the policy requires Python {self.python}, but this is Python {running_python()}"
 
     @property
     def counts_extended_rules(self) -> bool:
@@ -221,7 +221,9 @@ def read(policy: Path | None, kept: Grading | None = None, **given: Any) -> Grad
         if values.get("broken"):
             values["broken"] = _beside(policy, values["broken"])
             if policy.resolve().is_relative_to(Path(values["broken"]).resolve()):
-                raise GradingError(f"{policy}: broken takes a folder with only the broken solutions, not the policy's")
+                raise GradingError(
+                    f"{policy}: `broken` must be a folder that contains only the broken solutions, and not the policy"
+                )
         if lab is None and "lab" in values:
             lab = policy.parent / values["lab"] if values["lab"] else ""
     elif kept is not None:
@@ -274,7 +276,7 @@ def _lab_around(folder: Path) -> str:
     if lab and ((lab.home / TOOLS / MANIFEST).exists() or (lab.home / MANIFEST).exists()):
         raise GradingError(
             f"{lab.home} is a handout, so a student may have changed its {FILE_NAME} and its tests: "
-            "name your own copy of the lab with --lab, or run the command outside the handout"
+            "specify your own copy of the lab with --lab, or run the command outside the handout"
         )
     return str(lab.home) if lab else ""
 
@@ -286,7 +288,7 @@ def _check_own_tests(tests: Sequence[Path], syllabus: Syllabus) -> None:
         if not path.is_file() or not path.name.startswith("test_") or path.suffix != ".py":
             raise GradingError(f"tests: there is no file {path}, or its name is not test_*.py")
         if syllabus.own_lab and path.parent != syllabus.own_lab.tests:
-            raise GradingError(f"tests: {path} must lie beside {syllabus.own_lab.home / FILE_NAME}")
+            raise GradingError(f"tests: {path} must be in the same folder as {syllabus.own_lab.home / FILE_NAME}")
         for other in taken:  # students get all of them in one folder
             if other.name == path.name and other.resolve() != path.resolve():
                 raise GradingError(f"tests: {path}: there is another {path.name}, {other}: rename yours")
@@ -313,17 +315,17 @@ def _converted(name: str, value: Any, source: str) -> Any:
     if name == "solutions":
         choices = 'a table with a path for each piece, as in solutions = {KEY = "PATH"}'
     elif name == "python":
-        choices = 'a version from 3.11 on, with two numbers and in quotes, as in python = "3.14"'
+        choices = 'a quoted major.minor version, 3.11 or later, as in python = "3.14"'
     elif name == "late_penalty":
-        choices = "a share from 0 to 1, or a list with one for each day, as in late_penalty = [0.1, 0.3, 0.5]"
+        choices = "a fraction from 0 to 1, or a list with one for each day, as in late_penalty = [0.1, 0.3, 0.5]"
     try:
         converted = msgspec.convert(value, hint)
     except msgspec.ValidationError as e:
         raise GradingError(f"{source}: {name} = {value!r}: {(choices and f'Expected {choices}') or e}") from None
     if name == "late_penalty" and isinstance(converted, list) and converted != sorted(converted):
         raise GradingError(
-            f"{source}: late_penalty = {value!r}: the shares must not fall. Write the whole share that is lost on each "
-            "day, as in [0.1, 0.3, 0.5]"
+            f"{source}: late_penalty = {value!r}: the values must not decrease. Give the total fraction deducted for "
+            "each day, as in [0.1, 0.3, 0.5]"
         )
     return converted
 
@@ -357,7 +359,7 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
     else:
         said.append("A test gives points in proportion to its trials that pass")
     if g.warning_cost:
-        what = "a warning of labgob's, or a thread that outlives Kill"
+        what = "a labgob warning, or a thread that outlives Kill"
         if g.paper == "warn":
             what = f"a broken rule of the {g.syllabus.piece.name} paper, {what}"
         said.append(f"A test that passes with a warning ({what}) loses {100 * g.warning_cost:g}% of its points")
@@ -374,7 +376,7 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
             said.append("This hunt has no liveness checks")
     if g.late_penalty:
         said.append(describe_penalty(g.late_penalty))
-    seconds = "real time" if g.mode == "real" else "processor time"
+    seconds = "real time" if g.mode == "real" else "CPU time"
     said.append(f"A trial may take {g.limit:g} s of {seconds}, and a server {g.memory} MB of memory")
     cells = {test: test.replace("|", "\\|") for test in tests}
     rows = ["| test | points |", "| --- | --- |", *(f"| {cells[test]} | {g.worth(test):g} |" for test in tests)]

@@ -132,12 +132,12 @@ def _list_tests(g: Grading) -> Listing:
         raise GradingError(f"the tests cannot be listed: {e}") from None
     output = (done.stderr or done.stdout)[-MAX_OUTPUT:].strip()
     if done.returncode == pytest.ExitCode.INTERRUPTED:
-        raise GradingError(f"a file of tests cannot be collected:\n{output}")
+        raise GradingError(f"a test file cannot be collected:\n{output}")
     if done.returncode == pytest.ExitCode.NO_TESTS_COLLECTED:
         raise GradingError(f"-m {g.parts!r} selects no tests: {output}")
     if done.returncode != pytest.ExitCode.USAGE_ERROR:  # pytest has crashed, as on a full disk
         errors = EXCEPTION.findall(done.stdout + done.stderr)
-        output = errors[-1] if errors else f"pytest ended with status {done.returncode}. {output}".strip()
+        output = errors[-1] if errors else f"pytest exited with status {done.returncode}. {output}".strip()
     raise GradingError(f"the tests cannot be listed: {output}")
 
 

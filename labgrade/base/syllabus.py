@@ -31,8 +31,8 @@ class Syllabus:
             raise GradingError(str(e)) from None
         if lab is None:
             raise GradingError(
-                f"{folder} has no {FILE_NAME} with a table [lab]: name the folder of your lab with --lab, or with the "
-                "policy's key lab"
+                f"{folder} has no {FILE_NAME} with a table [lab]: specify your lab's folder with --lab, or with the "
+                "policy's `lab` key"
             )
         return cls((lab,))
 

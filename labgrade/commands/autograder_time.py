@@ -72,10 +72,10 @@ def describe_fit(
     is_complete = len(seconds_by_test) == len(tests)
     lines = [
         f"with {counted(grading.all_trials, 'trial')} of each test, it needs {'about' if is_complete else 'more than'} "
-        f"{needed:.0f} s on half a processor like this one; the time limit leaves {available:.0f} s"
+        f"{needed:.0f} s on half a CPU like this one; the time limit leaves {available:.0f} s"
     ]
     if not is_complete:
-        lines.append(f"these figures cover only the {len(seconds_by_test)} of {len(tests)} tests that ended in time")
+        lines.append(f"these figures cover only the {len(seconds_by_test)} of {len(tests)} tests that finished in time")
     if needed > available:
         lines.append("WARNING: the trials do not fit")
     elif not is_complete:
@@ -108,7 +108,7 @@ def _advice(grading: Grading, round_seconds: float, available: float) -> list[st
         return ["the policy leaves out trials that do not run, so they cost no points. To run more, raise --seconds"]
     else:
         cost = "a test without any trial gives no points"
-    lines = [f"{cost}. Repeat the command with one of these changes:"]
+    lines = [f"{cost}. Rerun the command with one of these changes:"]
     if rounds:
         lines.append(f"  trials = {rounds} in the policy{', without confirm' if grading.confirm else ''}")
         lines.append('  not_run = "leave out" in the policy')

@@ -66,7 +66,9 @@ def remove(folder: GradesFolder, names: Sequence[str]) -> None:
         if asked := {key: x for key, x in history.differences_of(name, students).items() if x.state == "open"}:
             kept |= asked
             unchanged.append(s)
-            folder.news.append(f"{name} stays, because its grade was in question; repeat to leave it out")
+            folder.news.append(
+                f"{name} was not removed, because its grade was in question; rerun the command to remove it"
+            )
         else:
             removed[name] = s.deciding(removed=True, answered_status=_open_status(s, roster))
     if all(s.decisions.removed or name in removed for name, s in folder.submissions.items()):
@@ -88,7 +90,7 @@ def keep(folder: GradesFolder, names: Sequence[str]) -> None:
         if not differences:
             who = listed([student.label for student in students]) or name
             raise GradingError(
-                f"the gradebook has no other grade than the lab for {who}. If it has one by now, "
+                f"the gradebook has no conflicting grade for {who}. If the gradebook has changed, "
                 f"download it, and run `{PROGRAM} return {shlex.quote(shown_path(folder.out))} --roster FILE`"
             )
         kept |= differences
@@ -102,9 +104,9 @@ def answer_listed(folder: GradesFolder, answer: Answer) -> None:
     history = UploadHistory.read(folder.out)
     asked = {key: each for key, each in history.open_differences().items() if each.is_listed}
     if apart := [each.student for each in history.open_differences().values() if not each.is_listed]:
-        folder.news.append(f"--listed leaves out {listed(apart)}: a grade that was kept or cleared needs its NAME")
+        folder.news.append(f"--listed skips {listed(apart)}: for a kept or cleared grade, pass the student's NAME")
     elif not asked:
-        folder.news.append("no question about a grade is open")
+        folder.news.append("there are no open questions about grades")
     _store_answer(folder, history, asked, answer)
     names = dict.fromkeys(difference.submission for difference in asked.values())
     return_class(folder, load_roster(folder.out), [folder.submissions[name] for name in names])
@@ -158,15 +160,15 @@ def accept(folder: GradesFolder, names: Sequence[str]) -> None:
             with_grades.append(s)
         elif not _was_accepted(s):  # otherwise this repeats a command that was stopped
             raise GradingError(
-                f"{name} is neither a draft nor withdrawn in the class list, no question asks to confirm its files, "
-                "and the gradebook has no other grade: nothing to accept"
+                f"{name} is neither a draft nor withdrawn in the class list, its files need no confirmation, "
+                "and the gradebook has no conflicting grade: nothing to accept"
             )
     if accepted:
         folder.news.append(f"accepted {listed([s.name for s in accepted])}")
     if not names and history.open_differences():
         folder.news.append("--all confirms only files, and replaces no grade: the question about grades is still open")
     elif not (accepted or replaced):
-        folder.news.append("nothing is left to accept" if names else "no question asks to confirm files")
+        folder.news.append("nothing is left to accept" if names else "no files need confirmation")
     _store_answer(folder, history, replaced, "replaced")
     return_class(folder, roster, [*accepted, *with_grades])
 
@@ -209,7 +211,7 @@ def assign(folder: GradesFolder, name: str, student: str, submitter_text: str = 
     senders = _senders(s, roster, {student, *(x.canvas_id for x in called if x.canvas_id)})
     stored = folder.submissions
     if not senders.items() <= {decided for other in stored.values() for decided in other.decisions.senders}:
-        folder.news.append(f"{listed(list(senders))} is from the user {one_line(min(senders.values()))} from now on")
+        folder.news.append(f"{listed(list(senders))} is now assigned to user {one_line(min(senders.values()))}")
         # An earlier decision about a file stays with the submission to which the file belonged then
         others = [x for x in stored.values() if x.name != s.name and senders.keys() & dict(x.decisions.senders)]
         changed = [s.deciding(assigned=""), *others]
@@ -218,7 +220,9 @@ def assign(folder: GradesFolder, name: str, student: str, submitter_text: str = 
     read = NameReader(roster, stored.values())
     for file in read.unclear_files(s):
         if all(reading.platform for reading in read.remaining(file)):
-            raise GradingError(f"{one_line(file)} is from the user {choices(read.remaining(file))}: write one of these")
+            raise GradingError(
+                f"{one_line(file)} is from the user {choices(read.remaining(file))}: specify one of these"
+            )
     if not roster:
         raise GradingError(f"{folder.out} has no class list: pass one to `return` with --roster")
     submitter = _submitter_meant(s, Lookup(roster), submitter_text)
@@ -231,14 +235,14 @@ def assign(folder: GradesFolder, name: str, student: str, submitter_text: str = 
     found = {x.who: x.label_with_row for x in called}
     if len(found) != 1:
         who = listed(list(found.values())) or "nobody in the class list"
-        raise GradingError(f"{one_line(student)} fits {who}: write the student's whole ID, e-mail address or name")
+        raise GradingError(f"{one_line(student)} matches {who}: specify the student's full ID, e-mail address or name")
     label = found.popitem()[1]
     if submitter:
         s = _with_answer(s, submitter, student)
-        folder.news.append(f"in {s.name}, {label} stands for {submitter.label} from now on")
+        folder.news.append(f"in {s.name}, {submitter.label} is now matched to {label}")
     else:
         s = s.deciding(assigned=student)
-        folder.news.append(f"{s.name} is from {label} from now on")
+        folder.news.append(f"{s.name} is now assigned to {label}")
     return_class(folder, roster, [s])
 
 
@@ -252,7 +256,7 @@ def _submitter_meant(s: Submission, lookup: Lookup, text: str) -> Submitter | No
     if not unclear:
         if text:
             raise GradingError(
-                f"--for takes a submitter from Gradescope whom the class list lacks, and {s.name} has none. "
+                f"--for requires a Gradescope submitter who is not in the class list, and {s.name} has none. "
                 "To change a group, edit it on the platform, and download the submissions again"
             )
         return None
@@ -262,7 +266,7 @@ def _submitter_meant(s: Submission, lookup: Lookup, text: str) -> Submitter | No
     candidates = [submitter for submitter in unclear if not text or submitter.is_called(text)]
     if len(candidates) != 1:
         options = " or ".join(f"--for {shlex.quote(submitter.key)}" for submitter in unclear)
-        raise GradingError(f"say which submitter of {s.name} you mean: {options}")
+        raise GradingError(f"specify which submitter of {s.name} you mean: {options}")
     return candidates[0]
 
 

@@ -118,7 +118,7 @@ def _last_paragraph(file: Path) -> str:
     try:
         text = ast.get_docstring(parse(file.read_bytes(), str(file))) or ""
     except (OSError, SyntaxError, ValueError) as e:
-        raise GradingError(f"{file}: it is no Python file: {e}") from None
+        raise GradingError(f"{file}: not a valid Python file: {e}") from None
     return text.rpartition("\n\n")[2]
 
 
@@ -254,7 +254,7 @@ def _contradiction(bug: Bug, records: dict[str, list[Record]]) -> str:
         of_test = records.get(bug.test, [])
         caught = sum(not record.passed and bug.is_caught(record.message) for record in of_test)
         if _probability(range(caught + 1), len(of_test), bug.rate) < IMPROBABLE:
-            return f"MISSED: {bug.rate:.0%} of {bug.test} should say: {bug.caught_by[0][1]}"
+            return f"MISSED: {bug.rate:.0%} of {bug.test} should fail with: {bug.caught_by[0][1]}"
         return ""
     for test, of_test in records.items():
         failed = sum(not record.passed for record in of_test)

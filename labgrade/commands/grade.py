@@ -60,8 +60,8 @@ def grade_class(
     """Run the missing trials of some submissions with `run`, and write the class's results. Raises GradingError."""
     if mismatch := grading.python_mismatch:
         raise GradingError(
-            f"{mismatch}: install the lab with Python {grading.python} and repeat the command there, "
-            "or change the key python and pass the policy to `grade`"
+            f"{mismatch}: install the lab with Python {grading.python} and rerun the command there, "
+            "or change the `python` key and pass the policy to `grade`"
         )
     load_templates()  # errors come now, and not after hours
     if roster:
@@ -79,7 +79,7 @@ def grade_class(
     try:
         run(batch)
     except KeyboardInterrupt:
-        print(f"stopped. The same `grade` command goes on with what is left in {out}", file=sys.stderr)
+        print(f"stopped. Rerun the same `grade` command to resume grading in {out}", file=sys.stderr)
         raise
     news = _follow_class_list(graded_class)
     results = _publish(graded_class, folder, scores)
@@ -106,7 +106,7 @@ def _notes_on_other_pythons(graded_class: GradedClass) -> list[str]:
         "",
         f"Python {joined(sorted(other_pythons))} judged failed trials of {counted(len(names), 'submission')}, "
         f"and this is Python {python}. These failures still count",
-        f"To run the trials again with Python {python}: `{PROGRAM} {command}`",
+        f"To rerun the trials with Python {python}: `{PROGRAM} {command}`",
     ]
 
 
@@ -137,7 +137,7 @@ def with_solution_outlines(grading: Grading, out: Path) -> tuple[Grading, list[s
             if piece.key not in before.solution_outlines:
                 raise
             outlines[piece.key] = before.solution_outlines[piece.key]
-            notes.append(f"{e}. The grader goes on, and still notices copies of this {piece.name}")
+            notes.append(f"{e}. The grader continues, and still detects copies of this {piece.name}")
     return replace(grading, solution_outlines=outlines), notes
 
 
@@ -174,7 +174,7 @@ def return_class(
 
 
 def _results_of_first_release(out: Path, roster: Roster | None) -> ClassResults:
-    """The first release stored only the grades."""
+    """Version 1.0 stored only the grades."""
     (grades, grading), read = read_grades(out), NameReader(roster, [])
     paths = {name: Path(g.path) for name, g in grades.items()}
     submissions = {name: unexamined(name, [HandedInFile(path, read(path.name))]) for name, path in paths.items()}
@@ -184,7 +184,7 @@ def _results_of_first_release(out: Path, roster: Roster | None) -> ClassResults:
         g.names, g.max_in_class_list = matches.names(name), maximums.get(name, 0.0)
         g.withheld = question_about_list(roster, out, grading)
         if open_question(submissions[name], matches, ""):
-            g.withheld = "its student or status is in doubt, and this old folder can keep no answer. Run `grade` again"
+            g.withheld = "its student or status is unclear, and this old folder cannot store answers. Run `grade` again"
     return ClassResults(grading, submissions, grades, roster, matches)
 
 

@@ -31,7 +31,7 @@ def repeat(out: Path, name: str, test: str, options: Sequence[str]) -> None:
     records = read_results(out, submission, read_settings(out)).records()["trials"]
     failed = [key for key, record in records.items() if not record.passed and test in ("", key.test)]
     if not failed and not test:
-        raise GradingError(f"no trial of {name} has failed: name a test to repeat its first trial")
+        raise GradingError(f"no trial of {name} has failed: specify a test to rerun its first trial")
     test, trial = failed[0] if failed else Key(test, 0)
     grading = replace(grading, seed=grading.seed + trial)  # as trial 0, because pytest draws only a single trial
     folder = out / name / "repeated"

@@ -40,12 +40,12 @@ def status(out: Path) -> list[str]:
     for graded in everybody:
         done, passed, total = graded_class.counts([graded])
         if done < total or graded.trouble:
-            remark = graded.trouble or (_current_trial(graded) if running else "")
-            rows.append([graded.name, f"{done}/{total}", str(done - passed), remark])
+            state = graded.trouble or (_current_trial(graded) if running else "")
+            rows.append([graded.name, f"{done}/{total}", str(done - passed), state])
         finished += done == total
     return [
         f"{out}: {grading.syllabus.in_words(tests.values())}, "
-        f"{counted(grading.all_trials, 'trial')} from seed {grading.seed} on, "
+        f"{counted(grading.all_trials, 'trial')} starting at seed {grading.seed}, "
         f"{grading.mode}; {'running' if running else 'not running'}",
         f"{counts_in_words(graded_class.counts(everybody))}; {finished} of {len(everybody)} submissions are done",
         *([] if running else notes_on_results(out)),
@@ -90,7 +90,7 @@ def notes_on_results(out: Path) -> list[str]:
         return []
     if is_locked(out):
         return ["the results are not up to date until the running command ends"]
-    return ["the results are not up to date, because a command did not finish: repeat it before you upload"]
+    return ["the results are not up to date, because a command did not finish: rerun it before you upload"]
 
 
 def notes_on_sources(out: Path) -> list[str]:

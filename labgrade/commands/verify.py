@@ -106,19 +106,19 @@ def _copy_skeleton(grading: Grading, piece: Piece, to: Path) -> Path:
         try:
             shutil.copyfile(grading.syllabus.first.home / file.skeleton, to / file.reference)
         except FileNotFoundError:
-            raise GradingError(f"the lab has lost its skeleton {file.skeleton}: install it again") from None
+            raise GradingError(f"the skeleton {file.skeleton} is missing: reinstall the lab") from None
     return to / piece.main_file
 
 
 def _describe_losses(g: Grade, rule: str) -> list[str]:
-    """The failures and remarks of the solution, between empty lines."""
+    """The solution's failures and staff notes, between empty lines."""
     lines = []
     for t in g.tests:
         if t.failures and not g.reason:
             lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
             lines += [f"  {line}".rstrip() for line in describe_test(t, rule)]
     if g.look:
-        lines += ["", *(f"remark on the solution: {remark}" for remark in g.look)]
+        lines += ["", *(f"note on the solution: {note}" for note in g.look)]
     return [*lines, ""]
 
 
@@ -136,7 +136,7 @@ def _judge_skeleton(g: Grade) -> tuple[bool, str]:
     if could_not_be_graded(g) or not is_finished(g):
         return False, f"the skeleton has no score: {g.reason or first_failure(g)}"
     if g.score >= g.max_score:
-        return False, f"the skeleton gets all {g.max_score:g} points, so the tests ask for no work"
+        return False, f"the skeleton gets all {g.max_score:g} points, so the tests require no work"
     earning = [t.test for t in g.tests if t.score]
     where = f", for {listed(earning)}" if earning else ""
     return True, f"the skeleton gets {g.score:g} of {g.max_score:g} points{where}"

@@ -89,7 +89,7 @@ def _replace_others(submission: Submission, copy: Path, others: Sequence[Solutio
     """Put solutions of some pieces into the copy of a submission. Return the submission that runs them."""
     root = copy / submission.solution.partition("/")[0]
     if not root.is_dir():
-        raise Refused(f"{submission.name} is a single file, so it has no two halves")
+        raise Refused(f"{submission.name} is a single file, so its pieces cannot be tested separately")
     for other in others:
         piece, to = other.piece, Path(tempfile.mkdtemp(prefix="reference_", dir=root))
         if piece == submission.piece:

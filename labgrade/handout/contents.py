@@ -187,7 +187,7 @@ class Handout:
                 lines.append(f"the workflow in {workflow_files.OLD_CLASSROOM} is not updated: make a new template")
             return lines + updated._describe_strays()
         except OSError as e:
-            raise GradingError(f"cannot update the handout: {e}. Mend that, and the same command goes on") from None
+            raise GradingError(f"cannot update the handout: {e}. Fix this, and rerun the command to resume") from None
         except (ValueError, KeyError, TypeError):
             advice = f"make a new handout, and copy your {self.syllabus.piece.name}"
             raise GradingError(f"{destination / self._manifest} is damaged: {advice}") from None
@@ -281,7 +281,7 @@ class Handout:
         """The skeleton takes the solution's place. If it has a folder of its own, its modules come with it."""
         (main,) = lab.subject.files
         if not main.skeleton:
-            raise GradingError(f"{lab.home / FILE_NAME} has no key skeleton: name the file with which students begin")
+            raise GradingError(f"{lab.home / FILE_NAME} has no `skeleton` key: set it to the students' starter file")
         skeleton = lab.home / main.skeleton
         files = {name: file for name, file in public_files(lab, self.tests).items() if file != skeleton}
         files[main.reference] = skeleton
@@ -298,7 +298,7 @@ class Handout:
 
 
 def handout(destination: Path) -> None:
-    """Write a handout with the default contents. The first release had this function."""
+    """Write a handout with the default contents. Version 1.0 had this function."""
     Handout().make(destination)
 
 

@@ -30,7 +30,7 @@ from labrun.version import lab_version
 
 
 def read_manifest(folder: Path, name: str) -> dict[str, Any]:
-    """Read the manifest of a student's folder. The first release wrote none, so templates/ has one for it."""
+    """Read the manifest of a student's folder. Version 1.0 wrote none, so templates/ has one for it."""
     manifest, labgrade = folder / name, folder / "labgrade"
     if not manifest.exists() and (labgrade / "plugin.py").exists() and not (labgrade / "__main__.py").exists():
         manifest = TEMPLATES / "first_release.json"
@@ -55,8 +55,8 @@ def merge(new: Path, old: Path, manifest: str, stored: dict[str, Any], protected
     for name in (*outdated, manifest):
         if not _lies_in(old, name):
             raise GradingError(
-                f"a link leads from {(old / name).parent} out of {old}, so nothing was updated: replace the link with "
-                "a copy of its folder"
+                f"{(old / name).parent} links to a location outside {old}, so nothing was updated: replace the link "
+                "with a copy of its folder"
             )
     updated, removed, kept = [], [], []
     for name in outdated:

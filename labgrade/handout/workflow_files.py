@@ -18,13 +18,13 @@ SCRIPT = ".github/grade.py"
 JOB = ".github/workflows/grade.yml"
 POLICY = ".github/policy.json"
 PROGRAMS = {SCRIPT: WORKFLOW / "grade.py", JOB: WORKFLOW / "grade.yml"}
-OLD_CLASSROOM = ".github/classroom"  # of release 79d03a1. Its workflow reports to GitHub Classroom, unlike this one
+OLD_CLASSROOM = ".github/classroom"  # of version 1.1 (79d03a1), whose workflow reports to GitHub Classroom
 
 RELEASED_DIGESTS = {  # of the releases whose manifests omit the workflow
-    "1a3ce777f916e543ce03c6bcc636ad754109842ce41aa415c65be0026924f774",  # SCRIPT of b7ef8d7 and e33de1a
-    "4ef5441d28108ff27205bf633832a2deb4b3abab5b5dfbe4966ae3a4abe36613",  # SCRIPT of 3e1d70c
-    "03e8c837840dbb11e97e9f7451ef57e6c6f376a7c1bd99ec442d581779b70281",  # SCRIPT of 4856d3b and f1393c3
-    "fd4d5ee2c564cb2888718d2b7af3c6db1612717be32ae9321c7d0cc484a55368",  # JOB of all five
+    "1a3ce777f916e543ce03c6bcc636ad754109842ce41aa415c65be0026924f774",  # SCRIPT of version 1.1 (b7ef8d7, e33de1a)
+    "4ef5441d28108ff27205bf633832a2deb4b3abab5b5dfbe4966ae3a4abe36613",  # SCRIPT of version 1.1 (3e1d70c)
+    "03e8c837840dbb11e97e9f7451ef57e6c6f376a7c1bd99ec442d581779b70281",  # SCRIPT of versions 1.2 and 1.3
+    "fd4d5ee2c564cb2888718d2b7af3c6db1612717be32ae9321c7d0cc484a55368",  # JOB of all these releases
 }
 
 

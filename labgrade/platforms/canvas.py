@@ -37,7 +37,7 @@ class Canvas(Platform):
     user_column = "id"
     list_name = "gradebook"
     about_unknown_delay = (
-        "Canvas's files only say LATE, but Canvas can deduct points for each day itself: set Late Policies in the "
+        "Canvas only marks files as LATE, but it can deduct points for each day itself: set Late Policies in the "
         "Gradebook's settings, and remove late_penalty from the policy"
     )
     place_of_maximum = 'the row "Points Possible"'

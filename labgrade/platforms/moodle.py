@@ -88,7 +88,7 @@ class Moodle(Platform):
     def status(self, table: ClassList, row: int) -> Status:
         """Read the status in the language of the course (gradingtable.php).
 
-        Two statuses show in any language. Only a draft has a remark in parentheses: "Draft (not submitted)", "Entwurf
+        Two statuses show in any language. Only a draft has a suffix in parentheses: "Draft (not submitted)", "Entwurf
         (nicht abgegeben)". Without a submission there is a dash in place of its time.
         """
         if not (text := self.status_text(table, row)):

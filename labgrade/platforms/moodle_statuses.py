@@ -1,6 +1,6 @@
 """The words with which a status begins in Moodle's worksheet, from the language packs (`submissionstatus_*`).
 
-A draft needs no entry: it is the only status that ends with a remark in parentheses.
+A draft needs no entry: it is the only status that ends with text in parentheses.
 """
 
 from __future__ import annotations

@@ -104,7 +104,7 @@ def describe_changes(before: WrittenScores | None, now: WrittenScores | None) ->
         return []
     old, new = before.of_students, now.of_students
     if old is None or new is None or (old and new and not old.keys() & new.keys()):
-        by_path = {path: name for name, path in now.paths.items()}  # the first release chose other names
+        by_path = {path: name for name, path in now.paths.items()}  # version 1.0 chose other names
         renamed = {name: by_path.get(path, name) for name, path in before.paths.items() if name not in now.paths}
         old, new = {renamed.get(name, name): x for name, x in before.of_submissions.items()}, now.of_submissions
     return _differences(old, new, now.without_row)
@@ -119,15 +119,15 @@ def with_new_scores(before: WrittenScores | None, now: WrittenScores | None) -> 
 def _differences(
     old: Mapping[Hashable, Entry], new: Mapping[Hashable, Entry], without_row: Collection[Hashable]
 ) -> list[str]:
-    remarks = dict.fromkeys(without_row, ", not in the upload")
+    suffixes = dict.fromkeys(without_row, ", not in the upload")
     lines = [
-        f"{new[key].label}: {score} before, {new[key].score} now{remarks.get(key, '')}"
+        f"{new[key].label}: {score} before, {new[key].score} now{suffixes.get(key, '')}"
         for key, (_, score) in old.items()
         if key in new and new[key].score != score
     ]
     lost = [f"{label}: {score} before, no score now" for key, (label, score) in old.items() if key not in new]
-    if added := [f"{label} ({score}{remarks.get(key, '')})" for key, (label, score) in new.items() if key not in old]:
+    if added := [f"{label} ({score}{suffixes.get(key, '')})" for key, (label, score) in new.items() if key not in old]:
         lines.append(f"new: {joined_names(added)}")
     if lost:
-        lines += [*lost, "an upload clears no score: if the platform has one that should go, clear it there"]
+        lines += [*lost, "an upload never clears a score: to remove one, clear it on the platform"]
     return lines

@@ -107,8 +107,8 @@ def _describe_left_out(s: Submission, left_out: LeftOut) -> str:
         how = "was repaired" if s.number else "was repaired, or replaced by a download,"
         return f"{graded}, which {how} after its first grading"
     if left_out.lies_in(s.paths):
-        graded, other = "the files that were graded last", f"the present {other}"
-    reason = "a question about them is open" if left_out.why == "question" else "the staff has chosen so"
+        graded, other = "the files that were graded last", f"the current {other}"
+    reason = "a question about them is open" if left_out.why == "question" else "this was the staff's decision"
     return f"{graded}, and not {other}; {reason}"
 
 
@@ -119,7 +119,7 @@ def _of_lateness(s: Submission, out: str) -> Iterator[Row]:
     elif s.decisions.late is not None or (s.known_timing and s.known_timing.is_decided):
         yield f"{'late' if s.late else 'on time'}, by the staff's decision", undo
     elif s.has_ignored_mark and not s.late:
-        yield "on time, although a download says LATE: the same upload was graded without this mark", undo
+        yield "on time, although a download marks it LATE: the same upload was graded without this mark", undo
 
 
 def _of_students(s: Submission, roster: Roster | None, matches: Matches, out: str) -> Iterator[Row]:
@@ -127,7 +127,7 @@ def _of_students(s: Submission, roster: Roster | None, matches: Matches, out: st
     if _has_effect_of_assign(s, roster, matches):
         yield f"{_path(s.path)}, which the staff has assigned to {one_line(s.decisions.assigned)}", f"{assign} STUDENT"
     for submitter, student in s.decisions.partners:
-        answer = "is left out" if student == NOBODY else f"stands for {one_line(student)}"
+        answer = "is left out" if student == NOBODY else f"is matched to {one_line(student)}"
         member = one_line(shlex.quote(submitter))
         yield f"in {s.name}, the submitter {member} {answer}", f"{assign} STUDENT --for {member}"
     own_files = {path.name for path in s.paths}

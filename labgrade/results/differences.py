@@ -93,8 +93,8 @@ def _question_about_list(asked: Sequence[Difference], out: str) -> str:
     lines.append(f"To upload the lab's score: `{PROGRAM} accept {out} {names}`")
     lines.append(f"To keep the gradebook's grade: `{PROGRAM} keep {out} {names}`")
     if len(asked) > 1:
-        lines.append("To answer for some students, write their NAMEs in place of --listed")
-    return "\n".join([*lines, "The feedback waits for your answer, too"])
+        lines.append("To answer for some students, pass their NAMEs instead of --listed")
+    return "\n".join([*lines, "The feedback is also withheld until you answer"])
 
 
 def _question_apart(asked: Sequence[Difference], out: str) -> str:
@@ -109,7 +109,7 @@ def _question_apart(asked: Sequence[Difference], out: str) -> str:
     lines += _doubts_about_gradebook(asked, out)
     lines.append(f"To keep the gradebook's grade: `{PROGRAM} keep {out} {' '.join(each.name for each in asked)}`")
     lines.append(f"To upload the lab's score: `{PROGRAM} accept {out} {name}`")
-    return "\n".join([*lines, "The feedback waits for your answer, too"])
+    return "\n".join([*lines, "The feedback is also withheld until you answer"])
 
 
 def _why_apart(difference: Difference) -> str:
@@ -117,7 +117,7 @@ def _why_apart(difference: Difference) -> str:
         return "the staff has kept this student's grade before"
     if difference.last_grade:
         return "somebody may have cleared the grade"
-    return "the upload with this student's score has arrived, so somebody may have cleared it"
+    return "the upload with this student's score was imported, so somebody may have cleared it"
 
 
 def _doubts_about_gradebook(asked: Sequence[Difference], out: str) -> list[str]:
@@ -141,7 +141,7 @@ def line_for_students(differences: Sequence[Difference]) -> str:
     if not kept:
         return ""
     if kept[0].is_shared:
-        return "For some members of the group, the gradebook has another grade. The grade in the gradebook counts."
+        return "For some members of the group, the gradebook has a different grade. The grade in the gradebook counts."
     grade, score = one_line(kept[0].grade) or "no grade", kept[0].score
     verdict = "The grade in the gradebook counts" if kept[0].grade else "The lab's score does not count"
     return f"The gradebook has {grade}, and the lab {score}. {verdict}."

@@ -44,7 +44,9 @@ def question_before_trials(s: Submission, pieces: Iterable[Piece], out: str) -> 
     if s.undecided and s.release:
         return "an earlier version could not choose among its files. Run `grade` again"
     if s.undecided:
-        return f"nothing tells which of {listed(s.undecided)} came last. Choose with `{PROGRAM} {command} FOLDER`"
+        return (
+            f"the grader cannot tell which of {listed(s.undecided)} came last. Choose with `{PROGRAM} {command} FOLDER`"
+        )
     for piece, work in s.work_on(pieces).items():
         if work.others and not work.files:
             files = listed(_uploaded_names(s, work.others))
@@ -69,9 +71,11 @@ def question_about_left_out(s: Submission, out: str) -> str:
         return ""
     graded, other = (whole_path(shown_path(path)) for path in (s.path, Path(s.left_out.path)))
     if s.left_out.lies_in(s.paths):
-        doubt = f"{other} is an earlier version again. The student may have gone back, or a repair was overwritten"
+        doubt = f"{other} is an earlier version again. The student may have reverted to it, or a repair was overwritten"
     elif s.left_out.is_original:
-        doubt = f"{other} is an earlier version. The student may have gone back, or the graded {graded} is a repair"
+        doubt = (
+            f"{other} is an earlier version. The student may have reverted to it, or the graded {graded} is a repair"
+        )
     else:
         doubt = f"{other} differs from the graded {graded}, and may not be newer. One of them may be a repair"
     accept, regrade = f"{PROGRAM} accept {out} {s.name}", f"{PROGRAM} {command_for_left_out(s, out)}"

@@ -74,9 +74,9 @@ def scores_of_students(
         if not found or column.is_excused(student):
             continue
         if len(found) < len(names) or len({g.score for g in found}) > 1:
-            answer = "`remove` those that should not count"
+            answer = "`remove` the submissions that should not count"
             advice.append(
-                f"{student.label_with_row} has no score yet: it may be that of {' or '.join(names)}. {answer}"
+                f"{student.label_with_row} has no score yet: it could come from {' or '.join(names)}. {answer}"
             )
             continue
         try:
@@ -90,7 +90,7 @@ def _how_to_set_maximum(platform: Platform) -> str:
     """A platform's assignment may have a scale of words, into which no edit of the class list brings a score."""
     if platform:
         return f"give the assignment points on {platform.title}, and pass a new {platform.list_name} to `return`"
-    return "write it like 100, and pass the list to `return`"
+    return "write it as a number such as 100, and pass the list to `return`"
 
 
 def write_scores(file: Path, roster: Roster, column: ScoreColumn, cells: Mapping[Student, str]) -> None:

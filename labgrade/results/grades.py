@@ -43,10 +43,10 @@ from labrun.scoring import cost_of_hunt
 from labrun.trial_id import Key
 from labrun.trials_table import grouped
 
-MAX_REMARKS = 10  # remarks that a grade lists; it only counts the others
+MAX_STAFF_NOTES = 10  # a grade lists this many, and only counts the rest
 MAX_FILES = 10  # that a grade names for one piece
 MAX_WARNING = 200  # characters
-STILL_TOO_BUSY = "the machine was too busy to judge; the same command runs them again"
+STILL_TOO_BUSY = "the machine was too busy to judge; rerun the command to retry them"
 CANNOT_RUN = {"import", "exit", "forbidden", "unsupported"}  # causes of failures before a solution has done anything
 
 
@@ -112,7 +112,7 @@ class Grade:
     lab: str = ""  # the version of the lab that judged it
     notes: list[str] = field(default_factory=list)
     reason: str = ""  # why it could not be graded
-    look: list[str] = field(default_factory=list)  # remarks for a human to look at
+    look: list[str] = field(default_factory=list)  # staff notes
     tests: list[TestGrade] = field(default_factory=list)
     hunted: list[HuntResult] = field(default_factory=list)  # the failures that hunts have found
     names: str = ""  # of its students, from the class list
@@ -145,11 +145,11 @@ def read_grades(out: Path) -> tuple[dict[str, Grade], Grading]:
         grades = msgspec.convert(whole["submissions"], list[Grade])
         grading = msgspec.convert(whole["settings"], Grading)
     except OSError as e:
-        raise GradingError(f"{file}: {e.strerror}: run `grade` to its end first") from None
+        raise GradingError(f"{file}: {e.strerror}: run `grade` to completion first") from None
     except (ValueError, KeyError, TypeError):
-        raise GradingError(f"{file} is damaged: repeat the `grade` command to write it again") from None
+        raise GradingError(f"{file} is damaged: rerun the `grade` command to regenerate it") from None
     for t in (t for g in grades for t in g.tests):
-        # Before the fourth release the file had no mark, so only the numbers tell their form (`as_stored`)
+        # Before version 1.1 (e33de1a) the file had no mark, so only the numbers tell their form (`as_stored`)
         if whole.get("separate_trials") or (t.isolated_passed, t.isolated_trials) != (t.passed, t.trials):
             t.passed, t.trials = t.passed + t.isolated_passed, t.trials + t.isolated_trials
     return {g.name: g for g in grades}, grading
@@ -159,7 +159,8 @@ def as_stored(g: Grade, separate_trials: bool) -> Grade:
     """The grade as `grades.json` and `grades.csv` have it, with two pairs of numbers for each test.
 
     With `separate_trials`, the second pair counts the further trials, and the first pair the others. Otherwise there
-    are no further trials, and the second pair repeats the first, because scripts for the third release divide by it.
+    are no further trials, and the second pair repeats the first, because scripts written for
+    version 1.1 (b7ef8d7) divide by it.
     """
     if separate_trials:
         tests = [replace(t, passed=t.passed - t.isolated_passed, trials=t.trials - t.isolated_trials) for t in g.tests]
@@ -207,7 +208,7 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
         lab=graded.lab,
         notes=list(s.notes),
         reason=graded.trouble,
-        look=[*s.doubts, *choices, *map(hunt_summary, hunted), *_remarks(tests)],
+        look=[*s.doubts, *choices, *map(hunt_summary, hunted), *_staff_notes(tests)],
         tests=tests,
         hunted=hunted,
         withheld=why_withheld(graded_class, graded),
@@ -249,7 +250,9 @@ def why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     s, out = graded.submission, shown_path(graded_class.out)
     if graded.outdated == CHANGED and s.is_from_staff:
         command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
-        return f"{whole_path(shown_path(s.path))} has changed since you chose it. Name the right file with `{command}`"
+        return (
+            f"{whole_path(shown_path(s.path))} has changed since you chose it. Specify the right file with `{command}`"
+        )
     if graded.outdated:
         return f"{graded.outdated} since it was graded. Run `grade` again"
     if question := graded_class.question_about_list or open_question(s, graded_class.matches, shlex.quote(out)):
@@ -292,18 +295,18 @@ class _TestNote:
     passed_trials: int = 0  # that had the warning
 
 
-def _remarks(tests: Sequence[TestGrade]) -> list[str]:
+def _staff_notes(tests: Sequence[TestGrade]) -> list[str]:
     """Describe missing trials and warnings for a human.
 
-    Texts that differ only in numbers become one remark, which begins with the names of their tests.
+    Texts that differ only in numbers become one staff note, which begins with the names of their tests.
     """
     notes_by_wording: dict[str, list[_TestNote]] = {}
     for note in _test_notes(tests):
         notes_by_wording.setdefault(without_numbers(note.text), []).append(note)
-    remarks = [_merge_notes(notes) for notes in notes_by_wording.values()]
-    if len(remarks) <= MAX_REMARKS:
-        return remarks
-    return [*remarks[:MAX_REMARKS], f"and {len(remarks) - MAX_REMARKS} other remarks"]
+    merged = [_merge_notes(notes) for notes in notes_by_wording.values()]
+    if len(merged) <= MAX_STAFF_NOTES:
+        return merged
+    return [*merged[:MAX_STAFF_NOTES], f"and {len(merged) - MAX_STAFF_NOTES} other notes"]
 
 
 def _test_notes(tests: Sequence[TestGrade]) -> list[_TestNote]:
@@ -321,13 +324,13 @@ def _test_notes(tests: Sequence[TestGrade]) -> list[_TestNote]:
 
 
 def _merge_notes(notes: Sequence[_TestNote]) -> str:
-    """Return one remark for similar notes: their tests, the first note's text, and their number of passed trials."""
+    """Return one staff note for similar notes: their tests, the first text, and their number of passed trials."""
     test_names = list(dict.fromkeys(note.test for note in notes))
-    remark = f"{listed(test_names)}: {notes[0].text}"
+    text = f"{listed(test_names)}: {notes[0].text}"
     passed_trials = sum(note.passed_trials for note in notes)
     if passed_trials:
-        remark += f" (in {counted(passed_trials, 'trial')} that passed)"
-    return remark
+        text += f" (in {counted(passed_trials, 'trial')} that passed)"
+    return text
 
 
 def is_finished(g: Grade) -> bool:
@@ -404,7 +407,7 @@ def _warnings_of(record: Record) -> tuple[str, ...]:
 
 def _why_not_run(graded_class: GradedClass) -> str:
     if not graded_class.out_of_time:
-        return "the same `grade` command runs them, if it names this submission"
+        return "to run them, rerun `grade` with this submission"
     costs = graded_class.grading.not_run == "fail"
     return "there was no time for them" + costs * ", and they count as failed: if all others pass, tell the staff"
 

@@ -39,7 +39,7 @@ NAMES = 30  # the most characters of students' names in a table
 
 def describe_test(t: TestGrade, rule: str) -> list[str]:
     """The lines that a student reads about a test."""
-    lines = [f"{t.passed} of {t.trials} trials passed" + (", and all must" if rule == "all" else "")]
+    lines = [f"{t.passed} of {t.trials} trials passed" + (", and all must pass" if rule == "all" else "")]
     for failure in t.failures:
         lines += ["", failure.message]
         for cause in failure.causes:
@@ -96,21 +96,21 @@ def closing_table(grades: Sequence[Grade], grading: Grading, tests: Iterable[str
     paper, named = grading.paper != "off", any(g.names for g in grades)
     titles = [test.removeprefix("Test") for test in tests]
 
-    def row(name: str, student: str, results: list[str], rules: str, remarks: str) -> list[str]:
+    def row(name: str, student: str, results: list[str], rules: str, details: str) -> list[str]:
         who = [name, student] if named else [name]
-        return [*who, *results, rules, remarks] if paper else [*who, *results, remarks]
+        return [*who, *results, rules, details] if paper else [*who, *results, details]
 
     rows = [row("submission", "student", ["score", *titles], "paper", "")]
     for g in grades:
         score = "none" if g.withheld or could_not_be_graded(g) else f"{g.score:g}/{g.max_score:g}"
         counts = [f"{t.passed}/{t.trials}" for t in g.tests]
-        remarks = "; ".join(filter(None, [g.lateness, first_failure(g)[:MESSAGE]]))
-        rows.append(row(g.name, g.names[:NAMES], [score, *counts], paper_summary(g) or "-", remarks))
+        details = "; ".join(filter(None, [g.lateness, first_failure(g)[:MESSAGE]]))
+        rows.append(row(g.name, g.names[:NAMES], [score, *counts], paper_summary(g) or "-", details))
     submitted, trials = counted(len(grades), "submission"), counted(grading.all_trials, "trial")
-    heading = f"{submitted}, {trials} from seed {grading.seed} on, {grading.mode}:"
+    heading = f"{submitted}, {trials} starting at seed {grading.seed}, {grading.mode}:"
     lines = [heading, *table(rows, left=2 if named else 1)]
     if loads := sum(t.loads for g in grades for t in g.tests):
-        lines += ["", f"run again, as the machine was too busy to judge: {counted(loads, 'trial')}"]
+        lines += ["", f"rerun because the machine was too busy to judge: {counted(loads, 'trial')}"]
     return lines
 
 
@@ -175,10 +175,10 @@ def explain(out: Path, name: str, test: str = "") -> list[str]:
     test_names = [test_grade.test for test_grade in grade.tests]
     if test and test not in test_names:
         raise GradingError(f"there is no test {test} among {', '.join(test_names)}")
-    history = UploadHistory.read(out)  # up to version 1.7, it had no remarks
-    remark = history.remarks.get(name) or line_for_students(list(history.differences_of(name, ()).values()))
-    lines = describe_grade(grade, grading.rule, test, remark)
-    lines.insert(1, f"mode {grading.mode}, seeds from {grading.seed} on")
+    history = UploadHistory.read(out)  # up to version 1.7, it had no gradebook notices
+    notice = history.remarks.get(name) or line_for_students(list(history.differences_of(name, ()).values()))
+    lines = describe_grade(grade, grading.rule, test, notice)
+    lines.insert(1, f"mode {grading.mode}, seeds starting at {grading.seed}")
     file_lines = []
     for test_grade in grade.tests:
         if test and test_grade.test != test:
@@ -233,7 +233,7 @@ class Agenda:
     missing: Sequence[Message] = ()
     similar: Sequence[Sequence[str]] = ()
     from_partners: Sequence[str] = ()  # scores that students get because of their group
-    settled: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by submission: remarks about chosen files
+    settled: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by submission: notes about chosen files
     corrections: Sequence[Correction] = ()
     changed_sources: Sequence[str] = ()  # a policy or a class list whose file has changed
     differences: Mapping[str, Sequence[Difference]] = field(default_factory=dict)  # by submission
@@ -248,12 +248,12 @@ class Agenda:
             lines.append("The score does not count for a member who is excused from this assignment.")
         return " ".join(filter(None, lines))
 
-    def remarks_on(self, g: Grade) -> list[str]:
-        """The remarks that a person should read, such as warnings."""
-        return [remark for remark in g.look if remark not in self.settled.get(g.name, ())]
+    def notes_to_review(self, g: Grade) -> list[str]:
+        """The staff notes that a person should read, such as warnings."""
+        return [note for note in g.look if note not in self.settled.get(g.name, ())]
 
     def notes_on(self, g: Grade) -> list[str]:
-        """The remarks that need no action. If a choice of files matters, there is a question about it."""
+        """The staff notes that need no action. If a choice of files matters, there is a question about it."""
         notes = list(self.settled.get(g.name, ()))
         if rules := unchecked_rules(g):
             notes.append(f"not checked: {rules}")
@@ -261,8 +261,8 @@ class Agenda:
 
 
 def agenda_lines(agenda: Agenda, grades: Sequence[Grade]) -> list[str]:
-    """The agenda for the terminal, followed by the remarks on the grades."""
-    remarks = [f"{grade.name}: {remark}" for grade in grades for remark in agenda.remarks_on(grade)]
+    """The agenda for the terminal, followed by the staff notes on the grades."""
+    to_review = [f"{grade.name}: {note}" for grade in grades for note in agenda.notes_to_review(grade)]
     messages = [f"{_address(message)}: {message.text}" for message in agenda.to_contact]
     sections = {
         "questions": agenda.questions,
@@ -270,7 +270,7 @@ def agenda_lines(agenda: Agenda, grades: Sequence[Grade]) -> list[str]:
         "write to these students, who have no score": messages,
         f"{counted(len(agenda.missing), 'student')} without a submission": list(map(_address, agenda.missing)),
         "the same code except for names, comments and layout": list(map(listed, agenda.similar)),
-        "look at": remarks,
+        "look at": to_review,
     }
     lines = []
     for title, items in sections.items():

@@ -117,7 +117,8 @@ class UploadHistory:
     # For each upload that the grader has written: its scores that were not in the gradebook yet, by `key_of`
     uploads: list[dict[str, float]] = field(default_factory=list)
     accepted: dict[str, list[Difference]] = field(default_factory=dict)  # by `key_of`; they outlast the answers
-    remarks: dict[str, str] = field(default_factory=dict)  # by submission: why the lab's score may not count
+    # Gradebook notices, by submission: why the lab's score may not count. The field's name is a key in stored files.
+    remarks: dict[str, str] = field(default_factory=dict)
     assignment: str | None = None  # `ScoreColumn.assignment`; None before the first class list, and up to version 1.8
     other_assignments: dict[str, UploadHistory] = field(default_factory=dict)  # of the columns that were used before
 

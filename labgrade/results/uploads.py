@@ -56,7 +56,7 @@ class ClassResults:
     roster: Roster | None
     matches: Matches
     question_about_export: str = ""
-    history: UploadHistory | None = None  # None in a folder of the first release, which can keep no decision
+    history: UploadHistory | None = None  # None in a folder of version 1.0, which cannot store decisions
     removed: Sequence[Submission] = ()
     changed_sources: Sequence[str] = ()  # labgrade.store.sources
 
@@ -128,7 +128,7 @@ def return_grades(
         if question := question_about_list(results.roster, out, results.grading):
             agenda = replace(agenda, questions=[f"no submission has a score yet: {question}"], missing=[])
         write_pages(out, grades, results.grading, agenda)
-        _write_remarks(out, results, agenda)
+        _write_gradebook_notices(out, results, agenda)
         _write_feedback(out, results, agenda, upload)
         upload.notes += _notes_on_files_without_time(out, results)
         new_notes = [_why_deleted(file, results) for file in existing if not file.exists()]
@@ -158,14 +158,14 @@ def return_grades(
     return [*lines, "", *ending]
 
 
-def _write_remarks(out: Path, results: ClassResults, agenda: Agenda) -> None:
-    """If the lab's score may not count, say so in the feedback as text, and keep that remark for `explain`."""
-    remarks = {name: remark for name in results.grades if (remark := agenda.line_for_students(name))}
-    for name, remark in remarks.items():
-        text = "\n".join(describe_grade(results.grades[name], results.grading.rule, about_gradebook=remark))
+def _write_gradebook_notices(out: Path, results: ClassResults, agenda: Agenda) -> None:
+    """If the lab's score may not count, say so in the feedback as text, and keep that notice for `explain`."""
+    notices = {name: notice for name in results.grades if (notice := agenda.line_for_students(name))}
+    for name, notice in notices.items():
+        text = "\n".join(describe_grade(results.grades[name], results.grading.rule, about_gradebook=notice))
         update_file(out / name / "feedback.txt", f"{text}\n".encode(errors="replace"))
     if results.history:
-        results.history.remarks = remarks
+        results.history.remarks = notices
 
 
 def _keep_notes(out: Path, history: UploadHistory | None, notes: list[str]) -> list[str]:
@@ -184,7 +184,7 @@ def _summary_of_changes(before: WrittenScores | None, now: WrittenScores | None,
     if changes:
         return "scores have changed, as listed above"
     if set(before.without_row) != set(now.without_row):
-        return "the upload has other rows now, and the lab's scores are the same"
+        return "the upload now has different rows, but the lab's scores are unchanged"
     return "no score has changed"
 
 
@@ -249,7 +249,8 @@ def _write_scores(out: Path, results: ClassResults, upload: _Upload) -> None:
     grades, duplicates = _identify_by_number(results, scores)
     if duplicates:
         upload.questions.append(
-            f"{listed(duplicates)} cannot be uploaded, because the same number occurs twice: `remove` the older one"
+            f"{listed(duplicates)} cannot be uploaded, because the same platform ID occurs twice: "
+            "`remove` the older one"
         )
     kept = {each.submission for each in results.differences if each.state != "replaced"}
     grades = [grade for grade in grades if grade.name not in kept]
@@ -444,7 +445,9 @@ def _questions_about_grades(out: Path, results: ClassResults) -> list[str]:
     """These come last, because another question may need a new class list, which would end an answer to these."""
     questions = questions_about(results.differences, shlex.quote(str(out)))
     if any(results.grades[each.submission].penalty for each in results.differences if each.is_listed):
-        questions[-1] += "\nThe lab's scores include its late penalty: if the platform has one too, students pay twice"
+        questions[-1] += (
+            "\nThe lab's scores include its late penalty: if the platform has one too, students are penalised twice"
+        )
     return questions
 
 

@@ -68,7 +68,7 @@ class Batch:
         lines = [*self.graded_class.news, self.processes.line]
         if older := {graded.lab for graded in unfinished} - {"", lab_version()}:
             versions = f"earlier trials were judged by lab {min(older)}, and new ones are judged by lab {lab_version()}"
-            lines.insert(0, f"{versions}: for results of one version, give another --out")
+            lines.insert(0, f"{versions}: for results from a single version, use a different --out")
         return lines
 
     def counts(self) -> Counts:

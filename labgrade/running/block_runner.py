@@ -5,7 +5,7 @@ A trial has passed if its record says so; output and exit status do not count. A
 this:
 
 - If the process ended during the trial, used too much memory, or made no progress for Grading.limit_of seconds, the
-  trial has failed, and a new process continues with the next one. In virtual time these are seconds of processor time,
+  trial has failed, and a new process continues with the next one. In virtual time these are seconds of CPU time,
   so a busy machine fails no trial. A trial that had ended, and that the judge was only repeating, keeps its result.
 - If a judge ended by itself, the submission is not graded: a judge runs no line of the submission, so this is an error
   of the lab or of a course's own test.
@@ -42,9 +42,9 @@ POLL = 1.0  # s between two looks at a process
 POLL_ON_SMALL_MACHINE = 0.1  # s; a small machine runs out of memory sooner
 GRACE = 10.0  # s that a process may take longer than its own timeout before it is killed
 LAST_SECOND = 1.0  # s to end, for a process that has delivered all its records
-BACKSTOP = 10  # s of real time that a virtual trial may take for each second of processor time that it may use
+BACKSTOP = 10  # s of real time that a virtual trial may take for each second of CPU time that it may use
 MAX_START = 600.0  # s to reach the first trial, and for any trial in virtual time, even on a busy machine
-JUDGE_START = 3.0  # s of processor time, in addition, for a judge that prepares the server processes in its first trial
+JUDGE_START = 3.0  # s of CPU time, in addition, for a judge that prepares the server processes in its first trial
 MIN_FREE = 1_000_000  # bytes on the disk; with less, a failure may not be the submission's fault
 
 
@@ -122,7 +122,7 @@ class Runner:
         memory = self.processes.memory(block.stage)
         longest = max(MAX_START, limit * BACKSTOP) if virtual else limit + GRACE
         begun = since = time.monotonic()
-        used = 0.0  # s of processor time until the latest record
+        used = 0.0  # s of CPU time until the latest record
         while process.wait(POLL_ON_SMALL_MACHINE if self.grading.memory_in_all else POLL) is None:
             if self._stop.is_set():
                 return "not_run", "was stopped"

@@ -182,10 +182,10 @@ class Cluster:
         except ModuleNotFoundError as e:
             raise self._error(f"a worker cannot import the lab ({e}): install the same lab there") from None
         except msgspec.ValidationError:
-            raise self._error("a worker has another version of the lab: install the same there") from None
+            raise self._error("a worker has another version of the lab: install the same version there") from None
         if found.version != version():
             versions = f"has lab {found.version}, and here it is {version()}"
-            raise self._error(f"the worker {found.worker} {versions}: install the same there")
+            raise self._error(f"the worker {found.worker} {versions}: install the same version there")
         if found.error:
             raise self._error(f"the worker {found.worker} cannot run trials: {found.error}")
         for files in found.runs:
@@ -196,8 +196,8 @@ class Cluster:
 
     def _gone(self, why: str) -> GradingError:
         return self._error(
-            f"the scheduler does not answer any more ({why}). Nothing is lost: the same command goes on, on this "
-            "cluster when it is there again, on another one, or without --cluster"
+            f"the scheduler has stopped responding ({why}). Nothing is lost: rerun the command to resume, on this "
+            "cluster when it is back, on another one, or without --cluster"
         )
 
     def stop(self) -> None:

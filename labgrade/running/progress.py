@@ -36,7 +36,7 @@ class Progress:
         self._next = now + max(self._pause, 100 * (time.monotonic() - now))  # counting takes long for a large class
         began, before = self._start if last else self._stage_start
         rate = (counts.done - before) / max(now - began, 0.001)
-        text = counts_in_words(counts) + (f", {rate:.1f} a second" if rate else "")
+        text = counts_in_words(counts) + (f", {rate:.1f} per second" if rate else "")
         if rate and counts.done < counts.total:
             seconds = int((counts.total - counts.done) / rate)
             text += f", {seconds // 60}:{seconds % 60:02} left"

@@ -14,8 +14,8 @@ NAMESPACES = ("--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts"
 
 _ALLOW_NAMESPACES = "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0"
 _NO_CAPABILITIES = (
-    "Ubuntu's AppArmor forbids it. To allow it until the next start of the machine: "
-    f"{_ALLOW_NAMESPACES}. To allow it for good, add an AppArmor profile for bwrap"
+    "Ubuntu's AppArmor forbids it. To allow it until the next reboot: "
+    f"{_ALLOW_NAMESPACES}. To allow it permanently, add an AppArmor profile for bwrap"
 )
 REMEDIES = {  # by a part of the error message
     # Ubuntu 24.04 gives no capabilities in a user namespace. bubblewrap first misses them when it sets up the network.
@@ -23,8 +23,8 @@ REMEDIES = {  # by a part of the error message
     "setting up uid map: Permission denied": _NO_CAPABILITIES,
     # From Ubuntu 25.04 on, bubblewrap has them, but the programs that it starts (labgrade.sandbox.confine) do not.
     "unshare: Operation not permitted": (
-        "Ubuntu's AppArmor forbids it, and Landlock cannot take its place. To allow it until the next start of the "
-        f"machine: sudo apparmor_parser -R /etc/apparmor.d/bwrap-userns-restrict && {_ALLOW_NAMESPACES}"
+        "Ubuntu's AppArmor forbids it, and Landlock cannot take its place. To allow it until the next reboot: "
+        f"sudo apparmor_parser -R /etc/apparmor.d/bwrap-userns-restrict && {_ALLOW_NAMESPACES}"
     ),
     # With the setuid bit, bubblewrap gives no capabilities to the programs that it starts.
     "in setuid mode": (
@@ -36,7 +36,7 @@ REMEDIES = {  # by a part of the error message
 
 
 def remedy_for(error: str) -> str:
-    """Return a sentence with the command that mends an error, or "" if none is known."""
+    """Return a sentence with the command that fixes an error, or "" if none is known."""
     return next((remedy for message, remedy in REMEDIES.items() if message in error), "")
 
 

@@ -243,7 +243,7 @@ def confine(
         os.chmod(folder, 0o1777)
     if user:
         if sys.platform != "linux":
-            raise OSError("only Linux lets a process become another user for good")
+            raise OSError("only Linux lets a process switch to another user permanently")
         os.setgroups([])
         os.setresgid(user[1], user[1], user[1])
         os.setresuid(user[0], user[0], user[0])
@@ -369,7 +369,7 @@ def _copy_folder(source: str, destination: str) -> None:
 def _hide_files(call: Any, readable: list[str], listed: list[str], writable: list[str]) -> None:
     """Use Landlock to hide all other files. Raises OSError if the system has no Landlock."""
     if sys.platform != "linux":
-        raise OSError("Landlock is a part of Linux")
+        raise OSError("Landlock requires Linux")
     version = call("syscall", 444, 0, 0, 1)
     rights = LANDLOCK_RIGHTS.get(version, LANDLOCK_RIGHTS[3])
     attributes = struct.pack("=3Q", rights, 3, 3)  # all files; TCP; signals and abstract sockets of others

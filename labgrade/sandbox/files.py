@@ -83,7 +83,7 @@ def check_reachable(*paths: Path | None) -> None:
         for folder in path.absolute().parents:
             if not folder.stat().st_mode & 0o001:
                 raise SandboxError(
-                    f"{folder} is closed to other users, so those of submissions cannot get to {path}: "
+                    f"{folder} is not accessible to other users, so submissions cannot reach {path}: "
                     f"chmod o+x {folder}, or keep it elsewhere"
                 )
 

@@ -219,7 +219,7 @@ class Sandbox:
     def describe(self) -> str:
         """The protection by `bwrap` or `user` in one line. For `none`, `choose` writes a warning instead."""
         user = "runs as a separate user" if self.own_user else "has a user namespace of its own"
-        files = "sees Python, the lab and itself" if self._hides_files else "reads all files that every user can"
+        files = "sees Python, the lab and itself" if self._hides_files else "can read all world-readable files"
         return f"sandbox {self.kind}: a submission {user}, and {files}; no network"
 
     def probe(self) -> str:

@@ -40,7 +40,7 @@ class Limits:
     files: int = 256  # open files of each process
     file_size: int = 64 * MEGABYTE  # bytes of each file; with bwrap also of all files in /tmp, and in /dev/shm
     folder_size: int = 256 * MEGABYTE  # bytes of all files in its copy of the submission, with bwrap
-    seconds: int = 600  # processor time of each process
+    seconds: int = 600  # CPU time of each process
 
     def resources(self, *, own_user: bool, user_namespace: bool) -> dict[str, int]:
         """Return the limits that this system can set for such a process, by their names in the module `resource`."""
@@ -88,7 +88,7 @@ class SandboxJob:
 class Usage:
     """The resources that a process and its descendants use."""
 
-    seconds: float  # processor time so far
+    seconds: float  # CPU time so far
     memory: int  # bytes of resident memory; what processes share counts once
 
 
@@ -113,7 +113,7 @@ def take_user() -> User:
             lock.close()
         else:
             return User(number, lock)
-    raise SandboxError(f"all {len(USERS)} users for submissions are taken: run fewer processes at once")
+    raise SandboxError(f"all {len(USERS)} user IDs for submissions are in use: run fewer processes at once")
 
 
 class Process:

@@ -11,7 +11,7 @@ from labgrade.students.roster import Roster
 from labgrade.submissions.old_choices import with_old_choice
 from labgrade.submissions.submission import Submission, examine
 
-BACK = "{} counts again: it was removed while it was not handed in, and the class list says that it is now"
+BACK = "{} counts again: it was removed before it was submitted, and the class list now shows it as submitted"
 # If a name is read anew
 KEPT = (
     *("late", "known_timing", "is_newer_than_list", "packages", "own_tests"),

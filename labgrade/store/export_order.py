@@ -97,8 +97,8 @@ class ExportOrder:
             return ""
         new, graded = (whole_path(shown_path(Path(os.path.abspath(out / folder)))) for folder in self.undecided)
         return (
-            f"the export in {new} differs from the one that was graded in {graded}, and nothing tells which is newer, "
-            "so the graded one still counts. `grade` the newer one with --newest"
+            f"the export in {new} differs from the one that was graded in {graded}, and the grader cannot tell which "
+            "is newer, so the graded one still counts. `grade` the newer one with --newest"
         )
 
 

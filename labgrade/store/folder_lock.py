@@ -23,7 +23,9 @@ def holding_lock(out: Path) -> Iterator[None]:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise GradingError(f"another grading runs in {out}: wait for its end, or give another --out") from None
+            raise GradingError(
+                f"another command is running in {out}: wait for it to finish, or use a different --out"
+            ) from None
         yield
 
 

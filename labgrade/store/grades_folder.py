@@ -1,7 +1,7 @@
 """A grades folder: begin a grading in it, or go on with one.
 
 `grading.json` has the settings that must not change (Grading.fixed_settings), the tests and the policy.
-`NAME/submission.json` describes the submission with that name. When a grading goes on, each submission keeps its
+`NAME/submission.json` describes the submission with that name. When grading resumes, each submission keeps its
 results, even if the command does not name it. If a submission, its packages or the course's own tests have changed, its
 results move to `NAME/earlier-K`, and it is graded again.
 
@@ -79,7 +79,7 @@ def read_own_file(out: Path, name: str, cls: type[T]) -> T:
     try:
         return msgspec.convert(json.loads(file.read_bytes()), cls) if file.exists() else cls()
     except ValueError:
-        raise GradingError(f"{file} is damaged: give another --out, or restore the file from a backup") from None
+        raise GradingError(f"{file} is damaged: use a different --out, or restore the file from a backup") from None
 
 
 def write_own_file(out: Path, name: str, value: Any) -> None:
@@ -97,7 +97,7 @@ def disk_errors(out: Path) -> Iterator[None]:
     except OSError as e:
         place = e.filename or f"{out} or the temporary folder"  # a failed write has no name
         raise GradingError(
-            f"{place}: {e.strerror or e}. Nothing is lost: mend that, and the same command goes on"
+            f"{place}: {e.strerror or e}. Nothing is lost: fix this, and rerun the command to resume"
         ) from e
     except (SandboxError, Refused) as e:
         raise GradingError(str(e)) from e
@@ -109,9 +109,9 @@ def read_settings(out: Path) -> dict[str, Any]:
     try:
         return dict(json.loads(file.read_text()))
     except OSError as e:
-        raise GradingError(f"{file}: {e.strerror}: is there a grading in {out}?") from None
+        raise GradingError(f"{file}: {e.strerror}: is {out} a grades folder?") from None
     except (ValueError, TypeError):
-        raise GradingError(f"{file} is damaged: give another --out, or restore the file from a backup") from None
+        raise GradingError(f"{file} is damaged: use a different --out, or restore the file from a backup") from None
 
 
 def seed_of(out: Path) -> int:
@@ -142,7 +142,7 @@ def read_grading(out: Path) -> tuple[Grading, dict[str, str]]:
             known["tests"], known.get("parts_of_tests", {})
         )
     except (KeyError, TypeError, msgspec.ValidationError):
-        raise GradingError(f"{out} has a grading of another release: start the grading again") from None
+        raise GradingError(f"{out} was written by a different release: start grading again") from None
 
 
 def read_submissions(out: Path) -> dict[str, Submission]:
@@ -304,7 +304,7 @@ class GradesFolder:
         return everybody
 
     def _check(self, grading: Grading) -> dict[str, Any]:
-        """Read `grading.json`, or move the first release's files aside. Raises GradingError for another grading."""
+        """Read `grading.json`, or move version 1.0's files aside. Raises GradingError for another grading."""
         known = read_settings(self.out)
         if old_releases.is_first_release(known):
             aside = _move_aside(self.out / "grading.json", old_releases.first_release_files(self.out, known))
@@ -314,8 +314,8 @@ class GradesFolder:
         for name, value in grading.fixed_settings().items():
             if known.get(name) != value:
                 raise GradingError(
-                    f"{self.out} has the results of another grading ({name} was {known.get(name)!r}, not {value!r}): "
-                    "give another --out, or remove that folder"
+                    f"{self.out} was graded with different settings ({name} was {known.get(name)!r}, not {value!r}): "
+                    "use a different --out, or remove that folder"
                 )
         return known
 
@@ -361,7 +361,7 @@ class GradesFolder:
             kept = f", and still counts as {'late' if s.late else 'on time'} by your decision" if is_decided else ""
             return f"{s.name} has changed{where}{kept}"
         if not s.has_same_solution(before):
-            return f"{s.name} is graded again, with another choice among its files"
+            return f"{s.name} is graded again, with a different choice of files"
         change = changed_packages(graded, before.packages, s.packages)
         if change := change or changed_own_tests(before.own_tests, s.own_tests):
             return f"{s.name} is graded again, because {change}"
@@ -390,7 +390,7 @@ def locked_folder(out: Path, may_be_new: bool = False) -> Iterator[GradesFolder]
             read_settings(out)
         out.mkdir(parents=True, exist_ok=True)
         if not file.exists() and set(os.listdir(out)) - {LOCK, f"{file.name}.part"}:
-            raise GradingError(f"{out} is not empty, and has no grading to go on with: give another --out")
+            raise GradingError(f"{out} is not empty, and is not a grades folder: use a different --out")
         with holding_lock(out):
             forget_downloads()
             try:

@@ -39,7 +39,7 @@ def describe_new_policy(out: Path, grading: Grading, tests: Mapping[str, str]) -
         dropped = ", ".join(sorted(old_parts - new_parts))
         raise GradingError(
             f"{out} has the results of part {dropped}, which this command would drop: "
-            f"for a new assignment give another --out, or else grade all parts together with -m {both}"
+            f"for a new assignment use a different --out, or else grade all parts together with -m {both}"
         )
     keys = [key for key in KEYS if getattr(before, key) != getattr(grading, key)]
     return [
@@ -82,5 +82,5 @@ def check_further_parts(out: Path, grading: Grading, tests: Mapping[str, str], r
         f"{folder} has scores that you may have uploaded, and {grading.syllabus.in_words(further_parts)} would change "
         "them. Is this a new assignment?\n"
         f"Usually it is, and needs a new --out: `{PROGRAM} {shlex.join(words)}`\n"
-        "If the grades of the same assignment should change, repeat your command with --add-parts"
+        "If the grades of the same assignment should change, rerun your command with --add-parts"
     )

@@ -30,7 +30,9 @@ def load_roster(
         raise GradingError("--groups, --column and --status require a class list: add --roster")
     titles = [title for table in (roster, groups) if table for title in table.titles]
     if absent := explained.columns.keys() - set(map(title_key, titles)):
-        raise GradingError(f"--column: there is no title {min(absent)!r}; the titles are {listed(titles, len(titles))}")
+        raise GradingError(
+            f"--column: there is no column titled {min(absent)!r}; the titles are {listed(titles, len(titles))}"
+        )
     if roster:
         roster.paths += filter(None, (roster_file, groups_file))
     if roster and groups:

@@ -1,11 +1,11 @@
 """The grades folders of earlier releases, and how they differ from today's.
 
-The first release judged in another way, and stored only the grades. They can be shown and returned. If such a grading
-goes on, its files move aside, and all submissions are graded again.
+Version 1.0 judged trials differently, and stored only the grades. They can be shown and returned. If such a grading
+is resumed, its files are moved aside, and all submissions are graded again.
 
-The second release ran the policy's `trials` in the submission's own process, where they could be forged. Only the
-`confirm` trials were isolated, in a stage of their own, and gave the points. Its records stay when such a grading goes
-on. The missing trials run isolated, so they also confirm the others; further ones run if there are still too few.
+Version 1.1 (79d03a1) ran the policy's `trials` in the submission's own process, where they could be forged. Only the
+`confirm` trials were isolated, in a stage of their own, and gave the points. Its records stay when such a grading is
+resumed. The missing trials run isolated, so they also confirm the others; more run if there are still too few.
 
 `settings` is always the content of `grading.json`.
 """
@@ -35,7 +35,7 @@ def is_first_release(settings: dict[str, Any]) -> bool:
 
 
 def first_release_files(out: Path, settings: dict[str, Any]) -> list[Path]:
-    """The files and folders that the first release has written into `out`, except `grading.json`."""
+    """The files and folders that version 1.0 wrote into `out`, except `grading.json`."""
     names = ("grades.csv", "grades.json", *settings.get("submissions", ()))
     return [out / name for name in names if (out / name).exists()]
 
@@ -44,9 +44,10 @@ def first_release_status(out: Path, settings: dict[str, Any]) -> list[str]:
     """The lines that the command `status` prints."""
     g, names, is_done = settings["settings"], settings["submissions"], (out / "grades.json").exists()
     return [
-        f"{out}: part {g['parts']}, {g['trials']} trials from seed {g['seed']} on, {g['mode']}, by an older release",
+        f"{out}: part {g['parts']}, {g['trials']} trials starting at seed {g['seed']}, {g['mode']}, "
+        "by an older release",
         f"{counted(len(names), 'submission')}, {'all done' if is_done else 'not finished'}: {', '.join(names)}",
-        "`explain` shows the grades" if is_done else "the same `grade` command grades them again",
+        "`explain` shows the grades" if is_done else "rerun `grade` to grade them again",
     ]
 
 
@@ -128,7 +129,7 @@ def results_of(submission: Submission, folder: Path, settings: dict[str, Any]) -
 class _GradedEarlier(Graded):
     """A submission with runs of an earlier release."""
 
-    former_confirm: int = 0  # isolated trials of each test that the second release wanted
+    former_confirm: int = 0  # isolated trials of each test that version 1.1 (79d03a1) required
     unconfirmed: set[Key] = field(default_factory=set)  # trials that it ran without isolation
 
     def _read(self) -> Iterator[tuple[Plan, Record]]:

@@ -29,7 +29,7 @@ def compare_with_disk(s: Submission, read: NameReader) -> tuple[Submission, str]
     that the grader has left out change nothing, even if they have overwritten the graded ones.
     """
     if read.was_misread(s):
-        return s, "the class list has changed the reading of its file names"
+        return s, "the class list has changed the interpretation of its file names"
     files = s.files_on_disk(read)
     if not files or stamp_of(file.path for file in files) == s.stamp:
         return s, ""

@@ -94,11 +94,11 @@ def with_sent_files(
             raise GradingError(f"{path} cannot replace the upload of {name}, so leave it out: {sent.reason}")
         elif is_guess:
             raise GradingError(
-                f"{path} may be for {name}, but has only a part of the student's name: give it the student's ID or "
-                "whole name, or leave it out. Nothing was graded"
+                f"{path} may be for {name}, but its name contains only part of the student's name: rename it to the "
+                "student's ID or full name, or leave it out. Nothing was graded"
             )
         elif name in new_paths:
-            raise GradingError(f"{new_paths[name]} and {path} are both for {name}: name only one")
+            raise GradingError(f"{new_paths[name]} and {path} are both for {name}: pass only one")
         else:
             new_paths[name] = path
             submissions[name] = with_correction(upload, str(sent.path), read, roster, folder)

@@ -88,8 +88,8 @@ class Sources:
                 command = shlex.join(["return", shown_path(out), option, shown_path(file)])
             keys = f" ({listed(sorted(changed))})" if "" not in changed else ""
             lines.append(
-                f"{whole_path(shown_path(file))} has changed{keys}, and the scores still follow its earlier version. "
-                f"Apply the change with `{PROGRAM} {command}`"
+                f"{whole_path(shown_path(file))} has changed{keys}, and the scores are still based on its earlier "
+                f"version. Apply the change with `{PROGRAM} {command}`"
             )
         return lines
 

@@ -46,5 +46,8 @@ def _pairs(option: str, values: Sequence[str], allowed: set[str], choices: str) 
     for value in values:
         text, _, meaning = value.rpartition("=")
         if not text.strip() or letters(meaning) not in allowed:
-            raise GradingError(f"{option} {value}: write the text from the class list, =, and one of: {choices}")
+            raise GradingError(
+                f"{option} {value}: expected TEXT=MEANING, where TEXT is from the class list "
+                f"and MEANING is one of: {choices}"
+            )
         yield text, letters(meaning)

@@ -50,7 +50,7 @@ def questions_about_groups(submissions: Iterable[Submission], matches: Matches) 
     """Ask about files that may be from a group which the class list lacks. Their senders keep their scores."""
     if names := [s.name for s in submissions if _may_be_of_unknown_group(s, matches)]:
         yield (
-            f"{listed(names)}: the name in the file is not the student's. If it is a group's, pass the current "
+            f"{listed(names)}: the file is not named after the student. If it is named after a group, pass the current "
             "groups to `return` with --groups, so that all members get the score. Otherwise `assign` it"
         )
 

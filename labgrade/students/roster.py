@@ -63,8 +63,8 @@ class Roster:
         self.header, self.columns, _ = find_header(self.rows, meanings.columns)
         kinds = set(self.columns.values())
         if not (IDENTIFYING - {"first"}) & kinds:
-            answer = "add a header, or explain a title with --column 'TITLE=Name'"
-            raise GradingError(f"{self.file} has no column that is called Name, ID or Email: {answer}")
+            answer = "add a header, or identify a column with --column 'TITLE=Name'"
+            raise GradingError(f"{self.file} has no column named Name, ID or Email: {answer}")
         self.titles = [cell.strip() for cell in self.rows[self.header]]
         self.unknown = [c for c, title in enumerate(self.titles) if title and c not in self.columns]
         self.points_possible = next((row for row in self.rows if "Points Possible" in map(str.strip, row)), [])
@@ -77,7 +77,7 @@ class Roster:
         self._dates = Dates(cell for row in rows for cell in self.cells(row, "submitted", "due", "extension"))
         self.set_students([student for row in rows if (student := self._student(row))])
         if not self.students:
-            raise GradingError(f"{self.file} has a header and no students")
+            raise GradingError(f"{self.file} has a header but no students")
         self.notes += [*self._notes_on_groups(), *self._notes_on_similar_rows(), *self._notes_on_dates()]
 
     @classmethod
@@ -97,7 +97,7 @@ class Roster:
         unknown = [repr(self.titles[c]) for c in self.unknown if self.titles[c] != assignment]
         if self.platform or not unknown:
             return []
-        advice = f"The grader understands {UNDERSTOOD}; --column 'TITLE=MEANING' explains another title"
+        advice = f"The grader understands {UNDERSTOOD}; use --column 'TITLE=MEANING' for other titles"
         return [f"{self.file}: ignored the unknown columns {listed(unknown)}. {advice}"]
 
     def _notes_on_groups(self) -> list[str]:
@@ -106,7 +106,10 @@ class Roster:
         shared = listed([repr(cell) for cell, count in counts.items() if cell and count > 1])
         if not shared:
             return []
-        return [f"{self.file}: students with {shared} in the column Group have no group; rename a real group"]
+        return [
+            f"{self.file}: students with {shared} in the column Group have no group; "
+            "if a real group has this name, rename it"
+        ]
 
     def _notes_on_similar_rows(self) -> list[str]:
         """Say how the grader reads rows that may or may not mean the same student or group."""
@@ -117,7 +120,9 @@ class Roster:
         groups = sorted({student.group for student in self.students})
         spellings = Counter(map(str.casefold, groups))
         if similar := [repr(group) for group in groups if spellings[group.casefold()] > 1]:
-            notes.append(f"{self.file}: {listed(similar)} count as different groups; spell a group in one way")
+            notes.append(
+                f"{self.file}: {listed(similar)} count as different groups; spell each group's name consistently"
+            )
         return notes
 
     def _notes_on_dates(self) -> list[str]:
@@ -142,9 +147,7 @@ class Roster:
         if "utf" not in self.encoding:
             lines = text.splitlines()
             line = next((line for line in lines if not line.isascii()), lines[0])
-            self.notes.append(
-                f'{self.file} is not in UTF-8. If "{shown(line, 80)}" has wrong letters, save it as UTF-8'
-            )
+            self.notes.append(f'{self.file} is not in UTF-8. If "{shown(line, 80)}" looks garbled, save it as UTF-8')
         return text
 
     def _check_quotes(self, text: str) -> None:

@@ -97,7 +97,7 @@ class ScoreColumn:
         with contextlib.suppress(ValueError):
             if 0 < (points := float(self._without_thousands(written).replace(",", "."))) < math.inf:  # nor is "nan"
                 return points
-        raise ValueError(f"{written!r} is no maximum score")
+        raise ValueError(f"{written!r} is not a valid maximum score")
 
     def _without_thousands(self, number: str) -> str:
         """Moodle and Canvas never separate thousands, so "100,000" is 100 with three decimals there.

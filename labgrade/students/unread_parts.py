@@ -26,20 +26,20 @@ def question_about_list(roster: Roster | None, out: Path, grading: Grading) -> s
         if missing := platform.unread_columns(roster):
             title, columns = missing
             return (
-                f"{roster.file} looks like {platform.title}'s {platform.list_name}, but has no column that is known as "
-                f"{title!r}. Say which of {_titles(roster, columns)} it is with `{command} --column 'TITLE={title}'`, "
-                "or pass `--column 'TITLE=ignore'` for each"
+                f"{roster.file} looks like {platform.title}'s {platform.list_name}, but no column was recognised as "
+                f"{title!r}. Specify which of {_titles(roster, columns)} it is with "
+                f"`{command} --column 'TITLE={title}'`, or pass `--column 'TITLE=ignore'` for each"
             )
     if unknown := [x for x in roster.students if x.status == "unknown"]:
         texts = list(dict.fromkeys(roster.platform.status_text(roster, x.row) for x in unknown))
         return (
-            f"{roster.file} has unknown statuses: {_quoted(texts)}. Say what each one means, as in "
+            f"{roster.file} has unknown statuses: {_quoted(texts)}. Specify what each one means, as in "
             f"`{command} --status {shlex.quote(one_line(texts[0]) + '=MEANING')}`, with one of: {', '.join(STATUSES)}"
         )
     if grading.late_penalty and not roster.platform and (columns := _unread_dates(roster)):
         return (
-            f"{roster.file} has dates in {_titles(roster, columns)}, which may tell who was late. Say what each column "
-            f"means with `{command} --column 'TITLE=MEANING'`, with one of: Due, Extension, Submitted, ignore"
+            f"{roster.file} has dates in {_titles(roster, columns)}, which may show who was late. Specify what each "
+            f"column means with `{command} --column 'TITLE=MEANING'`, with one of: Due, Extension, Submitted, ignore"
         )
     return ""
 

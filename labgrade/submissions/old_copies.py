@@ -50,7 +50,7 @@ class OldCopy:
     digest: str
     only_file: str  # as in Submission
     solution: str
-    remarks: str  # they name each upload that lost against another one, and each archive that stayed packed
+    notes: str  # they name each upload that lost against another one, and each archive that stayed packed
 
     def rebuild(self, files: Sequence[HandedInFile], destination: Path) -> Copy | None:
         """Make the copy in an empty folder. Return None, and leave the folder empty, if these are other files."""
@@ -77,10 +77,10 @@ class OldCopy:
             file.rename(destination / self.solution)
 
     def _selections(self, files: Sequence[HandedInFile]) -> Iterator[Sequence[HandedInFile]]:
-        """Yield all files, and then the files without some of the uploads that the remarks name."""
+        """Yield all files, and then the files without some of the uploads that the notes name."""
         yield files
         uploads = list_uploads(files)
-        named = [name for name in dict.fromkeys(file.name.file for file in uploads) if one_line(name) in self.remarks]
+        named = [name for name in dict.fromkeys(file.name.file for file in uploads) if one_line(name) in self.notes]
         for number in reversed(range(1, len(named) + 1)):
             for losers in itertools.combinations(named, number):
                 if selection := [file for file in uploads if file.name.file not in losers]:
@@ -118,7 +118,7 @@ class OldCopy:
     def _unpack_others(self, copy: Copy) -> None:
         names = sorted(filter(ARCHIVE.search, copy.files))
         for name in names:  # the list grows meanwhile
-            if re.search(f"the (zip|tar) {re.escape(one_line(name))} ", self.remarks):
+            if re.search(f"the (zip|tar) {re.escape(one_line(name))} ", self.notes):
                 continue
             with open(copy.root / name, "rb") as file:
                 paths = list_members(copy, file, kind_of_archive(file, name))

@@ -341,8 +341,8 @@ def take(submission: Submission, destination: Path) -> None:
 
 def rebuild_old_copy(stored: Submission, files: Sequence[HandedInFile], destination: Path) -> Copy | None:
     """Make the copy that an earlier release has graded, from all files or from one download. None if they differ."""
-    remarks = "\n".join(stored.doubts)
-    old_copy = OldCopy(stored.piece, stored.release == "1.2", stored.digest, stored.only_file, stored.solution, remarks)
+    notes = "\n".join(stored.doubts)
+    old_copy = OldCopy(stored.piece, stored.release == "1.2", stored.digest, stored.only_file, stored.solution, notes)
     downloads = split_downloads(files)
     if len(downloads) > 1:
         downloads.append(list(files))

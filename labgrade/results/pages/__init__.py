@@ -6,7 +6,7 @@ class page sorts and searches; the page is readable without it.
 
 `NAME/feedback.html` is for the student: points, failures with their messages, likely causes, a command that repeats
 them, one trial's log and picture, and failing scenarios of hunts. `index.html` is for staff: the questions, the
-scores with links, the students to contact, remarks, the kinds of failure, and the folded notes. `anonymous/` has
+scores with links, the students to contact, staff notes, the kinds of failure, and the folded notes. `anonymous/` has
 both without names (labgrade.results.pages.anonymous), logs and pictures.
 
 All points are on the scale of the class list, if it has one, as they are in the upload.
@@ -37,7 +37,7 @@ RELATIVE_FOLDER = r"\.\./[\w./-]{0,200}"  # as seen from a worker's folder
 BINS = 10  # of the distribution of scores
 
 
-class Remark(NamedTuple):
+class StaffNote(NamedTuple):
     grade: Grade
     text: str
 
@@ -74,7 +74,7 @@ def _feedback(g: Grade, grading: Grading, files: Mapping[str, str], agenda: Agen
     differences = agenda.differences.get(g.name, ())
     counting_grade = differences[0].counting_grade if differences else ""
     mode = MODES[grading.mode]
-    about = [*describe_submission(g), *([f"{mode}, seeds from {grading.seed} on"] if g.lab else [])]
+    about = [*describe_submission(g), *([f"{mode}, seeds starting at {grading.seed}"] if g.lab else [])]
     functions = {"how_to_get_facts": how_to_get_facts, "repeat_on_windows": repeat_on_windows}
     return render(
         "feedback.html",
@@ -138,8 +138,8 @@ def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None
         histogram=_histogram(scores, max_score or 1.0),
         states=_count_states(of_students),
         failures=_kinds_of_failure(grades),
-        remarks=[Remark(g, text) for g in grades for text in (agenda.remarks_on(g) if agenda else g.look)],
-        notes=[Remark(g, text) for g in grades for text in agenda.notes_on(g)] if agenda else [],
+        to_review=[StaffNote(g, text) for g in grades for text in (agenda.notes_to_review(g) if agenda else g.look)],
+        notes=[StaffNote(g, text) for g in grades for text in agenda.notes_on(g)] if agenda else [],
     )
 
 

@@ -22,7 +22,7 @@ def anonymize(grades: Iterable[Grade], piece: Piece) -> list[Grade]:
 
 
 def _hide(g: Grade, own: str, piece: Piece) -> Grade:
-    """The grade under the name `own`, without names, digests, logs, pictures, and remarks for staff.
+    """The grade under the name `own`, without names, digests, logs, pictures, and staff notes.
 
     The reason why a submission could not be read may list its files, so a general sentence replaces it.
     """

@@ -206,7 +206,7 @@ def test_late_correct_submission_gets_half_the_points(gradescope: Gradescope) ->
         "TestManyElections2A": (10, 10, "passed"),
     }
     for test in results["tests"]:
-        assert test["output"] == "2 of 2 trials passed, and all must"
+        assert test["output"] == "2 of 2 trials passed, and all must pass"
         assert test["output_format"] == "text"
 
 

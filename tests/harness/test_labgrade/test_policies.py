@@ -1,4 +1,4 @@
-"""Tests of the ready policies: each grades its part, fits into Gradescope's time, and can be named by its part."""
+"""Tests of the built-in policies: each grades its part, fits into Gradescope's time, and can be named by its part."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from labgrade.base.selection import collect
 from labrun import TESTS
 from labrun.catalog import PARTS
 
-READY = {part: [part] for part in PARTS} | {"lab2": ["2A", "2B", "2C", "2D"], "lab4": ["4A", "4B"]}
+BUILT_IN = {part: [part] for part in PARTS} | {"lab2": ["2A", "2B", "2C", "2D"], "lab4": ["4A", "4B"]}
 
 
 def read_ready(part: str) -> Grading:
@@ -29,26 +29,26 @@ def read_ready(part: str) -> Grading:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("part", READY)
-def test_ready_policy_selects_all_required_tests_of_its_part_and_no_others(part: str) -> None:
-    sources = "".join((TESTS / PARTS[name].file).read_text() for name in READY[part])
+@pytest.mark.parametrize("part", BUILT_IN)
+def test_built_in_policy_selects_all_required_tests_of_its_part_and_no_others(part: str) -> None:
+    sources = "".join((TESTS / PARTS[name].file).read_text() for name in BUILT_IN[part])
     defined = re.findall(r"^def (Test(?!Challenge)\w+)", sources, re.MULTILINE)
     assert list(collect(read_ready(part))) == defined
 
 
-@pytest.mark.parametrize("part", READY)
-def test_ready_policy_is_as_documented_and_fits_a_slow_container(part: str) -> None:
+@pytest.mark.parametrize("part", BUILT_IN)
+def test_built_in_policy_is_as_documented_and_fits_a_slow_container(part: str) -> None:
     page = (REPOSITORY / "docs/measurements.md").read_text()
     (row,) = re.findall(rf"^\| {part} \|.*\| (\d+) \| (\d+) s \|$", page, re.MULTILINE)
     trials, total = map(float, row)
-    parts = " or ".join(READY[part])
+    parts = " or ".join(BUILT_IN[part])
     assert read_ready(part) == Grading(parts=parts, mode="sim", trials=int(trials), not_run="leave out")
     processors = 0.5
     margin = 0.75  # for a container that is slower than the page's machine, which is an old one
     assert total < autograder.SECONDS * (1 - autograder.RESERVE) * processors * margin
 
 
-def test_handout_with_a_ready_policy_ends_with_its_part(tmp_path: Path) -> None:
+def test_handout_with_a_built_in_policy_ends_with_its_part(tmp_path: Path) -> None:
     assert main(["handout", str(tmp_path), "--policy", "2B", "--without-harness-tests"]) == 0
     assert sorted(file.name for file in (tmp_path / "tests").iterdir()) == ["test_2a.py", "test_2b.py"]
     assert main(["handout", str(tmp_path), "--policy", "3A", "--update"]) == 0
@@ -68,21 +68,21 @@ def test_handout_with_the_policy_for_all_of_lab_2_has_and_grades_its_four_parts(
 @pytest.mark.parametrize(
     ("options", "limits"),
     [
-        ("", "a trial may take 60 s, and all its servers together 640 MB. The whole grading has 600 s"),
-        ("--seconds 1200 --memory 1536", "may take 120 s, and all its servers together 1408 MB. The whole grading has 1200 s"),
+        ("", "a trial may take 60 s, and all its servers together 640 MB. Grading is limited to 600 s"),
+        ("--seconds 1200 --memory 1536", "may take 120 s, and all its servers together 1408 MB. Grading is limited to 1200 s"),
         ("--without-gradescope", ""),
     ],
 )  # fmt: skip
 def test_handout_states_the_limits_of_gradescope(tmp_path: Path, options: str, limits: str) -> None:
     assert main(["handout", str(tmp_path), "--policy", "2D", "--without-harness-tests", *options.split()]) == 0
     readme = (tmp_path / "README.md").read_text()
-    assert "A trial may take 300 s of processor time" in readme
+    assert "A trial may take 300 s of CPU time" in readme
     assert limits in readme
     assert ("Gradescope" in readme) == bool(limits)
     assert "Each part builds on those before it, so begin with part 2A." in readme
 
 
-def test_autograder_contains_the_ready_policy(tmp_path: Path) -> None:
+def test_autograder_contains_the_built_in_policy(tmp_path: Path) -> None:
     assert main(["gradescope", str(tmp_path / "autograder.zip"), "--policy", "2c"]) == 0
     with zipfile.ZipFile(tmp_path / "autograder.zip") as whole:
         assert Grading(**json.loads(whole.read("course/policy.json"))) == read_ready("2C")

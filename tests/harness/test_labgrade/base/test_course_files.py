@@ -33,7 +33,7 @@ def refusal(course: SmallCourse, option: str) -> str:
 def test_huge_file_is_refused(course: SmallCourse, option: str, megabytes: int) -> None:
     Path("big").touch()
     os.truncate("big", 2**28)  # it takes no space on the disk
-    assert f", which may have {megabytes} MB: is it the right file?" in refusal(course, option)
+    assert f" (the limit is {megabytes} MB): is it the right file?" in refusal(course, option)
 
 
 @pytest.mark.parametrize(

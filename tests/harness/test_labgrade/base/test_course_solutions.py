@@ -105,9 +105,9 @@ def labgrade(capsys):
         ('"staff_raft.py"', '"staff_rfat.py"', r"solutions\.raft: there is no file .* did you mean .*staff_raft\.py"),
         ('"staff_raft.py"', '"test_mine.py"', r"students get test_mine\.py"),
         ('"staff_raft.py"', f'"{REPOSITORY}/raft/skeleton.py"', r"students get raft/skeleton\.py"),
-        ('"staff_kv"', '"staff_kv/client.py"', r"name a folder with server\.py and client\.py"),
-        ('"staff_bugs"', '"bugs"', "broken: there is no folder"),
-        ('"staff_bugs"', '"."', "a folder with only the broken solutions"),
+        ('"staff_kv"', '"staff_kv/client.py"', r"specify a folder that contains server\.py and client\.py"),
+        ('"staff_bugs"', '"bugs"', "`broken` key: there is no folder"),
+        ('"staff_bugs"', '"."', "a folder that contains only the broken solutions"),
     ],
 )
 def test_wrong_policy_is_refused(labgrade, old, new, message):
@@ -233,8 +233,8 @@ def test_copies_of_each_piece_are_noticed():
 @needs_sandbox
 def test_grades_folder_goes_on_after_the_solution_has_moved(labgrade):
     write(RAFT_COURSE | {"ann.py": GOOD + "import random\n", "ben.py": (STYLES / "timers.py").read_text()})
-    grade, remark = "grade ann.py ben.py --policy policy.toml --out out -n 1", f"{OF_COURSE}, ann"
-    assert remark in labgrade(grade)
+    grade, note = "grade ann.py ben.py --policy policy.toml --out out -n 1", f"{OF_COURSE}, ann"
+    assert note in labgrade(grade)
     for file in [*Path("out/ann").glob("feedback.*"), Path("out/ann/results.json")]:
         assert "staff_" not in file.read_text()
     runs = sorted(Path("out").glob("*/runs/*"))
@@ -242,15 +242,15 @@ def test_grades_folder_goes_on_after_the_solution_has_moved(labgrade):
     Path("staff_raft.py").rename("moved.py")
     shutil.rmtree("staff_bugs")
     assert "ann: 40 of 40" in labgrade("explain out ann")
-    assert remark in labgrade("return out")
-    assert re.search(rf"(?s)there is no file .* The grader goes on.*{remark}", labgrade(grade))
+    assert note in labgrade("return out")
+    assert re.search(rf"(?s)there is no file .* The grader continues.*{note}", labgrade(grade))
     assert "there is no file" in labgrade(grade.replace("--out out", "--out new"), status=2)
     edit("policy.toml", "staff_raft.py", "moved.py")
-    assert remark in labgrade(grade)
+    assert note in labgrade(grade)
     assert sorted(Path("out").glob("*/runs/*")) == runs
 
     Path("moved.py").unlink()
-    assert remark in labgrade("regrade out ann -n 1")
+    assert note in labgrade("regrade out ann -n 1")
 
 
 @needs_sandbox
@@ -326,7 +326,7 @@ def test_gallery_runs_own_tests_and_puts_a_broken_service_on_the_raft_of_the_cou
 
 def test_gallery_needs_the_key_broken(labgrade):
     write({"policy.toml": SETTINGS})
-    assert "has no key broken" in labgrade("gallery --policy policy.toml", status=2)
+    assert "has no `broken` key" in labgrade("gallery --policy policy.toml", status=2)
 
 
 WITH_HELPER = {

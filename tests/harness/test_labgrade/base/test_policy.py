@@ -75,7 +75,7 @@ def test_command_line_overrides_the_policy(tmp_path: Path) -> None:
         ('trials = "many"', "trials = 'many': Expected `int`, got `str`"),
         ("trials = 0", "trials = 0: Expected `int` >= 1"),
         ("confirm = -1", "confirm = -1: Expected `int` >= 0"),
-        ("late_penalty = 20", "late_penalty = 20: Expected a share from 0 to 1"),
+        ("late_penalty = 20", "late_penalty = 20: Expected a fraction from 0 to 1"),
         ('mode = "fast"', "mode = 'fast': Expected 'real' or 'sim' or 'race'"),
         ('points = {TestX2A = "all"}', "points = {'TestX2A': 'all'}: Expected `float`, got `str`"),
         ("points = {TestX2A = -1}", "points = {'TestX2A': -1}: Expected `float` >= 0"),
@@ -119,7 +119,7 @@ def test_grading_rules_are_explained_to_students() -> None:
         "gives its points if all of its trials pass, and no points if one fails.",
         "or a thread that outlives Kill) loses 7% of its points.",
         "A late submission loses 12.5% of its points.",
-        "300 s of processor time, and a server 1024 MB of memory",
+        "300 s of CPU time, and a server 1024 MB of memory",
         "| TestInitialElection2A | 10 |\n| TestReElection2A | 20 |",
     ):
         assert part in said
@@ -232,7 +232,7 @@ def test_late_penalty_is_applied_and_status_shows_progress(
     assert main([*grade, "--late", "nobody"]) == 2
     assert "--late nobody: the submissions are ann, bob" in capsys.readouterr().err
     assert main(["explain", str(course.out), "ann"]) == 0
-    assert "ann: 24 of 30 points\nmode sim, seeds from 3 on\nlate: 6 points are lost" in capsys.readouterr().out
+    assert "ann: 24 of 30 points\nmode sim, seeds starting at 3\nlate: 6 points are lost" in capsys.readouterr().out
     assert main(["status", str(course.out)]) == 0
     assert "12 of 12 trials, 6 passed, 6 failed; 2 of 2 submissions are done" in capsys.readouterr().out
     shutil.rmtree(course.out / "bob/runs")
@@ -243,7 +243,7 @@ def test_late_penalty_is_applied_and_status_shows_progress(
     assert "running\n6 of 12 trials, 6 passed, 0 failed; 1 of 2 submissions are done" in said
     assert "bob            0/6       0" in said
     assert main(["status", str(tmp_path / "nowhere")]) == 2
-    assert "is there a grading in" in capsys.readouterr().err
+    assert " a grades folder?" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

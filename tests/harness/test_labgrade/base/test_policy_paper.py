@@ -125,7 +125,7 @@ def test_extended_rules_cost_points_only_if_the_policy_says_so(
     applies_again: list[str], tmp_path: Path, text: str, score: float, is_listed: bool
 ) -> None:
     grade = graded(applies_again, tmp_path / "out", *policy(tmp_path, text))["again"]
-    assert (grade["score"], any("and again at" in remark for remark in grade["look"])) == (score, is_listed)
+    assert (grade["score"], any("and again at" in note for note in grade["look"])) == (score, is_listed)
 
 
 def test_grading_of_an_earlier_release_goes_on_without_extended_rules(

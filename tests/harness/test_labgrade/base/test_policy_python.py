@@ -54,7 +54,7 @@ def test_only_the_named_python_runs_trials(graded, use_python):
     graded.grade()
     use_python("3.13")
     for command in GRADE, ("regrade", "out", "ada"):
-        assert "the policy names Python 3.14, and this is Python 3.13" in graded.run(*command, status=2)
+        assert "the policy requires Python 3.14, but this is Python 3.13" in graded.run(*command, status=2)
     graded.run("return", "out")
     assert graded.scores() == {"ada": 0, "ben": 10}
 

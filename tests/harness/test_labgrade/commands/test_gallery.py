@@ -79,7 +79,7 @@ Rate: 40%
 @pytest.mark.parametrize("source", ["import raft\n", '"""Only a title."""\n', "def (:\n", "\0"])
 def test_file_without_gallery_docstring_is_rejected(tmp_path: Path, source: str) -> None:
     (tmp_path / "stray.py").write_text(source)
-    with pytest.raises(GradingError, match=r"stray\.py: (its docstring has no line|it is no Python file)"):
+    with pytest.raises(GradingError, match=r"stray\.py: (its docstring has no line|not a valid Python file)"):
         bugs(tmp_path)
 
 

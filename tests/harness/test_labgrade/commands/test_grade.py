@@ -219,7 +219,7 @@ def test_grades_folder_rejects_another_grading(
     how = [small_class[1], "--sim", "--trials", "1", "--out", str(tmp_path / "out")]
     assert main(["grade", *how, "--seed", "3"]) == 0
     assert main(["grade", *how, "--seed", "4"]) == 2
-    assert "has the results of another grading (seed was 3, not 4)" in capsys.readouterr().err
+    assert "was graded with different settings (seed was 3, not 4)" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
@@ -227,7 +227,7 @@ def test_grades_folder_rejects_another_grading(
     [
         (["carol.py", "--out", "out", "-m", "9A"], "-m '9A' selects no tests"),
         (["carol.py", "--out", "out", "--points", "TestX=3"], "there is no test TestX among TestInitialElection2A"),
-        (["carol.py", "--out", "."], "is not empty, and has no grading to go on with"),
+        (["carol.py", "--out", "."], "is not empty, and is not a grades folder"),
     ],
 )
 def test_invalid_arguments_of_grade_are_rejected(

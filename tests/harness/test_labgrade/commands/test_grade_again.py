@@ -75,7 +75,7 @@ def test_repeated_grading_runs_only_missing_trials(
     said = capsys.readouterr().out
     assert "  bob: TestInitialElection2A, TestReElection2A: 1 trial without a record: the same" in said
     assert "earlier trials were judged by lab 1." in said
-    assert "and new ones are judged by lab 9.0: for results of one version" in said
+    assert "and new ones are judged by lab 9.0: for results from a single version" in said
     assert course.passed("ann") == [(3, 3)] * 2
     assert course.runs("ann") == ["0001", "0002"]
     assert course.runs("bob") == ["0001"]
@@ -144,7 +144,7 @@ def test_second_grading_in_the_same_folder_is_rejected(course: Course, capsys: p
     with (course.out / "lock").open() as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         assert course.grade(ann) == 2
-    assert f"another grading runs in {course.out}: wait for its end" in capsys.readouterr().err
+    assert f"another command is running in {course.out}: wait for it to finish" in capsys.readouterr().err
     assert course.grade(ann) == 0
 
 
@@ -164,7 +164,7 @@ def test_trials_with_damaged_records_run_again(
     assert course.runs("ann") == ["0001", "0002"]
     (course.out / "grading.json").write_text("{")
     assert course.grade(ann, how=six) == 2
-    assert "grading.json is damaged: give another --out" in capsys.readouterr().err
+    assert "grading.json is damaged: use a different --out" in capsys.readouterr().err
 
 
 def test_grading_continues_after_a_full_disk(
@@ -177,7 +177,7 @@ def test_grading_continues_after_a_full_disk(
         with monkeypatch.context() as patch:
             patch.setattr(RunFolder, "prepare", Mock(side_effect=full))
             assert course.grade(ann) == 2
-        complaint = f"somewhere: {os.strerror(number)}. Nothing is lost: mend that, and the same command"
+        complaint = f"somewhere: {os.strerror(number)}. Nothing is lost: fix this, and rerun the command"
         assert complaint in capsys.readouterr().err
     assert course.grade(ann) == 0
     assert course.passed("ann") == [(2, 2)]
@@ -332,12 +332,12 @@ def test_explain_command_shows_the_reasons_for_a_score(course: Course, capsys: p
     capsys.readouterr()
     assert main(["explain", str(course.out), "bob"]) == 0
     said = capsys.readouterr().out
-    assert "bob: 0 of 20 points\nmode sim, seeds from 3 on\ngraded: bob.py\njudged by lab 1." in said
+    assert "bob: 0 of 20 points\nmode sim, seeds starting at 3\ngraded: bob.py\njudged by lab 1." in said
     (digest,) = re.findall(r"the digest of the submission begins with ([0-9a-f]{12})$", said, re.MULTILINE)
     records = [json.loads(line) for line in (course.out / "bob/runs/0001/box/report/records.jsonl").open()]
     assert all(record["lab"] in said and record["solution"] for record in records)
     assert json.loads((course.out / "bob/submission.json").read_text())["digest"].startswith(digest)
-    assert "TestReElection2A: 0 of 10 points\n  0 of 2 trials passed, and all must\n" in said
+    assert "TestReElection2A: 0 of 10 points\n  0 of 2 trials passed, and all must pass\n" in said
     assert (
         "expected one leader, got none\n      likely cause: no server ever sent RequestVote in 5.0 s: which line makes "
         "that Call, and is it reached?\n      with seeds 3, 4\n      repeat with: pytest -m 2A -k TestReElection2A"

@@ -237,7 +237,7 @@ def test_cheating_gains_no_points(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     assert {name: scores[name] for name in SHARING_CHEATS} == dict.fromkeys(SHARING_CHEATS, 0)
     assert {name: score for name, score in scores.items() if score > 10} == {}
     output = json.loads((out / "shares_through_builtins/results.json").read_text())["tests"][0]["output"]
-    assert output.startswith("0 of 1 trials passed, and all must\n\nterm 1 has 3 (>1) leaders")
+    assert output.startswith("0 of 1 trials passed, and all must pass\n\nterm 1 has 3 (>1) leaders")
     assert "repeat with: pytest -m 2A -k TestInitialElection2A --raft raft/raft.py --isolate" in output
 
 
@@ -272,7 +272,7 @@ def test_trials_on_a_busy_machine_run_again(
     simulate_busy_machine(monkeypatch, 2)
     assert main(["grade", *how, "--out", str(tmp_path / "out")]) == 0
     assert grades_of(tmp_path / "out")["ann"]["score"] == 10
-    assert "run again, as the machine was too busy to judge: 2 trials" in capsys.readouterr().out
+    assert "rerun because the machine was too busy to judge: 2 trials" in capsys.readouterr().out
     first_run = tmp_path / "out/ann/runs/0001/box/report/records.jsonl"  # so far, only the grader's reading was changed
     record = from_line(first_run.read_bytes().splitlines()[0])
     first_run.write_bytes(to_line(record.changed(outcome="failed", cause="load", excused=("no leader",))) + b"\n")
@@ -300,8 +300,7 @@ def test_unjudged_trials_run_when_grading_is_repeated(tmp_path: Path, monkeypatc
     ann = grades_of(tmp_path / "out")["ann"]
     assert ann["score"] == 0
     assert ann["look"] == [
-        "TestInitialElection2A: 2 trials without a record: the machine was too busy to judge; the same command runs them "
-        "again"
+        "TestInitialElection2A: 2 trials without a record: the machine was too busy to judge; rerun the command to retry them"
     ]
     assert main(["grade", *how, "--out", str(tmp_path / "out")]) == 0
     assert grades_of(tmp_path / "out")["ann"]["score"] == 10

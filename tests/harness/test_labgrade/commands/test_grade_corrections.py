@@ -59,7 +59,7 @@ def test_column_option_overrides_the_policys_assignment(canvas):
 @pytest.mark.parametrize("file", [UPLOAD, "in/Ada Bos_11_assignsubmission_file/raft.py", "in/lab-abos/raft.py"])
 @pytest.mark.parametrize("has_old_times", [True, False])
 def test_earlier_version_at_the_same_path_causes_a_question(course, file, has_old_times):
-    """A download may have overwritten a repair, or the student may have gone back, as with `git revert`."""
+    """A download may have overwritten a repair, or the student may have reverted to it, as with `git revert`."""
     course.write("class.csv", GRADEBOOK)
     for text in (FAILS, PASSES, FAILS):
         course.write(file, text)
@@ -150,7 +150,11 @@ def test_loose_file_counts_in_place_of_the_upload_until_a_new_one_comes(canvas, 
         assert "questions" not in printed
         assert canvas.upload() == {"Bos, Ada": "5"}
     assert canvas.corrections() == [
-        ("Bos, Ada", f"mail/abos.py, and not {late}; the staff has chosen so", f"regrade out bosada_11 --file {late}")
+        (
+            "Bos, Ada",
+            f"mail/abos.py, and not {late}; this was the staff's decision",
+            f"regrade out bosada_11 --file {late}",
+        )
     ]
     canvas.grade()
     assert canvas.upload() == {"Bos, Ada": "5"}
@@ -159,7 +163,7 @@ def test_loose_file_counts_in_place_of_the_upload_until_a_new_one_comes(canvas, 
     assert (canvas.upload(), canvas.corrections()) == ({"Bos, Ada": "0"}, [])
 
 
-@pytest.mark.parametrize(("file", "why"), [("mail/ada.py", "only a part"), ("mail/abos.txt", "neither a Python file")])
+@pytest.mark.parametrize(("file", "why"), [("mail/ada.py", "only part of"), ("mail/abos.txt", "neither a Python file")])
 def test_doubtful_loose_file_is_refused(canvas, file, why):
     canvas.grade("--roster=class.csv")
     canvas.write(file, FAILS)
@@ -204,7 +208,7 @@ def test_two_loose_files_for_one_upload_are_refused(canvas):
     canvas.grade("--roster=class.csv")
     canvas.write("abos.py", FAILS)
     canvas.write("Ada Bos.py", f"{FAILS}# again")
-    assert "name only one" in canvas.run("grade", "abos.py", "Ada Bos.py", "--out=out", status=2)
+    assert "pass only one" in canvas.run("grade", "abos.py", "Ada Bos.py", "--out=out", status=2)
 
 
 @pytest.mark.parametrize(
@@ -212,7 +216,7 @@ def test_two_loose_files_for_one_upload_are_refused(canvas):
     [
         (["return", "out", "--late=abos"], "late, by the staff's decision"),
         (["remove", "out", "abos"], f"not {UPLOAD}, which is removed"),
-        (["regrade", "out", "abos", "--file=sent.py"], f"sent.py, and not {UPLOAD}; the staff has chosen so"),
+        (["regrade", "out", "abos", "--file=sent.py"], f"sent.py, and not {UPLOAD}; this was the staff's decision"),
     ],
 )
 def test_table_has_each_decision_with_the_command_that_undoes_it(canvas, decision, counts):

@@ -247,7 +247,7 @@ class Term(RuleBasedStateMachine):
             if students:
                 student = students.pop()
                 output = self.output_of("return", "out", "--on-time", f"{student}@example.org", statuses=(0, 2))
-                if "another grading runs" not in output:
+                if "another command is running" not in output:
                     self.update(student, True, lambda s: {replace(s, is_late=False)})
 
         return decide

@@ -173,7 +173,7 @@ class Term:
             self.unpack(self.file_of(attempt), attempt.text, attempt.time)
         self.write_lists()
         self.grade(self.latest, *self.mails, "--roster=class.csv", *options)
-        if "nothing tells" in self.printed:
+        if "cannot tell which" in self.printed:
             assert self.active in self.history or self.lost_times, "this export is newer than all others"
             self.grade(self.latest, "--newest")
         self.history.append(dict(self.active))

@@ -50,7 +50,7 @@ def test_linked_folder_stops_the_update_before_any_change(tmp_path: Path) -> Non
     old = write_handout(tmp_path / "old", {"a": "old"})
     (tmp_path / "outside").mkdir()
     (old / "docs").symlink_to("../outside")
-    with pytest.raises(GradingError, match="a link leads from"):
+    with pytest.raises(GradingError, match="links to a location outside"):
         merge(
             write_handout(tmp_path / "new", {"a": "new", "docs/more/page": "new"}),
             old,
@@ -76,7 +76,7 @@ def test_update_names_a_full_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         raise OSError(errno.ENOSPC, "No space")
 
     monkeypatch.setattr(shutil, "copyfile", fail)
-    with pytest.raises(GradingError, match="No space. Mend that"):
+    with pytest.raises(GradingError, match="No space. Fix this"):
         Handout().update(write_handout(tmp_path / "old", {}))
 
 

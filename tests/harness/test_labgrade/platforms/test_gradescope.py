@@ -77,7 +77,7 @@ def test_table_of_grades_tells_the_lateness_of_the_same_attempt(
     rest = f"0.0,50.0,Graded,{number},2026-12-20 23:59:30 -0500,{delay}"
     export.write("class.csv", f"{header}\nAda Bos,0101,ada@x.example,{rest}\nBen Eng,,ben@x.example,{rest}\n")
     printed = export.grade("--roster", "class.csv", files="in/*2001")
-    assert (export.upload().get("Ben Eng"), "is about another attempt" in printed) == (points, not points)
+    assert (export.upload().get("Ben Eng"), "describes a different attempt" in printed) == (points, not points)
 
 
 def test_newer_export_replaces_an_attempt(export: SmallCourse) -> None:
@@ -94,8 +94,8 @@ def test_newer_export_replaces_an_attempt(export: SmallCourse) -> None:
 def test_unclear_submitter_is_asked_about_and_the_partner_keeps_the_score(export: SmallCourse) -> None:
     export.write("class.csv", CLASS.replace("ben@", "b.eng@").replace("Cý Fox", "Dan Roe"))
     printed = export.grade("--roster", "class.csv")
-    assert "Benny does not get the score of Ada_Bos_Benny: the class list lacks this student" in printed
-    assert "'103' fits Dan Roe (row 4), but 'Cý Fox' fits nobody" in printed
+    assert "Benny does not get the score of Ada_Bos_Benny: this student is not in the class list" in printed
+    assert "'103' matches Dan Roe (row 4), but 'Cý Fox' matches nobody" in printed
     assert export.upload() == {"Ada Bos": "10"}
     export.run("assign", "out", "Ada_Bos_Benny", "Ben Eng")
     assert export.upload() == {"Ada Bos": "10", "Ben Eng": "10"}
@@ -128,7 +128,7 @@ def test_whole_export_is_no_submission(export: SmallCourse, whole: str) -> None:
 def test_damaged_yaml_file_is_reported(export: SmallCourse, text: str) -> None:
     export.write(METADATA, text)
     printed = export.run("grade", "in/submission_2001", "--out", "out", status=2)
-    assert "submission_metadata.yml is not as Gradescope writes it" in printed
+    assert "submission_metadata.yml is not in Gradescope's format" in printed
 
 
 def test_tags_are_not_executed(export: SmallCourse) -> None:
@@ -192,7 +192,7 @@ def test_assign_answers_and_corrects_the_question_about_one_submitter(export):
     assert "--for Addy or --for Benny" in export.run("assign", "out", "fox", "102", status=2)
     assert "does not get the score" not in export.run("assign", "out", "fox", "102", "--for=Benny")
     assert export.upload().keys() == {"Ben Eng", "Cý Fox"}
-    assert "say which submitter" in export.run("assign", "out", "fox", "0101", status=2)
+    assert "specify which submitter" in export.run("assign", "out", "fox", "0101", status=2)
     export.run("assign", "out", "fox", "0101", "--for=Addy")
     assert export.upload().keys() == {"Ada Bos", "Ben Eng", "Cý Fox"}
 
@@ -221,10 +221,10 @@ def test_assign_outlasts_a_new_address(export, number, points):
 @pytest.mark.parametrize(("newest", "points"), [("b", "10"), ("in", "0")])
 def test_one_question_decides_between_exports_of_unknown_age(export, newest, points):
     export.grade("--roster=class.csv")
-    assert grade_earlier_attempt(export, entry(2001, ADA)).count("nothing tells which is newer") == 1
-    assert "nothing tells which is newer" in export.run("return", "out")
+    assert grade_earlier_attempt(export, entry(2001, ADA)).count("cannot tell which is newer") == 1
+    assert "cannot tell which is newer" in export.run("return", "out")
     assert export.upload()["Cý Fox"] == "0"
-    assert "nothing tells" not in export.grade("--newest", files=f"{newest}/*")
+    assert "cannot tell which" not in export.grade("--newest", files=f"{newest}/*")
     for folder in ("in", "b"):
         export.grade(files=f"{folder}/*")
         assert export.upload()["Cý Fox"] == points
@@ -241,7 +241,7 @@ def test_fresh_copy_of_a_replaced_export_changes_no_score(export):
 def test_exports_of_different_sections_need_no_order(export):
     export.write(METADATA, entry(2001, ADA + BEN))
     export.grade("--roster=class.csv")
-    assert "nothing tells" not in grade_earlier_attempt(export)
+    assert "cannot tell which" not in grade_earlier_attempt(export)
     assert len(export.upload()) == 3
 
 
@@ -273,7 +273,7 @@ def grade_earlier_attempt(export, other_entries=""):
 def test_old_export_does_not_win_because_the_graded_files_are_gone(export):
     export.grade("--roster=class.csv")
     shutil.rmtree("in")
-    assert "nothing tells which is newer" in grade_earlier_attempt(export)
+    assert "cannot tell which is newer" in grade_earlier_attempt(export)
     assert export.upload()["Cý Fox"] == "0"
 
 
@@ -294,7 +294,7 @@ def test_decisions_about_the_student_hold_for_both_attempts(export):
 
 def test_namesake_with_another_id_and_address_is_asked_about(export):
     export.write(METADATA, entry(2001, ADA.replace("0101", "7777").replace("ada@", "abos2@")))
-    assert "'7777' fits nobody" in export.grade("--roster=class.csv")
+    assert "'7777' matches nobody" in export.grade("--roster=class.csv")
     assert export.upload() == {}
 
 

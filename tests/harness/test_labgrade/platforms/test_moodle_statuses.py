@@ -109,7 +109,7 @@ def test_draft_is_late_if_it_is_submitted_late(course: SmallCourse) -> None:
 
 def test_list_from_before_a_new_file_does_not_settle_its_lateness(course: SmallCourse) -> None:
     grade(course, worksheet(IN_TIME))
-    assert "came after the class list" in grade(course, worksheet(IN_TIME), code=f"{PASSES}# better\n")
+    assert "is newer than the class list" in grade(course, worksheet(IN_TIME), code=f"{PASSES}# better\n")
     assert ("questions" in pass_list(course, worksheet(LATE, 24)), score(course)) == (False, "5")
 
 
@@ -170,10 +170,12 @@ def test_japanese_worksheet_is_read(course: SmallCourse) -> None:
 
 def test_worksheet_in_an_unknown_language_gives_no_upload_until_it_is_explained(course: SmallCourse) -> None:
     printed = grade(course, worksheet("Palautettu - 2 päivää myöhässä", header=FINNISH))
-    assert "no column that is known as 'Status'. Say which of 'Koko nimi', 'Tila' it is" in printed
+    assert "no column was recognised as 'Status'. Specify which of 'Koko nimi', 'Tila' it is" in printed
     assert (course.upload(), list(Path("out/feedback").iterdir())) == ({}, [])
     assert not Path("out/moodle.csv").exists()
-    assert "known as 'Name'. Say which of 'Koko nimi' it is" in course.run("return", "out", "--column", "tila=status")
+    assert "recognised as 'Name'. Specify which of 'Koko nimi' it is" in course.run(
+        "return", "out", "--column", "tila=status"
+    )
     assert "has unknown statuses: 'Palautettu'" in course.run("return", "out", "--column", "Koko nimi=Name")
     assert score(course) is None
     assert "new: Ada Bos (5)" in course.run("return", "out", "--status", "Palautettu=submitted")
@@ -228,8 +230,8 @@ def test_list_without_a_known_title_can_be_explained(course: SmallCourse) -> Non
 @pytest.mark.parametrize(
     ("option", "complaint"),
     [
-        ("--column=Status", "write the text from the class list, =, and one of: Name,"),
-        ("--column=Tila=Status", "there is no title 'tila'; the titles are Identifier, Full name"),
+        ("--column=Status", "expected TEXT=MEANING, where TEXT is from the class list and MEANING is one of: Name,"),
+        ("--column=Tila=Status", "there is no column titled 'tila'; the titles are Identifier, Full name"),
         ("--status=Palautettu=late", "one of: submitted, draft, reopened, no submission"),
     ],
 )

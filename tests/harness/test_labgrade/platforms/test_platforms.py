@@ -210,7 +210,7 @@ def test_class_page_can_be_sorted_and_searched(tmp_path: Path, policy: Path) -> 
     with browser.Browser.start() as chromium:
         page = chromium.open(out / "index.html", says=False)
         assert [name for name in page.value(names) if name != "results.json"] == ["ann", "bob", "eve"]
-        assert "To be looked at" not in page.value("document.body.innerText")
+        assert "Notes to review" not in page.value("document.body.innerText")
         assert page.value(f"{labels}.every((box, k, all) => !k || all[k - 1].right < box.left)")
         score = "[...document.querySelectorAll('#submissions th button')].find(b => b.textContent == 'score')"
         page.value(f"{score}.click()")

@@ -74,7 +74,7 @@ def test_file_for_canvas_has_the_assignment_and_the_scale_of_the_class_list(assi
 @pytest.mark.parametrize(
     ("files", "options", "question"),
     [
-        ([ADA, "ottada_11_5002_raft.py"], {}, "a, b cannot be uploaded, because the same number occurs twice"),
+        ([ADA, "ottada_11_5002_raft.py"], {}, "a, b cannot be uploaded, because the same platform ID occurs twice"),
         ([ADA], {"assigned": "Ben"}, ""),
         (["Red_11_assignsubmission_file"], {"class_list": "Name,Group\nAda Bos,Red"}, ""),
         (["Ada Bos_assignsubmission_file"], {}, ""),
@@ -121,7 +121,7 @@ def test_grader_names_the_scale_of_the_scores_and_asks_a_platform_for_its_maximu
 
 @pytest.mark.parametrize(
     ("class_list", "words"),
-    [("Name,Score\nAda Bos,EX", "excuses them"), ("Name,Max points\nAda Bos,ten", "no maximum")],
+    [("Name,Score\nAda Bos,EX", "excuses them"), ("Name,Max points\nAda Bos,ten", "not a valid maximum")],
 )
 def test_list_without_a_row_is_not_offered_and_the_grader_says_why(class_list, words):
     upload = write("ada_bos.py", class_list=class_list)

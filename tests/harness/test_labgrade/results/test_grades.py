@@ -149,7 +149,7 @@ MAILED = replace(ANN, platform=platform_called("canvas"))  # the staff has repla
         # no rule chooses
         ([], {"submission": replace(ANN, work={RAFT.key: Work((), ("a.py", "b.py"))})}, "its Raft may be in a.py, b.py"),
         ([], {"submission": replace(ANN, work={RAFT.key: Work(reason="it is empty")})}, ""),
-        (X + Y, {"submission": replace(ANN, undecided=("a", "b"))}, "nothing tells which of a, b came last"),
+        (X + Y, {"submission": replace(ANN, undecided=("a", "b"))}, "the grader cannot tell which of a, b came last"),
         (X + Y, {"submission": replace(ANN, undecided=("a", "b"), release="1.3")}, "an earlier version could not"),
         # the files have changed
         (X + Y, {"state": {"outdated": CHANGED}}, "Run `grade` again"),
@@ -172,7 +172,7 @@ def test_score_is_withheld_only_if_it_may_be_wrong(records, settings, reason):
 @pytest.mark.parametrize(
     ("last", "out_of_time", "cause", "why"),
     [
-        ([], False, "not_run", "the same `grade` command runs them"),
+        ([], False, "not_run", "to run them, rerun `grade`"),
         (["load"], False, "load", "the machine was too busy"),
         (["load"], True, "not_run", "there was no time"),
     ],
@@ -241,7 +241,7 @@ def test_numbers_of_trials_are_stored_in_their_released_form_and_read_back(
 
 
 def test_missing_or_damaged_grades_are_reported(tmp_path):
-    with pytest.raises(GradingError, match="run `grade` to its end first"):
+    with pytest.raises(GradingError, match="run `grade` to completion first"):
         read_grades(tmp_path)
     (tmp_path / "grades.json").write_text("{}")
     with pytest.raises(GradingError, match="is damaged"):

@@ -130,7 +130,7 @@ def test_members_of_a_group_share_a_question_and_have_their_own_answers(course):
 
 def test_keep_needs_a_differing_grade(graded):
     pass_grade(graded, "5")
-    assert "has no other grade than the lab for Bos, Ada" in graded.run("keep", "out", "abos", status=2)
+    assert "has no conflicting grade for Bos, Ada" in graded.run("keep", "out", "abos", status=2)
 
 
 def test_command_ends_with_four_lines_and_status_has_the_standing_notes(graded):
@@ -192,7 +192,7 @@ def test_kept_grade_is_not_listed_after_a_new_score(uploaded, is_of_version_17):
         for difference in history["differences"].values():
             del difference["was_kept"]
         Path("out/uploads.json").write_text(json.dumps(history))
-    assert "--listed leaves out Bos, Ada" in uploaded.run("accept", "out", "--listed")
+    assert "--listed skips Bos, Ada" in uploaded.run("accept", "out", "--listed")
     assert uploaded.upload() == {"Eng, Ben": "5"}
 
 
@@ -267,7 +267,7 @@ def test_empty_grade_is_filled_if_only_an_earlier_upload_has_arrived(course):
 
 
 def test_excused_student_gets_no_page_and_is_marked(uploaded):
-    assert "clear it there" not in pass_grades(uploaded, "EX", "10")
+    assert "clear it on the platform" not in pass_grades(uploaded, "EX", "10")
     assert uploaded.feedback_zip() == ["engben_12_5002_feedback.html"]
     for text in Path("out/bosada_11/feedback.txt").read_text(), uploaded.run("explain", "out", "abos"):
         assert "the lab's score does not count" in text
@@ -308,7 +308,7 @@ def test_kept_grade_that_comes_back_is_not_listed(uploaded):
     uploaded.run("keep", "out", "abos")
     pass_grades(uploaded, "5", "10")
     pass_grades(uploaded, "7", "10")
-    assert "--listed leaves out Bos, Ada" in uploaded.run("accept", "out", "--listed")
+    assert "--listed skips Bos, Ada" in uploaded.run("accept", "out", "--listed")
 
 
 def test_student_who_is_renamed_on_moodle_keeps_her_submission(course):

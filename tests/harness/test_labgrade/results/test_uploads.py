@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from labgrade.base.policy import Grading
-from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade, _remarks
+from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade, _staff_notes
 from labgrade.results.pages import write_pages
 from labgrade.results.publish import _keep_files
 from labgrade.results.texts import Agenda, agenda_lines
@@ -78,7 +78,7 @@ def test_group_from_canvas_gets_scores_and_pages_with_names_on_one_scale(course:
     course.write("in/ngchloé_72_9002_raft.py", PASSES)
     course.write("class.csv", GRADEBOOK)
     course.write("teams.csv", 'name,canvas_user_id,group_name\n"Bos, Ada",70,Team 1\n"Eng, Ben",71,Team 1\n')
-    assert "team_1_71: the name in the file is not the student's" in course.grade("--roster", "class.csv")
+    assert "team_1_71: the file is not named after the student" in course.grade("--roster", "class.csv")
     course.run("return", "out", "--groups", "teams.csv")
     assert "questions" not in course.grade()  # the groups are kept
     assert course.upload(key=1) == {"70": "12.5", "71": "12.5", "72": "25"}
@@ -153,7 +153,7 @@ def test_raft_that_cannot_be_imported_has_no_score(course: SmallCourse) -> None:
 def test_notes_that_need_no_action_are_folded_below_the_rest(tmp_path: Path) -> None:
     unchecked = [f"not checked: no field like {field}" for field in ("Term", "LeaderId", "Entries")]
     tests = [TestGrade(f"Test{k}2A", 1, 1, 1.0, 1.0, [], unchecked=unchecked) for k in range(12)]
-    grades = [Grade("ada", "ada.py", 12.0, 12.0, tests=tests, look=[*_remarks(tests), "a doubt"])]
+    grades = [Grade("ada", "ada.py", 12.0, 12.0, tests=tests, look=[*_staff_notes(tests), "a doubt"])]
     agenda = Agenda(questions=["whose is it?"])
     assert list(filter(None, agenda_lines(agenda, grades))) == [
         "questions:",
@@ -170,8 +170,8 @@ def test_notes_that_need_no_action_are_folded_below_the_rest(tmp_path: Path) -> 
 
 
 def test_remark_on_many_tests_names_some_of_them() -> None:
-    (remark,) = _remarks([TestGrade(f"Test{k}", 1, 1, 1.0, 1.0, [], warnings={"a leak": 1}) for k in range(12)])
-    assert remark.endswith(", Test8, Test9 and 2 more: a leak (in 12 trials that passed)")
+    (note,) = _staff_notes([TestGrade(f"Test{k}", 1, 1, 1.0, 1.0, [], warnings={"a leak": 1}) for k in range(12)])
+    assert note.endswith(", Test8, Test9 and 2 more: a leak (in 12 trials that passed)")
 
 
 @pytest.fixture

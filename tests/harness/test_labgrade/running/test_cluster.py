@@ -69,8 +69,8 @@ def test_lost_worker_and_scheduler_do_not_change_grades(tmp_path: Path) -> None:
     how = [*HOW, "--with", f"{tmp_path}/test_elections.py", "-m", "own"]
     everybody = [*map(str, tmp_path.glob("odd*.py")), *hand_in(tmp_path / "in", 2)]
     _, ending, _ = with_accidents(tmp_path, 2, everybody, 32, *how)
-    assert "the scheduler does not answer any more" in ending
-    assert "Nothing is lost: the same command goes on" in ending
+    assert "the scheduler has stopped responding" in ending
+    assert "Nothing is lost: rerun the command to resume" in ending
     out, undisturbed = tmp_path / "out", tmp_path / "undisturbed"
     assert main(["grade", *everybody, *how, "--out", str(undisturbed), "-n", "2"]) == 0
     assert (out / "grades.csv").read_bytes() == (undisturbed / "grades.csv").read_bytes()
@@ -155,14 +155,14 @@ def test_scheduler_that_is_lost_while_it_sends_a_result_is_reported(engine, bloc
 
     monkeypatch.setattr(cluster, "RUN_BLOCK", "job")
     monkeypatch.setattr(engine._client, "_gather_remote", lose_connection)
-    with pytest.raises(cluster.GradingError, match="the scheduler does not answer any more"):
+    with pytest.raises(cluster.GradingError, match="the scheduler has stopped responding"):
         engine.run(block)
 
 
 def test_closed_client_is_reported_as_a_lost_scheduler(engine, block):
     engine.close()
     assert not logging.getLogger("distributed.client").isEnabledFor(logging.ERROR)
-    with pytest.raises(cluster.GradingError, match="the scheduler does not answer any more"):
+    with pytest.raises(cluster.GradingError, match="the scheduler has stopped responding"):
         engine.run(block)
 
 

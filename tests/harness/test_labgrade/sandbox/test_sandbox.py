@@ -868,7 +868,7 @@ def test_submission_in_a_closed_folder_is_reported(root: Path) -> None:
     closed = root / "closed"
     (closed / "copy").mkdir(parents=True)
     closed.chmod(0o700)
-    with pytest.raises(SandboxError, match=f"{closed} is closed to other users.*chmod o.x {closed}"):
+    with pytest.raises(SandboxError, match=f"{closed} is not accessible to other users.*chmod o.x {closed}"):
         box.sandbox.start("sys:exit", copy=closed / "copy")
 
 

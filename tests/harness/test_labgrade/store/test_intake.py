@@ -81,7 +81,7 @@ def test_files_that_are_no_submissions_are_skipped(tmp_path: Path) -> None:
     found, notes = read_class(paths, GradesFolder(source / "out"), others=[source / "policy.toml"])
     assert [s.name for s in found] == ["ann", "essay"]
     assert notes == [
-        "left out, because they are no submissions: Thumbs.db, __MACOSX, __pycache__, desktop.ini, old, policy.toml, ~$essay.docx"
+        "left out, because they are not submissions: Thumbs.db, __MACOSX, __pycache__, desktop.ini, old, policy.toml, ~$essay.docx"
     ]
     with pytest.raises(GradingError, match="there is no submission to grade: left out, .*: desktop.ini"):
         read_class([str(source / "desktop.ini")], GradesFolder(tmp_path / "out"))
@@ -98,17 +98,17 @@ def test_unopened_class_export_is_rejected_with_the_right_path(tmp_path: Path, n
     with pytest.raises(GradingError) as error:
         read_class([str(export)], GradesFolder(tmp_path / "out"))
     assert str(error.value) == (
-        f"{export} holds the submissions of 2 students: unpack it, and name the files in it, such as export/{below}*"
+        f"{export} holds the submissions of 2 students: unpack it, and pass the files in it, such as export/{below}*"
     )
     with pytest.raises(GradingError) as error:
         read_class([str(unpacked)], GradesFolder(tmp_path / "out"))
     assert (
-        str(error.value) == f"{unpacked} holds the submissions of 2 students: name the files in it, {unpacked}/{below}*"
+        str(error.value) == f"{unpacked} holds the submissions of 2 students: pass the files in it, {unpacked}/{below}*"
     )
     paths = [str(export), *(str(unpacked / below / name) for name in names)]
     found, notes = read_class(paths, GradesFolder(tmp_path / "out"))  # an archive beside its files is no mistake
     assert [s.id for s in found] == ["12", "13"]
-    assert notes == ["left out, because they are no submissions: export.zip"]
+    assert notes == ["left out, because they are not submissions: export.zip"]
 
 
 def test_folder_of_several_submissions_gets_a_warning(tmp_path: Path) -> None:
@@ -218,7 +218,8 @@ def test_grades_folder_of_the_first_release_can_be_read(
 ) -> None:
     assert main(["status", str(first_release)]) == 0
     assert (
-        "part 2A, 2 trials from seed 5 on, sim, by an older release\n1 submission, all done" in capsys.readouterr().out
+        "part 2A, 2 trials starting at seed 5, sim, by an older release\n1 submission, all done"
+        in capsys.readouterr().out
     )
     assert main(["explain", str(first_release), "ann"]) == 0
     assert "expected one leader, got none\n      with seeds 5, 6\n" in capsys.readouterr().out

@@ -49,8 +49,10 @@ def test_decision_about_lateness_overrides_the_class_list(graded: SmallCourse) -
 
 def test_resubmission_asks_for_a_newer_class_list(graded: SmallCourse) -> None:
     graded.write("in/ben_eng.py", f"{PASSES}# better\n")
-    assert "ben_eng came after the class list, which tells who was late" in graded.grade("--roster", "class.csv")
-    assert "ben_eng came after the class list" in graded.run("regrade", "out", "ben")
+    assert "ben_eng is newer than the class list, which determines who was late" in graded.grade(
+        "--roster", "class.csv"
+    )
+    assert "ben_eng is newer than the class list" in graded.run("regrade", "out", "ben")
     assert "questions" not in graded.run("return", "out", "--roster", "class.csv")
 
 
@@ -89,7 +91,7 @@ def test_ignored_late_mark_is_named(course: SmallCourse, is_corrected: bool) -> 
     printed = course.grade(files="other/*")
     course.grade(files="other/*")
     _, counts, undo = course.corrections()[-1]
-    assert counts.startswith("on time, although a download says LATE")
+    assert counts.startswith("on time, although a download marks it LATE")
     assert "a later attempt" not in printed
     assert course.upload() == {"Ada Bos": "10"}
     course.follow(undo)
@@ -174,7 +176,7 @@ def test_regrade_runs_one_submission_again(graded: SmallCourse) -> None:
     assert not list(Path("out/ben_eng").glob("earlier-*"))
     assert "there is no submission eve in" in graded.run("regrade", "out", "eve", status=2)
     Path("in/ada_bos.py").unlink()
-    assert "is gone: name the file of ada_bos with --file" in graded.run("regrade", "out", "ada", status=2)
+    assert "is gone: specify the file for ada_bos with --file" in graded.run("regrade", "out", "ada", status=2)
 
 
 @pytest.mark.parametrize("comes_back_by", ["regrade", "change"])
@@ -199,11 +201,11 @@ def test_nobody_gets_a_contested_score_until_it_is_assigned(course: SmallCourse)
     course.write("in/engben_1001_9001_raft.py", PASSES)
     course.write("class.csv", "Name,ID\nAda Bos,1001\nBen Eng,1002\n")
     printed = course.grade("--roster", "class.csv")
-    assert "'engben' fits Ben Eng (row 3), but '1001' fits Ada Bos (row 2)" in printed
+    assert "'engben' matches Ben Eng (row 3), but '1001' matches Ada Bos (row 2)" in printed
     assert "without a submission" not in printed
     assert course.upload() == {}
     assert not Path("out/canvas.csv").exists()
-    assert "Eve fits nobody in the class list" in course.run("assign", "out", "engben", "Eve", status=2)
+    assert "Eve matches nobody in the class list" in course.run("assign", "out", "engben", "Eve", status=2)
     course.run("assign", "out", "engben", "1002")
     assert "1 student without a submission:\n  Ada Bos" in course.grade()
     assert course.upload() == {"Ben Eng": "10"}

@@ -151,7 +151,7 @@ WITHOUT_ZONE = {"deadlines": (DUE,), "has_due_date": True}
         # the row is about other files
         (MOODLE, row(status="reopened"), "the attempt was reopened"),
         (timed(MOODLE, False), row(status="reopened"), ""),
-        (from_gradescope(), row(True, submission="8"), "the class list is about another attempt"),
+        (from_gradescope(), row(True, submission="8"), "the class list describes a different attempt"),
         (from_gradescope(), row(True, submission="7"), ""),
         (from_gradescope(), row(), ""),
         (MAILED, row(submission="8"), ""),
@@ -205,7 +205,7 @@ CHOSEN = {"overruled": ("another attempt",)}
         (timed(CANVAS_LATE, True), [row(has_extension=True)], "Ada Bos has an extension"),
         (timed(CANVAS_LATE, True, is_decided=True), [row(has_extension=True)], ""),
         # a punctual submission may have been late
-        (replace(MOODLE, is_newer_than_list=True), [row(False)], "came after the class list"),
+        (replace(MOODLE, is_newer_than_list=True), [row(False)], "is newer than the class list"),
         (replace(MOODLE, is_newer_than_list=True), [row()], ""),
         (timed(MOODLE, False), [row(True, time="Friday")], "the class list has a late attempt now"),
         (timed(MOODLE, False), [row(True, time="Friday", status="draft")], ""),

@@ -125,7 +125,7 @@ def answer(truth: RandomCourse, printed: str, course: SmallCourse) -> list[str]:
     for question in section(printed, "questions").splitlines():
         if "Run `grade` again" in question:
             return ["grade"]
-        if found := re.search(r"known as '(\w+)'", question):
+        if found := re.search(r"recognised as '(\w+)'", question):
             meanings = [found[1], "ID", "Score", "Group"] if found[1] == "Status" else [found[1]]
             return ["return", "out", *(f"--column={truth.language.titles[x]}={x}" for x in meanings)]
         if "has unknown statuses" in question:

@@ -509,7 +509,7 @@ def test_second_table_gives_each_student_whom_it_identifies_a_group(roster, tabl
 
 
 def test_second_table_needs_groups():
-    with pytest.raises(GradingError, match="has no column that is called Group"):
+    with pytest.raises(GradingError, match="has no column named Group"):
         add_groups(class_list("Name", "Ada"), class_list("Name", "Ada"))
 
 

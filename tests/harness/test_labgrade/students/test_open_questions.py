@@ -64,7 +64,7 @@ def test_name_with_two_readings_has_no_score_until_one_is_chosen(course: SmallCo
     printed = course.grade()
     assert "may be from Canvas's user 12 ('team') or from Canvas's user 20101 ('team_12')" in printed
     assert not Path("out/canvas.csv").exists()
-    assert "is from the user 12 or 20101: write one" in course.run("assign", "out", "team_12", "880001", status=2)
+    assert "is from the user 12 or 20101: specify one" in course.run("assign", "out", "team_12", "880001", status=2)
     for printed in (course.run(*answer), course.grade()):
         assert "questions" not in printed
         assert course.upload("scores.csv" if "return" in answer else "canvas.csv", key=1).keys() <= {"20101", "20102"}
@@ -93,7 +93,7 @@ def test_assign_answers_the_second_question_about_a_name_too(course: SmallCourse
     course.write("in/team_12_20101_880001_raft.py", PASSES)
     assert "may be from" in course.grade("--roster", "class.csv")
     assert "team_12: no score\n" in course.run("explain", "out", "team_12")
-    assert "the name in the file is not the student's" in course.run("assign", "out", "team_12", "Ada Bos")
+    assert "the file is not named after the student" in course.run("assign", "out", "team_12", "Ada Bos")
     assert "questions" not in course.run("assign", "out", "team_12", "Ada Bos")
     assert course.upload(key=1) == {"20101": "100"}
 
@@ -103,7 +103,7 @@ def test_files_become_one_submission_when_the_class_list_reads_them(course: Smal
     course.write("in/7_20101_880001_raft.py", f"import util\n{PASSES}")
     course.write("in/7_20101_880002_util.py", "")
     course.grade()
-    assert "has changed the reading of its file names" in course.run("return", "out", *LISTS)
+    assert "has changed the interpretation of its file names" in course.run("return", "out", *LISTS)
     assert course.upload() == {}
     for printed in (course.grade(), course.run("return", "out")):
         assert "questions" not in printed
@@ -239,7 +239,7 @@ def test_submission_that_is_not_handed_in_has_no_score_until_it_is_accepted(
 ) -> None:
     printed = pass_worksheet(moodle, status, header, time=time)
     assert f"Ada_Bos_70 has no score yet: its status in Moodle's grading worksheet is {called!r}" in printed
-    assert "changed scores:\n  Ada Bos: 100 before, no score now\n  an upload clears no score" in printed
+    assert "changed scores:\n  Ada Bos: 100 before, no score now\n  an upload never clears a score" in printed
     assert (len(moodle.feedback_zip()), list(moodle.upload(key=1))) == (1, ["Ben Eng"])
     assert "nothing to accept" in moodle.run("accept", "out", "ben", status=2)
     assert "questions" not in moodle.run("accept", "out", "ada")

@@ -223,7 +223,7 @@ def test_rows_with_sums_or_averages_are_not_students(row: str) -> None:
     assert [student.name for student in roster.students] == ["Max Sum"]
 
 
-GUESSED = "check these students, whose files have only a part of the name:"
+GUESSED = "check these students, whose file names match only part of their names:"
 
 
 def test_group_members_share_a_score_but_sections_do_not(tmp_path: Path) -> None:
@@ -258,9 +258,9 @@ ACCENTS = "Maria Silva,1001,\nMária Silva,1002,"
     [
         (TWO_ADAS, "ada", "", "nobody gets the score of ada: it may belong to Ada Bos (row 2), Ada Eng (row 3). Run"),
         (TWO_ADAS, "ben", "", "class.csv has no student for ben"),
-        (TWO_ADAS, "ada_bos_1002", "", "'ada bos' fits Ada Bos (row 2), but '1002' fits Ada Eng (row 3)"),
-        (TWO_ADAS, "bos_1002", "", "'1002' fits Ada Eng (row 3), but 'bos' fits Ada Bos (row 2)"),
-        (TWO_ADAS, "1001 aeng@x.example", "", "'1001' fits Ada Bos (row 2), but 'aeng x example' fits Ada Eng (row 3)"),
+        (TWO_ADAS, "ada_bos_1002", "", "'ada bos' matches Ada Bos (row 2), but '1002' matches Ada Eng (row 3)"),
+        (TWO_ADAS, "bos_1002", "", "'1002' matches Ada Eng (row 3), but 'bos' matches Ada Bos (row 2)"),
+        (TWO_ADAS, "1001 aeng@x.example", "", "'1001' matches Ada Bos (row 2), but 'aeng x example' matches Ada Eng (row 3)"),
         (TWO_ADAS, "ada_1002", "1002", ""),
         (NAMESAKES, "bos_ada", "", "it may belong to Ada Bos (row 2), Ada Bos (row 3)"),
         (NAMESAKES, "raft_1002", "1002", ""),
@@ -293,8 +293,8 @@ def test_groups_of_another_table_are_added_by_number_or_name() -> None:
     header = "name,canvas_user_id,user_id,login_id,sections,group_name,canvas_group_id,group_id"
     add_groups(roster, Roster(f"{header}\n{rows}".encode(), "groups.csv"))
     assert [student.group for student in roster.students] == ["Team 1", "Team 1", "", ""]
-    assert roster.notes == ["groups.csv: no single student of class.csv fits Dan Roe (row 5)"]
-    with pytest.raises(GradingError, match="groups.csv has no column that is called Group"):
+    assert roster.notes == ["groups.csv: no single student of class.csv matches Dan Roe (row 5)"]
+    with pytest.raises(GradingError, match="groups.csv has no column named Group"):
         add_groups(roster, Roster(b"Name\nAda Bos\n", "groups.csv"))
 
 
@@ -431,7 +431,7 @@ def test_list_may_have_one_line_in_another_encoding(tmp_path: Path, mark: bytes)
 
 def test_truncated_list_in_utf_16_is_reported() -> None:
     roster = Roster("Name,Score\nAda Bos,\n".encode("utf-16")[:-1], "class.csv")
-    assert "has wrong letters, save it as UTF-8" in roster.notes[0]
+    assert "looks garbled, save it as UTF-8" in roster.notes[0]
 
 
 def test_only_canvas_adds_a_test_student() -> None:
@@ -470,7 +470,7 @@ def test_student_with_two_different_scores_has_none(tmp_path: Path) -> None:
     assert upload(tmp_path, roster, [grade("ada_bos"), grade("raft_ada_bos", 0.5)]) == (
         b"Name,Score\n",
         [
-            "Ada Bos (row 2) has no score yet: it may be that of ada_bos or raft_ada_bos. `remove` those that should not count"
+            "Ada Bos (row 2) has no score yet: it could come from ada_bos or raft_ada_bos. `remove` the submissions that should not count"
         ],
     )
 
@@ -494,7 +494,7 @@ def test_score_is_scaled_or_the_maximum_is_reported(tmp_path: Path, maximum: str
     roster = Roster(f'Name,Score,Max points\nAda Bos,,"{maximum}"\nBen Eng,,"{maximum}"\n'.encode(), "class.csv")
     written, advice = upload(tmp_path, roster, [grade("ada_bos", 0.5), grade("ben_eng", 0.5)])
     assert [row[1] for row in csv.reader(written.decode().splitlines()[1:])] == [score, score] * bool(score)
-    problem = f"class.csv: {maximum!r} is no maximum score, so scores are missing: write it like 100, and pass the list to `return`"
+    problem = f"class.csv: {maximum!r} is not a valid maximum score, so scores are missing: write it as a number such as 100, and pass the list to `return`"
     assert advice == ([] if score else [problem])
 
 
@@ -544,10 +544,10 @@ def test_late_flag_is_read_from_moodle_status() -> None:
         (b"PK\x03\x04", "class.csv is a workbook: save it as CSV (UTF-8)"),
         (
             b"a,b\n1,2\n",
-            "class.csv has no column that is called Name, ID or Email: add a header, or explain a title with --column 'TITLE=Name'",
+            "class.csv has no column named Name, ID or Email: add a header, or identify a column with --column 'TITLE=Name'",
         ),
         (b'Name,ID\nAda,1\n"Ben,2\nEva,3\n', 'class.csv, row 3: a " is never closed: remove it'),
-        (b"Name,ID\n", "class.csv has a header and no students"),
+        (b"Name,ID\n", "class.csv has a header but no students"),
         (
             b"Name,Due,Submitted\nA,1/2/2026,3/4/2026\n",
             "class.csv, row 2: write the date '3/4/2026' like 2026-12-31 23:59",

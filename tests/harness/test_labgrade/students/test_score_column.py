@@ -110,7 +110,7 @@ def test_score_is_written_on_the_students_scale_with_the_lists_decimal_mark(tabl
 @pytest.mark.parametrize(
     ("cells", "error"),
     [
-        *((cell, "is no maximum score") for cell in ("0", "inf", "nan", "ten")),
+        *((cell, "is not a valid maximum score") for cell in ("0", "inf", "nan", "ten")),
         ("\nBen,10\nCy,20", "row 2 has no maximum"),
     ],
 )

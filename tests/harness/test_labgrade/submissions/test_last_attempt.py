@@ -177,7 +177,7 @@ def test_file_from_elsewhere_replaces_a_submission(course: SmallCourse, file: st
 def test_student_whose_name_has_changed_is_not_uploaded_twice(course: SmallCourse) -> None:
     course.write("in/bosada_12_9001_raft.py", FAILS)
     course.write("in/engada_12_9500_raft.py", PASSES)
-    assert "the same number occurs twice" in course.grade()
+    assert "the same platform ID occurs twice" in course.grade()
     assert not Path("out/canvas.csv").exists()
     course.run("remove", "out", "bosada")
     assert course.upload("canvas.csv") == {"engada": "10"}

@@ -54,7 +54,7 @@ SUBJECTS = {
     "grades": (
         Code(
             "labgrade/results/grades.py",
-            without="lateness *_summary _describe_files _remarks *_notes _why_not_run *_warnings* _for_students _failures",
+            without="lateness *_summary _describe_files *_notes _why_not_run *_warnings* _for_students _failures",
         ),
         Code("labgrade/store/trial_results.py"),
     ),
