@@ -169,7 +169,7 @@ OPTIONS: dict[str, dict[str, Any]] = {
     "--columns": {**FLAG, "help": "for a failed test, show messages, roles and output with one column per server"},
     "--watch": {
         "metavar": "FIELD,...",
-        "help": "print each change to these fields of your servers, with its source line, in virtual time. The "
+        "help": "with --sim: print each change to these fields of your servers, with its source line. The "
         "changes also appear in --columns. Use dots for nested fields, as in log.entries",
     },
     "--which-half": {
@@ -181,9 +181,9 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "metavar": "LIMIT",
         "nargs": "?",
         "const": DEFAULT_AMOUNT,
-        "help": "instead of the lab's tests, run predefined and random fault scenarios in virtual time, and shrink "
-        "the first one that fails. '--hunt 500' runs for 500 seconds, and '--hunt 500x' runs 500 scenarios "
-        f"(default: {DEFAULT_AMOUNT} seconds). Implies --paper",
+        "help": "instead of the lab's tests, run fixed and generated fault scenarios in virtual time, and shrink the "
+        "first one that fails. '--hunt 500' runs for 500 seconds; '--hunt 500x' runs the fixed scenarios and 500 "
+        f"generated ones (default: {DEFAULT_AMOUNT} seconds). Implies --paper",
     },
     "--picture": {
         **FLAG,

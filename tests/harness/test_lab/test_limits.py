@@ -109,7 +109,9 @@ LIMITS = [  # a test, answers with which it passes, answers with which it fails,
 
 @pytest.mark.parametrize("test", TESTS | STEPS)
 def test_lab_test_takes_its_released_steps(test):
-    assert str(DryRun(test)) == STEPS.get(test)
+    steps = str(DryRun(test))
+    released = STEPS.get(test)
+    assert steps == released, f"if this change is intended, the line for steps.txt is:\n{test}: {steps}"
 
 
 @pytest.mark.parametrize(("test", "within", "beyond", "message"), LIMITS, ids=[f"{row[0]}: {row[3]}" for row in LIMITS])

@@ -33,9 +33,7 @@ def render() -> str:
 def _describe_pytest() -> list[str]:
     parser = argparse.ArgumentParser()
     actions = {name: parser.add_argument(name, **attributes) for name, attributes in options.OPTIONS.items()}
-    settings = [
-        (f"`{p.setting}`", f"default for `{p.option}`, relative to the ini file") for p in PIECES if p.setting
-    ]
+    settings = [(f"`{p.setting}`", f"default for `{p.option}`, relative to the ini file") for p in PIECES if p.setting]
     return [
         "## pytest",
         "pytest's own `-m PART` selects a part, and `-k NAME` a test. `-n N` runs N processes. The everyday options are:",
@@ -54,7 +52,7 @@ def _describe_grader() -> list[str]:
     blocks = [
         "## labgrade",
         f"Run `python -m labgrade COMMAND`, with one of these commands: {links}.",
-        "Options override the [policy](grading.md#the-policy). A value in parentheses is the default without a policy.",
+        "Options override the [policy](grading.md#the-policy). The defaults below apply if the policy does not set a value.",
         _format_actions(action for action in parser._actions if action is not commands),
     ]
     for name, command in commands.choices.items():
@@ -80,7 +78,6 @@ def _format_help(text: str) -> str:
     """Mark a help text's options and commands as code, and turn its references into links."""
     text = re.sub(r"`[^`]*`|python -m pydoc [\w.]+|--[a-z-]+|\w+\*\.py", lambda code: f"`{code[0].strip('`')}`", text)
     text = text.replace("the keys below", "[these keys](grading.md#the-policy)")
-    text = text.replace("as for explain", "as for [`explain`](#labgrade-explain)")
     return re.sub(r"docs/([\w-]+\.md)", r"[\1](\1)", text)
 
 
