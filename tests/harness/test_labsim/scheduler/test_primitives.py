@@ -746,8 +746,9 @@ def multiprocessing_thread_pool_works() -> None:
 def sched_scheduler_runs_events_in_order() -> None:
     ran: list[int] = []
     scheduler = sched.scheduler(time.monotonic, time.sleep)
+    now = time.monotonic()  # read once, because a busy machine can pause this thread between two events
     for delay in (3, 1, 2):
-        scheduler.enter(delay * SHORT / 4, 1, ran.append, (delay,))
+        scheduler.enterabs(now + delay * SHORT / 4, 1, ran.append, (delay,))
     scheduler.run()
     assert ran == [1, 2, 3]
 
