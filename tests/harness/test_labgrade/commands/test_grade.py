@@ -393,10 +393,10 @@ def test_remaining_time_is_estimated_for_each_stage(
         return capsys.readouterr().err
 
     assert said(50, "trials", 500, 500, 600) == (
-        "500 of 600 trials, 500 passed, 0 failed, 10.0 a second, 0:10 left; now ann\n"
+        "500 of 600 trials, 500 passed, 0 failed, 10.0 per second, 0:10 left; now ann\n"
     )
     assert said(60, "hunt", 600, 600, 660) == "600 of 660 trials, 600 passed, 0 failed; now ann\n"
-    assert said(80, "hunt", 610, 610, 660).endswith(", 0.5 a second, 1:40 left; now ann\n")
+    assert said(80, "hunt", 610, 610, 660).endswith(", 0.5 per second, 1:40 left; now ann\n")
 
 
 @pytest.mark.slow

@@ -73,7 +73,7 @@ def test_repeated_grading_runs_only_missing_trials(
     monkeypatch.setattr(batch, "lab_version", lambda: "9.0")
     assert course.grade(ann, bob, late, "--only", "ann", how=more) == 0
     said = capsys.readouterr().out
-    assert "  bob: TestInitialElection2A, TestReElection2A: 1 trial without a record: the same" in said
+    assert "  bob: TestInitialElection2A, TestReElection2A: 1 trial without a record: to run them" in said
     assert "earlier trials were judged by lab 1." in said
     assert "and new ones are judged by lab 9.0: for results from a single version" in said
     assert course.passed("ann") == [(3, 3)] * 2
