@@ -86,11 +86,12 @@ def is_named_like_its_sender(work: Work) -> bool:
 
 def uploaded(truth: RandomCourse) -> dict[str, float]:
     """The scores by the students' IDs. An upload to Moodle has the identifiers, and perhaps no IDs."""
-    rows = list(csv.reader(Path("out/scores.csv").read_text().splitlines()))[1:]
+    titles, *rows = csv.reader(Path("out/scores.csv").read_text().splitlines())
     if truth.has_worksheet:
         ids = {f"{truth.language.participant}{x.number}": x.id for x in truth.people}
         return {ids[row[0]]: float(row[-1]) for row in rows}
-    return {row[1]: float(row[-1]) for row in rows if row[1]}
+    id_column = titles.index("SIS User ID")
+    return {row[id_column]: float(row[-1]) for row in rows if row[id_column]}
 
 
 def section(printed: str, title: str) -> str:
