@@ -1,4 +1,4 @@
-"""The number of cores that this process can keep busy, also in a container with a quota of processor time."""
+"""The number of cores that this process can keep busy, also in a container with a quota of CPU time."""
 
 from __future__ import annotations
 

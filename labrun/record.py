@@ -58,7 +58,7 @@ Mode = Literal["real", "virtual", "isolated"]
 CAUSES: tuple[Cause, ...] = get_args(Cause)
 
 COSTLY: frozenset[Cause] = frozenset({"spin", "timeout", "memory"})
-"""Causes of failures that take seconds or minutes of processor time."""
+"""Causes of failures that take seconds or minutes of CPU time."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -80,7 +80,7 @@ class Record:
     bytes: int | None = None
     commands: int | None = None
     elapsed: float = 0.0  # seconds of real time
-    costly: bool = False  # whether the failure took much processor time
+    costly: bool = False  # whether the failure took much CPU time
     repeat: str = ""  # the command that repeats the trial
     lines: tuple[str, ...] = ()  # printed by the lab
     broken: tuple[str, ...] = ()  # broken rules of the paper, if they were checked

@@ -26,7 +26,7 @@ from typing import Literal, Protocol, TypeVar
 __all__ = ["MAX_STEPS", "Model", "Result", "Timed", "check"]
 
 MAX_STEPS = 10_000_000
-"""About ten seconds of processor time."""
+"""About ten seconds of CPU time."""
 
 STEPS_WITHOUT_PAUSE = 10_000
 """After so many steps, a search calls its `pause`."""

@@ -20,7 +20,7 @@ DOCS = (HOME if _IN_CHECKOUT else HOME / "labgrade") / "docs"  # the manual
 HARNESS_TESTS = HOME / ("tests/harness" if _IN_CHECKOUT else "labgrade/harness_tests")
 STAFF_FOLDERS = [HOME / "labgrade", HARNESS_TESTS] if _IN_CHECKOUT else [HOME / "labgrade"]
 GALLERY = HARNESS_TESTS / "staff" / "solutions" / "broken"
-READY_POLICIES = HOME / "labgrade" / "policies"  # the built-in policies, each in a file NAME.toml
+BUILT_IN_POLICIES = HOME / "labgrade" / "policies"  # the built-in policies, each in a file NAME.toml
 
 
 def lab_tests() -> list[Path]:

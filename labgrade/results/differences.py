@@ -49,7 +49,8 @@ class Difference:
 
     def describe(self) -> str:
         last_grade = f" (another download had {one_line(self.last_grade)})" if self.last_grade else ""
-        return f"the gradebook has {one_line(self.grade) or 'no grade'}{last_grade}, and the lab {self.score}"
+        grade = one_line(self.grade) or "no grade"
+        return f"the gradebook has {grade}{last_grade}, and the lab's score is {self.score}"
 
     @property
     def caveat(self) -> str:
@@ -104,7 +105,7 @@ def _question_apart(asked: Sequence[Difference], out: str) -> str:
         lines = [f"{asked[0].student} has no row in the upload: {asked[0].describe()}; {_why_apart(asked[0])}"]
     else:
         name = "NAME"
-        lines = [f"{len(asked)} students have no row in the upload, and need an answer by name:"]
+        lines = [f"{len(asked)} students have no row in the upload, and you must name each one in your answer:"]
         lines += [f"  {each.student}: {each.describe()}; {_why_apart(each)} (NAME: {each.name})" for each in asked]
     lines += _doubts_about_gradebook(asked, out)
     lines.append(f"To keep the gradebook's grade: `{PROGRAM} keep {out} {' '.join(each.name for each in asked)}`")
@@ -144,4 +145,4 @@ def line_for_students(differences: Sequence[Difference]) -> str:
         return "For some members of the group, the gradebook has a different grade. The grade in the gradebook counts."
     grade, score = one_line(kept[0].grade) or "no grade", kept[0].score
     verdict = "The grade in the gradebook counts" if kept[0].grade else "The lab's score does not count"
-    return f"The gradebook has {grade}, and the lab {score}. {verdict}."
+    return f"The gradebook has {grade}, and the lab's score is {score}. {verdict}."

@@ -17,7 +17,7 @@ from pathlib import Path
 from labgrade.base import policy
 from labgrade.base.course_files import read_course_file
 from labgrade.base.errors import GradingError
-from labgrade.base.paths import READY_POLICIES
+from labgrade.base.paths import BUILT_IN_POLICIES
 from labgrade.base.program import PROGRAM
 from labgrade.students.roster import MAX_MEGABYTES
 from labgrade.submissions.submission import Submission
@@ -52,7 +52,7 @@ class Sources:
         if file is None:
             return
         self.files.pop(option, None)
-        if file.is_file() and file.parent != READY_POLICIES:  # a pipe cannot be read again
+        if file.is_file() and file.parent != BUILT_IN_POLICIES:  # a pipe cannot be read again
             self.files[option] = SourceFile(os.path.abspath(file), os.path.relpath(file, out), _digests(option, file))
 
     def note_policy(self, file: Path | None, arguments: Mapping[str, list[str]], out: Path) -> None:

@@ -273,5 +273,5 @@ class _Bounded:
         piece = self._stream.read(min(size, PIECE))
         self._copy.decompressed += len(piece)
         if self._copy.decompressed > 2 * SLACK * self._copy.limits.size:  # a tar is listed, and then unpacked
-            raise Refused(f"{self._copy.label} unpacks to far more than it is: {self._copy.advice}")
+            raise Refused(f"{self._copy.label} expands to far more than its own size: {self._copy.advice}")
         return piece

@@ -146,7 +146,7 @@ class Copy:
         except OSError as e:
             if e.errno not in IMPOSSIBLE_NAME:
                 raise
-            self.skip(name, "its name is taken, or not possible on this machine")
+            self.skip(name, "its name is already in use, or invalid on this machine")
             return
         digest = hashlib.sha256()
         with open(number, "wb") as copy:

@@ -302,7 +302,7 @@ def examine(name: str, files: Sequence[HandedInFile], decisions: Decisions, piec
             what = f"{type(e).__name__}: {one_line(str(e))}"
             log = traceback.format_exc(limit=20).encode(errors="backslashreplace").decode()[-20_000:]
             s = replace(
-                s, reason=f"{one_line(s.path.name)} cannot be looked at ({what}): its log has the details", log=log
+                s, reason=f"{one_line(s.path.name)} cannot be examined ({what}): its log has the details", log=log
             )
     return replace(
         s,

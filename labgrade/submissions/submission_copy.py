@@ -53,7 +53,7 @@ def copy_submission(files: Sequence[HandedInFile], copy: Copy) -> None:
     """Copy the files of one attempt, of which the newest is the last. Raises Refused."""
     uploads = [file for file in files if not file.name.text] or files
     if len(uploads) < len(files):
-        copy.note(f"left out the online text: it can hold no {copy.piece.name}")
+        copy.note(f"left out the online text: it cannot contain a {copy.piece.name}")
     make_root(copy, "")
     if len(uploads) == 1:
         _add_only_upload(uploads[0], copy)

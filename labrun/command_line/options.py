@@ -114,9 +114,9 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "const": "",
         "type": _parse_seconds,
         "help": "check whether your solution is done: run the tests in every mode, including hunts, the race "
-        "detector and real threads, on all cores. Results accumulate until you edit the solution. SECONDS "
-        f"sets the time limit (default: {MAX_CHECK}, extended up to {MAX_FIRST_ROUND} while nothing has "
-        "failed)",
+        "detector and real threads, on all cores. Checking unchanged code again continues with new seeds. "
+        f"SECONDS is the time limit. Without it, the check takes up to {MAX_CHECK} seconds, or up to "
+        f"{MAX_FIRST_ROUND} if nothing fails",
     },
     "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the 'trials' ini setting)"},
     "--seed": {
@@ -155,10 +155,11 @@ OPTIONS: dict[str, dict[str, Any]] = {
     },
     "--extended-rules": {
         "choices": ("off", "list", "count", "all"),
-        "help": "for graders: how to treat the extended rules, which docs/rules.md lists. 'off' skips them, and "
-        "'list' only reports violations. 'count' treats most of them like the paper's other rules. 'all' "
-        "includes the rest, and adds longer faults and liveness checks to hunts (default: all). If this "
-        "option is given, --hunt runs only the kinds of scenarios that the grader uses",
+        "help": "reproduce a grading policy's extended_rules setting, which applies to the rules marked 'extended' "
+        "in docs/rules.md. 'off' skips these rules, and 'list' only reports violations. 'count' enforces "
+        "them like the other rules, except for two that only 'all' enforces (default: all). 'all' also adds "
+        "liveness checks and longer faults to hunts. Passing this option, with any value, restricts --hunt "
+        "to the kinds of scenarios that the grader runs",
     },
     "--inspect": {
         **FLAG,

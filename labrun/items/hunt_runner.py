@@ -57,9 +57,9 @@ class HuntFailure(Exception):
     def __init__(self, found: Found, details: Sequence[str] = ()) -> None:
         where = "in the scenario that failed in the last hunt"
         if found.outcome.scenario.fixed_name:
-            where = f"in a fixed scenario, after {found.cpu:.1f} s of processor time"
+            where = f"in a fixed scenario, after {found.cpu:.1f} s of CPU time"
         elif found.number:
-            where = f"in scenario {found.number}, after {found.cpu:.1f} s of processor time"
+            where = f"in scenario {found.number}, after {found.cpu:.1f} s of CPU time"
         if found.runs or found.is_out_of_time:
             where += f"; shrunk from {found.first.steps} steps to {found.outcome.steps} in {counted(found.runs, 'run')}"
         if found.is_out_of_time:
@@ -113,7 +113,7 @@ class HuntRunner(ItemRunner):
                 if hunt.fixed:
                     scenarios = f"{hunt.fixed_scenarios} fixed and {counted(hunt.scenarios, 'generated scenario')}"
                 speed = f"{scenarios} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
-                self.print_line(f"  {speed}; {hunt.cpu:.1f} s of processor time")
+                self.print_line(f"  {speed}; {hunt.cpu:.1f} s of CPU time")
         if found:
             raise self._explain(found)
         if hunt.scenarios or hunt.fixed:

@@ -14,7 +14,7 @@ from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.world_run import failure_of
 from labrun.watchers.rule_check import PaperBroken
 
-SECONDS = 3.0  # of processor time, after which no further trial begins
+SECONDS = 3.0  # of CPU time, after which no further trial begins
 
 
 def symptom_of(error: BaseException) -> str:

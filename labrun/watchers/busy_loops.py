@@ -1,6 +1,6 @@
-"""Find a loop of the solution that never waits, and so uses all processor time and keeps other threads from running.
+"""Find a loop of the solution that never waits, and so uses all CPU time and keeps other threads from running.
 
-On real threads, `BusyLoopSampler` reads how much processor time each thread uses. It looks at stacks only while the
+On real threads, `BusyLoopSampler` reads how much CPU time each thread uses. It looks at stacks only while the
 same threads keep using most of the process's time; a correct server waits, or spreads its work over many threads.
 A correct thread that is sampled is nearly always found in a call that waits, because another thread can only interrupt
 it after it has computed for 5 ms.
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from labwatch.source import Source
 
 INTERVAL = 0.05  # s of a pause between two samples
-PERIOD = 6  # pauses between two readings of the threads' processor times
+PERIOD = 6  # pauses between two readings of the threads' CPU times
 # The share of a core from which a thread counts as computing. It is small, as other programs may use most of the
 # machine. Only Linux tells the time of each thread; elsewhere, each is charged with the time of the whole process.
 MIN_SHARE = 0.01 if sys.platform == "linux" else 0.25
@@ -53,7 +53,7 @@ class BusyLoop(NamedTuple):
 
     def message(self, source: Source) -> str:
         return (
-            f"the loop at {source.line(*self)}, in {self.function}, never waits: it uses all processor time, and "
+            f"the loop at {source.line(*self)}, in {self.function}, never waits: it uses all CPU time, and "
             "other threads hardly get to run; can it sleep outside the lock, or wait for a Condition?"
         )
 
@@ -99,7 +99,7 @@ class _Streak:
 
 
 class _Usage:
-    """The processor time of the process and of its threads, from period to period."""
+    """The CPU time of the process and of its threads, from period to period."""
 
     def __init__(self) -> None:
         self._total = time.process_time()  # s until the last period ended

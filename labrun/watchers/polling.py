@@ -1,4 +1,4 @@
-"""Find a loop of the solution that sleeps so briefly that it uses most of a trial's processor time.
+"""Find a loop of the solution that sleeps so briefly that it uses most of a trial's CPU time.
 
 In virtual time, a trial costs about as much as its threads wake up. Only a repetition with a recording counts the
 wake-ups (labsim.scheduler.wait_sampler), so other trials pay nothing.

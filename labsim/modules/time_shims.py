@@ -83,7 +83,7 @@ def time_replacements(s: Scheduler) -> dict[str, Any]:
 
 
 def process_times(s: Scheduler) -> os.times_result:
-    """`os.times`, with `elapsed` in virtual time. The processor times stay real, for programs that measure them."""
+    """`os.times`, with `elapsed` in virtual time. The CPU times stay real, for programs that measure them."""
     real = os.times()
     elapsed = (_MONOTONIC_START + s.now()) / SECOND
     return os.times_result((real.user, real.system, real.children_user, real.children_system, elapsed))

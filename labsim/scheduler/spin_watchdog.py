@@ -1,9 +1,9 @@
 """Stop simulated threads that compute without ever calling the scheduler.
 
 The watchdog is one OS thread for the whole process. It starts with the first watched call, and checks whether the
-world's event count still changes, and how much processor time the world's OS thread has used since the last change.
+world's event count still changes, and how much CPU time the world's OS thread has used since the last change.
 Real time is unsuitable: a loaded machine, a suspended laptop or a user at a debugger's prompt would look like an
-endless loop. (Only Linux tells the processor time of another thread; elsewhere the watchdog uses the time of the
+endless loop. (Only Linux tells the CPU time of another thread; elsewhere the watchdog uses the time of the
 process.) Signals are not used, because pytest-timeout needs them.
 
 When the limit is reached, the world fails with a Spin error that names the thread and its line, and
@@ -92,7 +92,7 @@ class _Watchdog:
             self.target = None  # `interrupt_repeatedly` needs to be called only once
             place, source = place_in_program(frame)
             error = Spin(
-                f"{scheduler.current.name} has run for {spin:g} s of processor time at {place}\n"
+                f"{scheduler.current.name} has run for {spin:g} s of CPU time at {place}\n"
                 f"    {source}\n"
                 "without reaching a lock, a sleep, a queue or a clock, so that no other thread could run. A loop "
                 "that waits for something must do so with a Condition or an Event, or at least time.sleep. Its "

@@ -33,7 +33,7 @@ Running = Callable[[], list["threading.Thread"]]
 # How often a thread may return to a `try` block that has swallowed its end. Outside a `while` loop, the block may be in
 # a loop over the peers, which ends by itself.
 MAX_ROUNDS_IN_WHILE, MAX_ROUNDS = 2, 10
-MAX_FORCED = 5  # further rounds, if the thread cannot be forced out. Then it waits for ever, and uses no processor time
+MAX_FORCED = 5  # further rounds, if the thread cannot be forced out. Then it waits for ever, and uses no CPU time
 MAX_CAUGHT = 1000  # the same if the source shows no handler
 
 

@@ -193,7 +193,7 @@ class Process:
         self._number = number
         self.private_folder = f"{fork_server.copies}/{number}" if fork_server.copies else ""  # see Started
         self._status: int | None = None  # None while it runs. Afterwards another process may get its number
-        self.seconds = 0.0  # its processor time when it was last polled; 0 if the system does not tell
+        self.seconds = 0.0  # its CPU time when it was last polled; 0 if the system does not tell
 
     def poll(self, command: bytes = POLL) -> int | None:
         """Its exit status, or minus the signal that ended it; None while it runs."""

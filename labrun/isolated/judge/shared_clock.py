@@ -25,10 +25,10 @@ from labrun.isolated.protocol.frames import FrameError
 from labrun.isolated.protocol.turns import LATENCY, MAX_AHEAD, NEVER, Begin, Go, Idle
 from labsim.scheduler.core import Scheduler
 
-# A process that does not end its turn fails the trial. The judge measures processor time, so that a busy machine does
+# A process that does not end its turn fails the trial. The judge measures CPU time, so that a busy machine does
 # not count against a process. Only a process that hardly computes at all is limited in real time. Both are guesses.
 MAX_SILENCE = 20  # s of real time
-MAX_COMPUTING = 10  # s of processor time. An honest process reports after 3 s that a thread only computes
+MAX_COMPUTING = 10  # s of CPU time. An honest process reports after 3 s that a thread only computes
 
 # The virtual time of a turn. Each turn advances the clock, at least by the cost of an event in labsim (EVENT_COST_NS).
 MIN_TURN = 4_000  # ns
@@ -146,7 +146,7 @@ class SharedClock(Clock):
     def _receive(self, participant: Participant) -> Idle | None:
         """Wait for the end of a turn. How long that takes on a busy machine does not matter."""
         computing, silent = self._patience
-        used: list[float] = []  # the process's processor time after each second of this turn
+        used: list[float] = []  # the process's CPU time after each second of this turn
         while True:
             try:
                 idle: Idle | None = participant.stream.receive()
@@ -158,7 +158,7 @@ class SharedClock(Clock):
                 used.append(participant.process.seconds)
             if used[-1] - used[0] > computing:
                 self._patience = 1, 1  # the trial has failed, so its other servers get less time
-                raise FrameError(f"nothing for {computing} s of processor time")
+                raise FrameError(f"nothing for {computing} s of CPU time")
             if len(used) > silent and used[-1] - used[-1 - silent] < 0.01 * silent:  # labsim's watchdog uses some
                 self._patience = 1, 1
                 raise FrameError(f"nothing for {silent} s of real time: it waits for something outside of virtual time")

@@ -2,7 +2,7 @@
 
 A command consists of its number, a letter and a value. The answer consists of the command's number, whether the process
 has ended, and its exit status or minus the signal that ended it. While the process runs, the answer contains its
-processor time in ns instead of a status, or 0 if the system does not tell.
+CPU time in ns instead of a status, or 0 if the system does not tell.
 
     load     prepare for another solution; the value is the size of the `turns.Begin` that follows
     start    fork a server process on the core `value` (see `processor`). The command brings the process's connection

@@ -117,7 +117,7 @@ def _fork(connection: int, errors: int, become: Callable[[socket.socket], NoRetu
 
 
 def _wait_for(process: int, *, kill: bool) -> tuple[bool, int]:
-    """Whether a process has ended, and its status or processor time."""
+    """Whether a process has ended, and its status or CPU time."""
     if_possible = contextlib.suppress(ProcessLookupError, PermissionError)
     if kill:
         with if_possible:

@@ -68,7 +68,7 @@ MODULES = (
 
 # The fork server compiles the solution once for all servers, while the judge waits for its answer with a time limit.
 # Each server process compiles the files that these limits leave out. Both values are guesses.
-MAX_COMPILING = 2.0  # s of processor time
+MAX_COMPILING = 2.0  # s of CPU time
 MAX_FILE = 1_000_000  # bytes
 
 # Threads that keep computing may overrun `until` by so many ns. Then the process asks the judge whether a message has
@@ -271,7 +271,7 @@ class _Worlds:
         gc.collect()
 
     def _compile(self, solution: Solution, end: float, *, with_syntax: bool) -> None:
-        """Compile a solution's files until a processor time. The search for locked calls also needs their syntax."""
+        """Compile a solution's files until a CPU time. The search for locked calls also needs their syntax."""
         with warnings.catch_warnings(), importable(solution):
             warnings.simplefilter("error")  # a file with warnings is compiled by the server process, which reports them
             for file in filter(solution.contains, solution.modules()):  # a sandbox may hide the reference

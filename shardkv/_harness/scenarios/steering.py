@@ -77,7 +77,7 @@ class ShardSteering(ServiceSteering):
         return MovingShard(self, self, visitor, resident, keys, give_to)
 
     def _crash_spare_groups(self, count: int) -> None:
-        """Crash all groups but the first ones for good, because their heartbeats would only cost processor time."""
+        """Crash all groups but the first ones for good, because their heartbeats would only cost CPU time."""
         for spare in list(self._shard_groups.values())[count:]:
             self._groups = [group for group in self._groups if group is not spare]  # `heal` must not start it
             for i in spare.All():

@@ -100,7 +100,7 @@ class Browser:
                 os.close(come)
 
     def processor_seconds(self) -> float:
-        """Return the processor time of all running processes of Chromium. Linux only."""
+        """Return the CPU time of all running processes of Chromium. Linux only."""
         pids, seconds = [self._process.pid], 0.0
         for pid in pids:
             with contextlib.suppress(OSError):

@@ -15,7 +15,7 @@ from labgrade import __main__ as command_line
 from labgrade import autograder
 from labgrade.__main__ import main
 from labgrade.base import policy
-from labgrade.base.paths import READY_POLICIES
+from labgrade.base.paths import BUILT_IN_POLICIES
 from labgrade.base.policy import Grading
 from labgrade.base.selection import collect
 from labrun import TESTS
@@ -25,7 +25,7 @@ BUILT_IN = {part: [part] for part in PARTS} | {"lab2": ["2A", "2B", "2C", "2D"],
 
 
 def read_ready(part: str) -> Grading:
-    return policy.read(READY_POLICIES / f"{part}.toml")
+    return policy.read(BUILT_IN_POLICIES / f"{part}.toml")
 
 
 @pytest.mark.slow

@@ -88,9 +88,9 @@ def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
     result.stdout.re_match_lines(
         [
             r"Hunt \(2A\): leader election \.\.\.",
-            r"  \d+ scenarios? in \d+\.\d s, \d+ a second; \d+\.\d s of processor time",
+            r"  \d+ scenarios? in \d+\.\d s, \d+ a second; \d+\.\d s of CPU time",
             r"--- FAIL: TestHunt2A \(\d+\.\d\ds\)",
-            r"in scenario \d+, after \d+\.\d s of processor time; shrunk from \d+ steps to \d+ in \d+ runs",
+            r"in scenario \d+, after \d+\.\d s of CPU time; shrunk from \d+ steps to \d+ in \d+ runs",
             r".*save this as test_scenario.py, and run: pytest test_scenario.py --raft my.py",
             r'@getattr\(pytest.mark, "2A"\)',
             r"@pytest.mark.hunt\(seed=\d+\)",

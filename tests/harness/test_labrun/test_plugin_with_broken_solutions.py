@@ -288,7 +288,7 @@ def TestLeaks2A(make_config):
 def test_time_left_for_others():
     begun = time.process_time()
     for _ in range(100):
-        time.sleep(0.001)  # takes 5 ms of processor time if another thread computes
+        time.sleep(0.001)  # takes 5 ms of CPU time if another thread computes
     assert time.process_time() < begun + 0.2
 """
     result = lab.run_quick("--raft", "mine.py", *xdist, source=source)

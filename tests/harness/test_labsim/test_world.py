@@ -707,7 +707,7 @@ def test_spinning_thread_is_stopped_and_named(program: Open, function: str, name
     with program(SPINS, spin=0.1) as (world, module):
         with pytest.raises(Spin) as caught:
             world.run(getattr(module, function))
-        assert str(caught.value).startswith(f"{name} has run for 0.1 s of processor time at {module.__file__}:")
+        assert str(caught.value).startswith(f"{name} has run for 0.1 s of CPU time at {module.__file__}:")
         assert " in spin\n" in str(caught.value)
     sum(len("x") for _ in range(100_000))  # the exception must not reach this code
 

@@ -13,7 +13,7 @@ report with a journal; and a student's folder with the caches of --check and of 
 `released/4856d3b.tar.xz` also has a finished grading of part 4A, a report of part 4B with a journal, and the caches of a
 student's --check.
 
-The archives from f1393c3 on also have a student's folder, with a report of failures and the caches for
+The archives from version 1.3 on also have a student's folder, with a report of failures and the caches for
 test_released_caches.py.
 
 `released/51d5a3f0.tar.xz` also has a term on Canvas, in `canvas/`. After the first upload, the staff entered four grades
@@ -38,7 +38,7 @@ further answers, in `answers/`. There the lab's score of each student is 80:
 `released/0e554b85.tar.xz` has both terms. In `cleared/`, the same five students were uploaded, and the next class list had no
 grades for Gus and Hal. The staff has answered with `keep` for Hal.
 
-`released/odd-courses.tar.xz` has three courses that the first four releases have graded, some of them wrongly:
+`released/odd-courses.tar.xz` has three courses that versions 1.0 to 1.1 (e33de1a) have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
 them.
 """
@@ -268,7 +268,7 @@ def test_score_that_students_without_a_group_shared_is_taken_back(odd_course: Sm
 def test_records_of_a_report_are_read(released: Path) -> None:
     report = json.loads((released / "report/results.json").read_text())
     assert len(report["trials"]) == 6
-    if (released / "report/records.jsonl").exists():  # since the second release
+    if (released / "report/records.jsonl").exists():  # since version 1.1
         records = [from_line(line) for line in (released / "report/records.jsonl").read_bytes().splitlines()]
         assert [record.passed for record in records] == [True] * 6
 
@@ -278,7 +278,7 @@ def test_handout_is_updated(released: Path, pytester: pytest.Pytester) -> None:
     tree = released / "handout"
     shutil.copyfile(SOLUTIONS / "styles/ticker.py", tree / "raft/raft.py")
     command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", f"--rootdir={tree}", tree, "-m", "2A", "--sim"]
-    if (tree / "labrun").exists():  # the first release runs with its own plugin, and needs all its files
+    if (tree / "labrun").exists():  # version 1.0 runs with its own plugin, and needs all its files
         (tree / "labsim").mkdir()
         (tree / "labsim/__init__.py").write_text("raise ImportError('this is an older one')")
         pytester.run(*command).assert_outcomes(passed=3)

@@ -73,7 +73,7 @@ def passed(test: str, trial: int) -> bytes:
 
 
 def parsed(source: str) -> float:
-    """Return the processor time to parse the source once, in ms."""
+    """Return the CPU time to parse the source once, in ms."""
     began = time.process_time()
     for _ in range(50):
         ast.parse(source)

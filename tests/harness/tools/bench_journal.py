@@ -30,7 +30,7 @@ CALLS = 3000
 
 
 def suite(tests: ModuleType, seed: int, journal: Callable[[], Journal | None]) -> float:
-    """Run part 2A, and return the processor time in s."""
+    """Run part 2A, and return the CPU time in s."""
     gc.collect()
     begun = time.process_time()
     for test in TESTS:
@@ -49,7 +49,7 @@ class Raft:
 
 
 def calls(_: Any, seed: int, journal: Callable[[], Journal | None]) -> float:
-    """Return the processor time of one Call, in us."""
+    """Return the CPU time of one Call, in us."""
     observer = journal()
     if observer:
         observer.started(0, 1, ["to itself", "end"])

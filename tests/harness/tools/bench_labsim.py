@@ -97,7 +97,7 @@ def cluster(servers, seconds):
 
 
 def measure(folder: Path, use: Callable[[World, ModuleType], object]) -> tuple[float, int, object]:
-    """Return the median processor time of one world in s, the number of its events, and the result of `use`."""
+    """Return the median CPU time of one world in s, the number of its events, and the result of `use`."""
     times: list[float] = []
     for i in range(ROUNDS):
         gc.collect()

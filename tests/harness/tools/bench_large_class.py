@@ -115,7 +115,7 @@ def write_records(processes: Processes, block: Any, copy: Path, run: Any) -> con
 
 
 def measure(command: Sequence[str]) -> int:
-    """Run a command of the grader in this process, and print the processor time and the peak memory."""
+    """Run a command of the grader in this process, and print the CPU time and the peak memory."""
     Processes.__init__ = choose_no_sandbox  # type: ignore[method-assign, assignment]
     Processes.start = write_records  # type: ignore[method-assign, assignment]
     batch.collect = lambda grading: dict.fromkeys(TESTS, "2A")

@@ -45,7 +45,7 @@ PAN = """ready.then((picture) => new Promise((done) => {
 
 
 def script_seconds(shown: Page) -> float:
-    """Return the processor time of the page's scripts since the first call, in s."""
+    """Return the CPU time of the page's scripts since the first call, in s."""
     shown.tell("Performance.enable", timeDomain="threadTicks")
     metrics = shown.tell("Performance.getMetrics")["metrics"]
     return next(float(metric["value"]) for metric in metrics if metric["name"] == "ScriptDuration")

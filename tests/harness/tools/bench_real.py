@@ -102,13 +102,13 @@ def _time(do: Callable[[], object]) -> float:
 
 
 def suite() -> float:
-    """Return the processor time of the tests of 2A, in s."""
+    """Return the CPU time of the tests of 2A, in s."""
     done = subprocess.run([sys.executable, "-c", SUITE], cwd=HOME, check=True, capture_output=True, text=True)
     return float(done.stderr.split()[-1])
 
 
 def threads_alone() -> float:
-    """Return the processor time of as many threads as 2A starts, which only hand over once and end, in s."""
+    """Return the CPU time of as many threads as 2A starts, which only hand over once and end, in s."""
     idle: list[tuple[threading.Lock, threading.Lock]] = []
 
     def answer(asked: threading.Lock, answered: threading.Lock) -> None:

@@ -176,7 +176,7 @@ class ShardInterpreter:
         yield from self.restart(Step("restart", roles=sum(GROUPS[other] for other in self._joined)))
 
     def shut_down(self, step: Step) -> Iterator[str]:
-        """Shut a group down before the first Join, because its heartbeats and polls would only cost processor time."""
+        """Shut a group down before the first Join, because its heartbeats and polls would only cost CPU time."""
         if not self._changes:
             yield from self._shut_down(*_groups(step.roles))
 

@@ -57,7 +57,7 @@ HOSTILE = {  # source, and a part of the message in its grade
         "import threading\n"
         "def spin():\n    while True:\n        pass\n"
         "def Make(*a):\n    threading.Thread(target=spin, daemon=True).start()\n    return Raft()\n" + SITTING,
-        "Thread-1 (spin) has run for 3 s of processor time at spins.py: | made no progress for 3 s",
+        "Thread-1 (spin) has run for 3 s of CPU time at spins.py: | made no progress for 3 s",
     ),
     "computes_for_ever": ("def Make(*a):\n    sum(range(10**13))\n", "the submission's process made no progress for"),
     "starts_processes": (

@@ -222,7 +222,7 @@ def test_test_student_is_a_platforms_and_is_assigned_to_nobody(platform, student
     [
         ((3, 4, 0, 0), False, False, (3, 4, 3, 4)),
         ((6, 8, 3, 4), True, True, (3, 4, 3, 4)),
-        ((4, 6, 1, 2), True, False, (3, 4, 1, 2)),  # as the first releases wrote it
+        ((4, 6, 1, 2), True, False, (3, 4, 1, 2)),  # as versions 1.0 and 1.1 wrote it
     ],
 )
 def test_numbers_of_trials_are_stored_in_their_released_form_and_read_back(

@@ -36,7 +36,7 @@ def graded(course):
 def test_other_grade_has_no_row_until_accept(graded, grade):
     pass_grade(graded, "5.00")
     for printed in (pass_grade(graded, grade), graded.grade(), graded.run("accept", "out", "--all")):
-        assert f"Bos, Ada has no row in the upload: the gradebook has {grade}, and the lab 5" in printed
+        assert f"Bos, Ada has no row in the upload: the gradebook has {grade}, and the lab's score is 5" in printed
         assert "no score now" not in printed
         assert "nothing is left" not in printed
         assert graded.upload() == {}
@@ -58,7 +58,7 @@ def test_upload_lowers_no_grade_unasked(graded):
     pass_grade(graded, "5")
     graded.write("second/bosada_LATE_11_6001_raft-1.py", FAILS)
     printed = graded.grade(files="second/*")
-    assert "the gradebook has 5, and the lab 0" in printed
+    assert "the gradebook has 5, and the lab's score is 0" in printed
     assert "Bos, Ada: 5 before, 0 now" in printed
     assert graded.upload() == {}
 
@@ -81,7 +81,7 @@ def test_same_gradebook_again_gets_a_reminder(graded):
 def test_zero_that_was_there_first_causes_a_question(course):
     write_grade(course, "0.00")
     course.write(UPLOAD, PASSES)
-    assert "the gradebook has 0, and the lab 5" in course.grade("--roster=class.csv")
+    assert "the gradebook has 0, and the lab's score is 5" in course.grade("--roster=class.csv")
 
 
 @pytest.mark.parametrize("command", ["keep", "remove"])
@@ -89,9 +89,9 @@ def test_answer_holds_until_one_of_the_numbers_changes(graded, command):
     assert "remove" not in pass_grade(graded, "7")
     assert "questions" not in graded.run(command, "out", "bosada_11") + pass_grade(graded, "7.00")
     assert (graded.upload(), len(graded.feedback_zip())) == ({}, 1)
-    assert "the gradebook has 7, and the lab 10" in graded.run("return", "out", "--on-time=abos")
+    assert "the gradebook has 7, and the lab's score is 10" in graded.run("return", "out", "--on-time=abos")
     graded.run("keep", "out", "abos")
-    assert "the gradebook has 8, and the lab 10" in pass_grade(graded, "8")
+    assert "the gradebook has 8, and the lab's score is 10" in pass_grade(graded, "8")
 
 
 @pytest.mark.parametrize("old_grade", ["", "5"])
@@ -110,7 +110,7 @@ def test_pages_name_the_grade_that_counts(graded):
     graded.run("keep", "out", "abos")
     texts = [Path("out/bosada_11", name).read_text() for name in ("feedback.html", "feedback.txt")]
     for text in (*texts, graded.run("explain", "out", "abos")):
-        assert "The gradebook has 7, and the lab 5. The grade in the gradebook counts." in text
+        assert "The gradebook has 7, and the lab's score is 5. The grade in the gradebook counts." in text
     assert "kept: 7" in Path("out/index.html").read_text()
     graded.undo("Bos, Ada")
     assert graded.upload() == ROW
@@ -157,7 +157,7 @@ def test_folder_without_a_history_asks_about_a_grade_that_its_last_upload_lacks(
     pass_grade(graded, "EX")
     Path("class.csv").replace("out/scores.csv")  # an early release's upload had all rows
     Path("out/uploads.json").unlink()
-    assert "the gradebook has 7, and the lab 5" in pass_grade(graded, "7")
+    assert "the gradebook has 7, and the lab's score is 5" in pass_grade(graded, "7")
     assert graded.upload() == {}
 
 
@@ -185,7 +185,7 @@ def test_kept_grade_is_not_listed_after_a_new_score(uploaded, is_of_version_17):
     pass_grades(uploaded, "7", "10")
     uploaded.run("keep", "out", "abos")
     printed = uploaded.run("return", "out", "--on-time=abos", "--late=beng")
-    assert "the gradebook has 7, and the lab 10; the staff has kept this student's grade before" in printed
+    assert "the gradebook has 7, and the lab's score is 10; the staff has kept this student's grade before" in printed
     assert re.search("`.*? labgrade (.*)`", printed.partition("has kept")[2])[1] == "keep out bosada_11"
     if is_of_version_17:
         history = json.loads(Path("out/uploads.json").read_text())
@@ -209,7 +209,7 @@ def test_next_step_after_a_lowering_is_the_upload(uploaded):
     [
         ("5", "return out --on-time abos", ["the lab's score 10", "on time, by the staff's decision"]),
         ("8", "return out", []),
-        ("8", "keep out abos", ["the kept grade: the gradebook has 8, and the lab 5"]),
+        ("8", "keep out abos", ["the kept grade: the gradebook has 8, and the lab's score is 5"]),
         ("5", "remove out abos", [f"not {UPLOAD}, which is removed"]),
     ],
 )

@@ -197,7 +197,7 @@ def test_score_for_an_earlier_attempt_is_not_taken_for_the_labs_own(course):
     course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
     pass_worksheet(course, "", FIRST, "-", "Submitted for grading - 2 hours late")
     pass_worksheet(course, "", SECOND, "-")
-    assert "the gradebook has 5, and the lab 10" in pass_worksheet(course, "5.00", SECOND, GRADED)
+    assert "the gradebook has 5, and the lab's score is 10" in pass_worksheet(course, "5.00", SECOND, GRADED)
 
 
 @pytest.mark.parametrize(

@@ -189,12 +189,12 @@ def test_same_files_in_another_form_of_export_are_not_graded_again(
     assert not list((tmp_path / "out" / submission.name).glob("earlier-*"))
 
 
-# -- the first release -----------------------------------------------------------------------------------------------
+# -- version 1.0 -----------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture
 def first_release(tmp_path: Path) -> Path:
-    """A finished grading as the first release wrote it."""
+    """A finished grading as version 1.0 wrote it."""
     out = tmp_path / "out"
     settings = {"parts": "2A", "trials": 2, "seed": 5, "mode": "sim", "timeout": 15.0, "memory": 1024, "give_up": 3}
     failure = {"message": "expected one leader, got none", "seeds": [5, 6], "repeat": "pytest -m 2A", "log": ""}

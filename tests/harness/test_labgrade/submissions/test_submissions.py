@@ -512,7 +512,7 @@ def test_archive_bombs_are_rejected(tmp_path: Path) -> None:
         stream.write(member.tobuf() + bytes(40_000_000))
     (tmp_path / "bomb.tar.gz").write_bytes(packed.getvalue())
     assert examine(tmp_path / "bomb.tar.gz").reason == (
-        "the tar bomb.tar.gz unpacks to far more than it is: hand in the Raft alone"
+        "the tar bomb.tar.gz expands to far more than its own size: hand in the Raft alone"
     )
 
 
@@ -608,7 +608,7 @@ def test_unexpected_exception_affects_only_one_submission(tmp_path: Path, monkey
     monkeypatch.setattr(Folder, "parsed", explode)
     a, b, c = look([tmp_path / name for name in ("a.py", "b.py", "c.py")])
     assert (a.reason, c.reason) == ("", "")
-    assert b.reason == "b.py cannot be looked at (RuntimeError: lone \\ud800 surrogate): its log has the details"
+    assert b.reason == "b.py cannot be examined (RuntimeError: lone \\ud800 surrogate): its log has the details"
     assert "in explode" in b.log
     assert b.log.encode()
 
@@ -696,7 +696,7 @@ MOODLES = "Jane Doe_12_assignsubmission"
         (
             {f"{MOODLES}_file/raft.py": MAKE, f"{MOODLES}_onlinetext/onlinetext.html": "See the file."},
             "raft.py in the submission",
-            ("left out the online text: it can hold no Raft",),
+            ("left out the online text: it cannot contain a Raft",),
             (),
         ),
         (

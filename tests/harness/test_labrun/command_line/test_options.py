@@ -662,7 +662,7 @@ pytestmark = getattr(pytest.mark, "2A")
 
 def test_long_2A(make_config):
     with make_config(3) as cfg:
-        cfg.begin("Test (2A): 0.2 s of processor time")
+        cfg.begin("Test (2A): 0.2 s of CPU time")
         for _ in range(4):
             end = sum(os.times()[:2]) + 0.05
             while sum(os.times()[:2]) < end:

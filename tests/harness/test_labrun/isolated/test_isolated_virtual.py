@@ -257,7 +257,7 @@ FAILURES = {
     "exits": ("os._exit(3)", "server 1: os._exit(3) was called", "exit"),
     "is killed": ("os.kill(os.getpid(), 9)", "server 1: the process ended (SIGKILL)", "exit"),
     "raises": ("1 / 0", "Start of server 1 raised ZeroDivisionError: division by zero", "died"),
-    "computes for ever": (SPINS, "server 1: labrpc handler has run for 0.2 s of processor time at", "spin"),
+    "computes for ever": (SPINS, "server 1: labrpc handler has run for 0.2 s of CPU time at", "spin"),
     "waits in real time": ("os.read(os.pipe()[0], 1)", "server 1 sent nothing for 1 s of real time", "died"),
     "waits for ever": ("threading.Event().wait()", "Start has not returned for 10 s", "deadlock"),
     "uses a socket": ("import socket; socket.socket()", "server 1: opening a socket at ", "unsupported"),

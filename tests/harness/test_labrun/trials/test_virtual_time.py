@@ -115,7 +115,7 @@ VERDICTS = {
         "    def ticker(self):\n        while not self.killed():\n            with self.kept:\n                time.sleep(0.1)\n",
         ["*in Raft.ticker, *raft.py:*, waiting for Raft.kept of server *, held by an unknown thread"],
     ),
-    "spin": ("    def ticker(self):\n        while True: pass\n", ["*Spin: server * ticker has run for 3 s of processor time at */raft.py:* in Raft.ticker"]),
+    "spin": ("    def ticker(self):\n        while True: pass\n", ["*Spin: server * ticker has run for 3 s of CPU time at */raft.py:* in Raft.ticker"]),
     "asyncio": ("    def GetState(self):\n        import asyncio\n        asyncio.run(None)\n", ["*Unsupported: asyncio.run() at */raft.py:* in *GetState", "*without --sim*"]),
     "crash": ("    def ticker(self):\n        time.sleep(1)\n        1 / 0\n", ["*ZeroDivisionError*", "*LabFailure: thread 'server * ticker' died: ZeroDivisionError: *raft.py:*"]),
     "os._exit": ("    def ticker(self):\n        os._exit(0)\n", ["*the solution called os._exit(0), which would end the whole run*"]),

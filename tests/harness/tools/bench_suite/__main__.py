@@ -53,7 +53,7 @@ found = solution.find(sys.argv[2], Path())
 
 
 def arguments(has_service):
-    "The first argument of a trial, and its keywords. Release 3e1d70c takes the service as a keyword."
+    "The first argument of a trial, and its keywords. Version 1.1 (3e1d70c) takes the service as a keyword."
     if not (home / "labrun/labs").is_dir():
         from labrun.solution.service import find_service
         return found, {"service": find_service("kvraft", home) if has_service else None}
@@ -115,7 +115,7 @@ class Tree:
         race: bool = False,
         paper: bool = False,
     ) -> float:
-        """Run one trial of each test, and return the processor time in s."""
+        """Run one trial of each test, and return the CPU time in s."""
         assert self._worker.stdin is not None
         assert self._worker.stdout is not None
         print(json.dumps([str(file), tests, seed, isolate, race, paper]), file=self._worker.stdin, flush=True)
@@ -136,7 +136,7 @@ class Tree:
         return lambda seed: self.part(part, **watched)(seed) / self.part(part)(seed)
 
     def pytest(self, trials: int) -> Callable[[int], float]:
-        """Measure part 2A with pytest and two xdist workers: processor time for each seed, in s."""
+        """Measure part 2A with pytest and two xdist workers: CPU time for each seed, in s."""
 
         arguments = ["-q", "-p", "no:cacheprovider", "-m", "2A", "--sim", "-n", "2", "--trials", str(trials), "tests"]
         return lambda seed: _seconds(self._run("pytest", *arguments, "--seed", str(1000 * seed))) / trials

@@ -38,7 +38,7 @@ def _column(measurement: Measurement, name: str) -> str | None:
 
 
 def times(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
-    """Yield a line for the tests and one for the hunts: the processor time until they have caught a change."""
+    """Yield a line for the tests and one for the hunts: the CPU time until they have caught a change."""
     findings = [finding for name in names for finding in measurement.results.findings(name, measurement.seeds)]
     for stage, steps in (("the tests", STEPS[:-2]), ("a hunt", ("hunt",))):
         if seconds := [finding.cpu for finding in findings if finding.step in steps]:

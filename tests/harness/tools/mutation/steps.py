@@ -1,7 +1,7 @@
 """Run the lab's tests and a hunt on a copy of a solution, in virtual time and in a forked process.
 
 One trial with the paper's rules serves three steps, because the rules only observe: it gives the lab's verdict, the
-verdict of `--paper`, and the warnings. All limits count processor time.
+verdict of `--paper`, and the warnings. All limits count CPU time.
 """
 
 from __future__ import annotations

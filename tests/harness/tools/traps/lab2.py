@@ -554,4 +554,4 @@ PLANTED = [
     ),
 ]
 
-HARMLESS = [Harmless("2C", "Saving without a change", "it only costs processor time")]
+HARMLESS = [Harmless("2C", "Saving without a change", "it only costs CPU time")]
