@@ -24,7 +24,7 @@ from labrun.catalog import PARTS
 BUILT_IN = {part: [part] for part in PARTS} | {"lab2": ["2A", "2B", "2C", "2D"], "lab4": ["4A", "4B"]}
 
 
-def read_ready(part: str) -> Grading:
+def read_built_in(part: str) -> Grading:
     return policy.read(BUILT_IN_POLICIES / f"{part}.toml")
 
 
@@ -33,7 +33,7 @@ def read_ready(part: str) -> Grading:
 def test_built_in_policy_selects_all_required_tests_of_its_part_and_no_others(part: str) -> None:
     sources = "".join((TESTS / PARTS[name].file).read_text() for name in BUILT_IN[part])
     defined = re.findall(r"^def (Test(?!Challenge)\w+)", sources, re.MULTILINE)
-    assert list(collect(read_ready(part))) == defined
+    assert list(collect(read_built_in(part))) == defined
 
 
 @pytest.mark.parametrize("part", BUILT_IN)
@@ -42,7 +42,7 @@ def test_built_in_policy_is_as_documented_and_fits_a_slow_container(part: str) -
     (row,) = re.findall(rf"^\| {part} \|.*\| (\d+) \| (\d+) s \|$", page, re.MULTILINE)
     trials, total = map(float, row)
     parts = " or ".join(BUILT_IN[part])
-    assert read_ready(part) == Grading(parts=parts, mode="sim", trials=int(trials), not_run="leave out")
+    assert read_built_in(part) == Grading(parts=parts, mode="sim", trials=int(trials), not_run="leave out")
     processors = 0.5
     margin = 0.75  # for a container that is slower than the page's machine, which is an old one
     assert total < autograder.SECONDS * (1 - autograder.RESERVE) * processors * margin
@@ -85,7 +85,7 @@ def test_handout_states_the_limits_of_gradescope(tmp_path: Path, options: str, l
 def test_autograder_contains_the_built_in_policy(tmp_path: Path) -> None:
     assert main(["gradescope", str(tmp_path / "autograder.zip"), "--policy", "2c"]) == 0
     with zipfile.ZipFile(tmp_path / "autograder.zip") as whole:
-        assert Grading(**json.loads(whole.read("course/policy.json"))) == read_ready("2C")
+        assert Grading(**json.loads(whole.read("course/policy.json"))) == read_built_in("2C")
 
 
 def test_file_with_the_name_of_a_part_takes_precedence_but_a_folder_does_not(

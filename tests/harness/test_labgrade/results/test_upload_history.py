@@ -1,5 +1,6 @@
 """The rule for a grade in the gradebook that differs from the lab's score, and the answers `accept` and `keep`."""
 
+import html
 import json
 import re
 from pathlib import Path
@@ -110,7 +111,9 @@ def test_pages_name_the_grade_that_counts(graded):
     graded.run("keep", "out", "abos")
     texts = [Path("out/bosada_11", name).read_text() for name in ("feedback.html", "feedback.txt")]
     for text in (*texts, graded.run("explain", "out", "abos")):
-        assert "The gradebook has 7, and the lab's score is 5. The grade in the gradebook counts." in text
+        assert "The gradebook has 7, and the lab's score is 5. The grade in the gradebook counts." in html.unescape(
+            text
+        )
     assert "kept: 7" in Path("out/index.html").read_text()
     graded.undo("Bos, Ada")
     assert graded.upload() == ROW
