@@ -9,7 +9,7 @@ screens/__init__.py describes the file format.
 from __future__ import annotations
 
 import argparse
-import multiprocessing
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from screens import STORED, Failure
@@ -28,8 +28,12 @@ def rewrite(file: Path) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("files", nargs="*", type=Path, default=sorted(STORED.glob("*.txt")), metavar="FILE")
-    with multiprocessing.Pool() as pool:
-        for line in filter(None, pool.imap(rewrite, parser.parse_args().files)):
+    files = parser.parse_args().files
+    for file in files:
+        if not file.is_file():
+            parser.error(f"there is no file {file}")
+    with ProcessPoolExecutor() as pool:
+        for line in filter(None, pool.map(rewrite, files)):
             print(line, flush=True)
 
 
