@@ -40,10 +40,13 @@ def test_sweep_learns_who_calls_what(tmp_path):
 @pytest.mark.parametrize(
     "solution", [PLAIN, SOLUTIONS / "shard_styles/slow_without_challenges.py"], ids=["plain", "slow"]
 )
-def test_correct_service_passes_each_case(solution):
+@pytest.mark.parametrize("scenario", [function.__name__ for function in SWEEP.functions])
+def test_correct_service_passes_each_case(solution, scenario):
     target = finding.target_for("4B", solution)
-    for function in SWEEP.functions:
-        cases = target.cases_of(Scenario.of_fixed("4B", function.__name__))
+    cases = target.cases_of(Scenario.of_fixed("4B", scenario))
+    if scenario == "other_shard_at_index" and solution != PLAIN:
+        assert not cases  # this design moves all shards in one message
+    else:
         assert {execute(target, case, 1).message for case in cases} == {""}
 
 
