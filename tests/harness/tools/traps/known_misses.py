@@ -9,6 +9,7 @@ KNOWN_MISSES = {
     "restores-no-term": "the screen shows the wrong term at the restart, but in the helper that has stored it",
     "snapshot-drops-tail": "in the design status-enum, the mistake hides the status, so the log's field is not confirmed",
     "install-saves-nothing": "the lost snapshot shows only at another follower, to which this server has passed it on",
+    "bounded-backlog": "in the design with-heartbeats, the screen shows the gap and lastApplied, but not the line that skips",
     "new-number-for-each-try": IN_THE_THREAD,
     "controller-new-number": IN_THE_THREAD,
     "group-new-number": IN_THE_THREAD,
