@@ -9,6 +9,7 @@ import pytest
 from labgrade import __main__ as command_line
 from labgrade.base import selection
 from labgrade.base.policy import Grading
+from labgrade.commands import options
 from labrun.worker.exchange import Listing
 
 
@@ -31,7 +32,7 @@ def _shared_listings() -> Iterator[None]:
 @pytest.fixture(autouse=True, scope="session")
 def _shared_parser() -> Iterator[None]:
     """Build the parser of the command line only once. It takes a sixth of a command that runs no trial."""
-    with patch.object(command_line, "_parser", functools.cache(command_line._parser)):
+    with patch.object(options, "make_parser", functools.cache(options.make_parser)):
         yield
 
 

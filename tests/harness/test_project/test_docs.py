@@ -19,11 +19,11 @@ import labgob
 from conftest import REPOSITORY, needs_fork
 from kvraft._harness.scenarios.duties import ServiceDuties
 from kvraft.config import Config as ServiceConfig
-from labgrade.__main__ import _parser
 from labgrade.base import policy
 from labgrade.base.paths import GALLERY
 from labgrade.base.policy import Grading
 from labgrade.commands.gallery import bugs
+from labgrade.commands.options import make_parser
 from labrpc.harness.cluster import KILL_PATIENCE
 from labrun import TESTS
 from labrun.command_line import options
@@ -175,8 +175,8 @@ def test_examples_of_the_guide_can_be_pasted(tmp_path, vote):
 
 def test_documented_options_exist() -> None:
     known = {*options.OPTIONS, "--junitxml"}
-    for command in ("labgrade", "tests/harness/tools/mutation"):
-        known.update(re.findall(r"--[a-z-]+", (REPOSITORY / command / "__main__.py").read_text()))
+    for file in ("labgrade/commands/options.py", "tests/harness/tools/mutation/__main__.py"):
+        known.update(re.findall(r"--[a-z-]+", (REPOSITORY / file).read_text()))
     known.update(re.findall(r"--[a-z-]+", run_module("pytest", "--help", cwd=REPOSITORY).stdout))
     assert set(re.findall(r"`(?:pytest [^`]*)?(--[a-z-]+)", ALL)) <= known
 
@@ -186,7 +186,7 @@ def test_documented_labgrade_commands_are_valid() -> None:
     assert {command.split()[0] for command in commands} >= {"grade", "explain", "handout", "gallery", "gradescope"}
     for command in commands:
         if "--help" not in command and len(command.split()) > 1:
-            _parser().parse_args(shlex.split(command.replace("[TEST]", "TEST")))
+            make_parser().parse_args(shlex.split(command.replace("[TEST]", "TEST")))
 
 
 def test_links_between_pages_are_valid() -> None:

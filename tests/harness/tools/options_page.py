@@ -11,8 +11,8 @@ import argparse
 import re
 from collections.abc import Iterable
 
-from labgrade import __main__ as grader
 from labgrade.base.paths import DOCS
+from labgrade.commands.options import make_parser
 from labrun.catalog import PIECES
 from labrun.command_line import options
 
@@ -46,7 +46,7 @@ def _describe_pytest() -> list[str]:
 
 
 def _describe_grader() -> list[str]:
-    parser = grader._parser()
+    parser = make_parser()
     (commands,) = (action for action in parser._actions if isinstance(action, argparse._SubParsersAction))
     links = ", ".join(f"[`{name}`](#labgrade-{name})" for name in commands.choices)
     blocks = [
