@@ -240,6 +240,16 @@ def test_lead_of_the_output(named: str, lead: explanations.Nearness) -> None:
     assert explanations.nearness(steps.Finding("lab", output=(f"in f (raft.py:{number})",)), mutant) == lead
 
 
+def test_summary_of_causes_counts_each_failure_once(measurement: Measurement) -> None:
+    name = next(iter(measurement.subject.mutants))
+    for seed in measurement.seeds:
+        measurement.results.add(name, seed, "tests", "", Finding("lab", is_failure=True))
+    aims, nearness, _ = explanations.report(measurement, [name])
+    assert aims.startswith("3 failures: ")
+    assert aims.endswith(" 3 no cause")
+    assert nearness.endswith(" 3 neither")
+
+
 def test_cause_in_a_hunt_points_to_the_changed_function(monkeypatch: pytest.MonkeyPatch) -> None:
     # The warning "snapshot saved alone" would end each hunt before its failure.
     monkeypatch.setattr("labrun.labs.lab2.rules.storage.SavedSnapshots._check_state", lambda *args: None)

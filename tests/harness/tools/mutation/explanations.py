@@ -30,20 +30,20 @@ itself, in its block or in the methods that it calls. A constructor's lines do n
 
 def report(measurement: Measurement, names: Sequence[str]) -> Iterator[str]:
     """Yield the causes that point elsewhere, and then the number of failures with each aim."""
-    counts: Counter[Aim] = Counter()
-    counts: Counter[Nearness] = Counter()
+    by_aim: Counter[Aim] = Counter()
+    by_nearness: Counter[Nearness] = Counter()
     hits: Counter[str] = Counter()
     for name in names:
         for finding in measurement.results.findings(name, measurement.seeds):
             if finding.step in ("crash", "lab"):
                 hits.update(_hits(finding, measurement.subject.mutants[name]))
             if finding.is_failure:
-                counts[nearness(finding, measurement.subject.mutants[name])] += 1
-                counts[found := aim(finding.causes, measurement.subject.mutants[name])] += 1
+                by_nearness[nearness(finding, measurement.subject.mutants[name])] += 1
+                by_aim[found := aim(finding.causes, measurement.subject.mutants[name])] += 1
                 if found == "elsewhere":
                     yield "\n    ".join([f"causes in {finding.test} point elsewhere: {name}", *finding.causes])
-    yield f"{counts.total()} failures: " + ", ".join(f"{counts[kind]} {kind}" for kind in get_args(Aim))
-    yield "the output names: " + ", ".join(f"{counts[kind]} {kind}" for kind in get_args(Nearness))
+    yield f"{by_aim.total()} failures: " + ", ".join(f"{by_aim[kind]} {kind}" for kind in get_args(Aim))
+    yield "the output names: " + ", ".join(f"{by_nearness[kind]} {kind}" for kind in get_args(Nearness))
     if hits:
         yield (
             f"{hits['failures']} failed lab tests: the output names the changed function in {hits['function']}, the "
