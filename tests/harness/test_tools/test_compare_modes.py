@@ -28,7 +28,9 @@ def test_trials_are_added_only_while_rates_differ(every: tuple[int, int], trials
 def test_tool_prints_the_rates_of_both_modes(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("sys.argv", ["compare_modes.py", "announces_each_commit"])
+    monkeypatch.setattr("sys.argv", ["compare_modes.py", "announces_each_commit", "deals_all_shards_again"])
     monkeypatch.setattr(compare_modes, "ROUNDS", (2,))
     assert compare_modes.main() == 0
-    assert "announces_each_commit TestCount2B 2 of 2 2 of 2" in " ".join(capsys.readouterr().out.split())
+    output = " ".join(capsys.readouterr().out.split())
+    assert "announces_each_commit TestCount2B 2 of 2 2 of 2" in output
+    assert "deals_all_shards_again TestMinimalAgain 2 of 2 2 of 2" in output

@@ -19,6 +19,7 @@ from pathlib import Path
 
 from labgrade.commands import gallery
 from labrun import HOME
+from labrun.catalog import lab_of_part
 from labrun.record import from_line
 from labrun.report import RECORDS
 
@@ -31,7 +32,7 @@ Failures = list[bool]  # for each trial, whether it failed
 
 def run_trials(bug: gallery.Bug, mode: Sequence[str], first_seed: int, trials: int) -> Failures:
     """Run the test that catches a bug. Raises RuntimeError if pytest does not finish all trials."""
-    option = "--service" if bug.part.startswith("3") else "--raft"
+    option = lab_of_part(bug.part).subject.option
     test = f"tests/test_{bug.part.lower()}.py::{bug.test}"
     with tempfile.TemporaryDirectory() as folder:
         options = [option, str(bug.path), f"--seed={first_seed}", f"--trials={trials}", f"--report={folder}", *mode]
