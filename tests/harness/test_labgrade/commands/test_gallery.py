@@ -135,6 +135,14 @@ def test_gallery_hunts_the_mistakes_of_later_labs(capsys: pytest.CaptureFixture[
     assert capsys.readouterr().out.splitlines()[-1].split()[:5] == ["repeats_changes", "4A", "1", "of", "1"]
 
 
+@pytest.mark.parametrize(("option", "first"), [([], 1), (["--seed=0"], 0), (["--seed=7"], 7)])
+def test_hunts_begin_with_the_given_seed(option: list[str], first: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    hunted = []
+    monkeypatch.setattr("labgrade.commands.gallery.hunt_gallery", lambda bugs, seeds, processes: hunted.extend(seeds))
+    assert main(["gallery", "--hunt", "--trials=2", *option]) == 0
+    assert hunted == [first, first + 1]
+
+
 def test_gallery_files_are_not_executed(tmp_path: Path) -> None:
     (tmp_path / "broken.py").write_text(GOOD + "raise SystemExit\n")
     assert bugs(tmp_path) == [Bug("broken", tmp_path / "broken.py", "2B", (("TestBackup2B", "apply error"),), 0.4)]
