@@ -99,7 +99,7 @@ def keep(folder: GradesFolder, names: Sequence[str]) -> None:
 
 
 def answer_listed(folder: GradesFolder, answer: Answer) -> None:
-    """Give one answer for all students in the list of differing grades. It has no grade that was kept or cleared."""
+    """Give one answer for all conflicting grades, except kept or cleared ones."""
     read_grading(folder.out)
     history = UploadHistory.read(folder.out)
     asked = {key: each for key, each in history.open_differences().items() if each.is_listed}

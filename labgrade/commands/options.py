@@ -27,7 +27,7 @@ BUILT_IN = {file.stem: file for file in sorted(BUILT_IN_POLICIES.glob("*.toml"))
 POLICY_FILE = f"the grading policy: a TOML file with the keys below, or a built-in policy: {', '.join(BUILT_IN)}"
 OWN_LAB = (
     "the folder of your own lab; overrides the policy's `lab` key. If neither is set, the grader looks "
-    f"for {FILE_NAME} in or above the policy's folder, or the current folder if there is no policy"
+    f"for {FILE_NAME} in or above the policy's folder. Without a policy, it starts from the current folder"
 )
 ROSTER = (
     "the class list: Moodle's grading worksheet, Canvas's gradebook, or a CSV file with names and IDs (saved for "
@@ -138,14 +138,14 @@ def _add_grade_command(commands: Commands) -> None:
     add(
         "--paper",
         choices=get_args(Paper),
-        help="what to do if a trial breaks a rule of the lab's paper: `off` skips the check, `warn` reports it, and "
-        f"`fail` fails the trial (default: {DEFAULTS.paper})",
+        help="what to do if a trial breaks a rule of the protocol's paper: `off` skips the check, `warn` reports "
+        f"it, and `fail` fails the trial (default: {DEFAULTS.paper})",
     )
     add(
         "--give-up",
         type=int,
         metavar="K",
-        help="after K consecutive trials of a test hang or exceed a resource limit, skip its remaining trials and "
+        help="if a test hangs or exceeds a resource limit in K consecutive trials, skip its remaining trials and "
         f"count them as failed; 0 disables this (default: {DEFAULTS.give_up})",
     )
     add(
@@ -215,8 +215,8 @@ def _add_commands_for_corrections(commands: Commands) -> None:
         "--listed",
         "--all",
         action="store_true",
-        help="keep all conflicting grades. You must still name a student whose grade was deleted from the "
-        "gradebook, or conflicts again after an earlier `keep`",
+        help="keep all conflicting grades. This skips deleted grades, and grades that conflict again after an "
+        "earlier `keep`; pass those students as NAME",
     )
 
 
@@ -234,8 +234,7 @@ def _add_commands_for_results(commands: Commands) -> None:
         "--which-half",
         action="store_true",
         help=f"find out whether the student's {DEFAULT_LAB.subject.name} or service causes a failure. Reruns the "
-        "failed tests once for each of the student's components, with reference solutions in place of the "
-        "other components",
+        "failed tests with one of the student's components at a time, and the course's solutions for the rest",
     )
 
     add = _add_command(commands, "repeat", "rerun a submission's first failed trial in the sandbox")
@@ -273,7 +272,7 @@ def _add_commands_for_instructors(commands: Commands) -> None:
         "--policy",
         type=_policy_file,
         metavar="FILE",
-        help="use this policy's tests, and the solutions in its `broken` folder",
+        help="use this policy's tests, and the solutions in the folder set by its `broken` key",
     )
     _add_common(add, default_seed=f"1 with --hunt; otherwise the policy's seed, or {DEFAULTS.seed}")
     add("--real", action="store_const", dest="mode", const="real", help="use real threads (default: virtual time)")
@@ -292,10 +291,10 @@ def _add_commands_for_instructors(commands: Commands) -> None:
     add(
         "--part",
         help=f"the last part to include (default: {DEFAULT_LAB.parts[-1].name}). A built-in policy changes the "
-        "default to its own last part. Otherwise, --update keeps the handout's current parts",
+        "default to its own last part. Without a built-in policy, --update keeps the handout's current parts",
     )
     add("--without-harness-tests", dest="harness", action="store_false", help="omit the harness's own tests")
-    add("--update", action="store_true", help="update a handout to this version, keeping the student's files")
+    add("--update", action="store_true", help="update a handout to the installed version, keeping the student's files")
     _add_container(add)
     add(
         "--without-gradescope", dest="gradescope", action="store_false", help="omit Gradescope's limits from the README"
@@ -357,7 +356,7 @@ def _add_class_list(add: Callable[..., Any]) -> None:
     add(
         "--column",
         **_repeatable("TITLE=MEANING"),
-        help="map a column header in the class list to one that the grader knows, as in Cutoff=Due; see "
+        help="map a column header in the class list to one that the grader knows, as in Tila=Status; see "
         "docs/returning-grades.md (repeatable; saved for later commands)",
     )
     add(

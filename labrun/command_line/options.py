@@ -115,8 +115,8 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "type": _parse_seconds,
         "help": "check whether your solution is done: run the tests in every mode, including hunts, the race "
         "detector and real threads, on all cores. Checking unchanged code again continues with new seeds. "
-        f"SECONDS is the time limit. Without it, the check takes up to {MAX_CHECK} seconds, or up to "
-        f"{MAX_FIRST_ROUND} if nothing fails",
+        f"SECONDS is the time limit. The default is {MAX_CHECK}, extended to at most {MAX_FIRST_ROUND} if "
+        "nothing has been found and required trials remain",
     },
     "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the 'trials' ini setting)"},
     "--seed": {
@@ -145,8 +145,8 @@ OPTIONS: dict[str, dict[str, Any]] = {
     },
     "--paper": {
         **FLAG,
-        "help": "fail a test if the solution's messages break a rule of the Raft paper, such as one vote per term "
-        "(default: warn)",
+        "help": "fail a test if the solution's messages break a rule of the Raft paper, such as one vote per term. "
+        "By default, a violation only prints a warning",
     },
     "--paper-rules": {
         "choices": get_args(PaperRules),
@@ -157,9 +157,9 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "choices": ("off", "list", "count", "all"),
         "help": "reproduce a grading policy's extended_rules setting, which applies to the rules marked 'extended' "
         "in docs/rules.md. 'off' skips these rules, and 'list' only reports violations. 'count' enforces "
-        "them like the other rules, except for two that only 'all' enforces (default: all). 'all' also adds "
-        "liveness checks and longer faults to hunts. Passing this option, with any value, restricts --hunt "
-        "to the kinds of scenarios that the grader runs",
+        "the rules, except 'commits an unsaved entry' and 'refusal without the term'. 'all' (the default) "
+        "enforces every rule, and adds liveness checks and longer faults to hunts. Passing this option, with any "
+        "value, restricts --hunt to the kinds of scenarios that the grader runs",
     },
     "--inspect": {
         **FLAG,
@@ -176,7 +176,7 @@ OPTIONS: dict[str, dict[str, Any]] = {
     "--which-half": {
         **FLAG,
         "help": "for labs 3 and 4: find out whether your Raft or your service causes a failure. Reruns a failed "
-        "test once for each of your components, with reference solutions in place of the other components",
+        "test with one of your components at a time, and reference solutions for the rest",
     },
     "--hunt": {
         "metavar": "LIMIT",

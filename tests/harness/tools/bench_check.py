@@ -1,10 +1,10 @@
-"""Count how many mistakes a single run of `pytest --check` reports with its default settings.
+"""Count how many mistakes a single run of `pytest --check -n 2` reports within the default time limit.
 
     python -m tests.harness.tools.bench_check
 
 The benchmark plants three to five mistakes from support.rare_mistakes in each of ten Rafts, written in four styles.
-Each reported finding is credited to the first mistake whose pattern it matches and that has not been credited yet.
-All other findings count as duplicates or side effects.
+Each mistake has a regular expression that recognises its finding. A finding counts for at most one mistake, and each
+mistake counts once. All other findings count as duplicates or side effects.
 """
 
 from __future__ import annotations

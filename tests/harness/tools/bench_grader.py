@@ -2,9 +2,8 @@
 
     python -m tests.harness.tools.bench_grader
 
-The benchmark grades classes of 100, 1,000 and 2,000 submissions of 317 lines (a complete Raft), and a class of 1,000
-submissions of 151 lines (a Raft for part 2A), with 5 trials per 2A test. It also grades 100 submissions with 50
-trials per test.
+The benchmark grades classes of 100, 1,000 and 2,000 complete Rafts, and a class of 1,000 submissions the size of the
+skeleton, with 5 trials per 2A test. It also grades 100 submissions with 50 trials per test.
 
 The trial records are prepared in advance, so the trial processes exit immediately. The remaining time is the grader's
 own work: examining and copying submissions, starting and monitoring processes, reading records, computing scores and

@@ -3,7 +3,7 @@
     python -m tests.harness.tools.bench_journal [PAIRS]
 
 The benchmark runs part 2A on real threads, alternately without and with a journal, and prints the median CPU times.
-It then does the same for a single Call. One run of part 2A takes 15 s.
+It also compares the time of a single Call. One run of part 2A takes 15 s.
 """
 
 from __future__ import annotations

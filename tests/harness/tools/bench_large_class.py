@@ -155,7 +155,14 @@ def compare(folder: Path, size: int, pythons: Sequence[str]) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("sizes", nargs="*", type=int, default=[200, 2000], metavar="STUDENTS")
+    parser.add_argument(
+        "sizes",
+        nargs="*",
+        type=int,
+        default=[200, 2000],
+        metavar="STUDENTS",
+        help="class sizes (default: 200 and 2000)",
+    )
     parser.add_argument("--beside", action="append", type=os.path.abspath, default=[], metavar="PYTHON")
     options = parser.parse_args()
     for size in options.sizes:

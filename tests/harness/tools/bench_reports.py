@@ -6,8 +6,9 @@ The first run mutates random statements (mutation/changes.py) until enough mutan
 tests, and stores each failure in FOLDER. Later runs replay the stored failures, optionally with another version of
 the lab.
 
-A screen "names the function" if it contains the FILE:LINE of any line in the mutated function. It "shows the line" if
-it quotes the mutated line. A deleted statement is replaced with `pass`.
+The final screen is the output that remains visible in an 80 by 24 terminal. It "names the function" if it contains
+the FILE:LINE of any line in the mutated function. It "shows the line" if it quotes the mutated line. A deleted
+statement is replaced with `pass`.
 """
 
 from __future__ import annotations

@@ -11,9 +11,9 @@ expected results:
     Cause: needless election                           a correct kind of diagnosis; this line may be repeated
     Message: is CommandValid                           a substring of a failure message that needs no diagnosis
 
-Any other kind of diagnosis counts as wrong, as does any diagnosis of a correct Raft. A correct Raft's docstring has
-either none of these lines, or one `Test` line for each test that it passes. Failures are explained as with `--sim`.
-The exit status is 1 if any diagnosis was wrong.
+Any other kind of diagnosis counts as wrong, as does any diagnosis of a correct Raft. A correct Raft needs none of
+these lines, but `Test` lines can select the tests to run. The tool diagnoses failures in the same way as
+`pytest --sim`. The exit status is 1 if any diagnosis was wrong.
 """
 
 from __future__ import annotations

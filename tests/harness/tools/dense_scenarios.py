@@ -1,4 +1,4 @@
-"""Look for false alarms in dense scenarios and in scenarios with stalled threads.
+"""Look for false alarms in scenarios with frequent faults ("dense" scenarios) or stalled threads.
 
     python -m tests.harness.tools.dense_scenarios
 

@@ -2,14 +2,14 @@
 
     python -m tests.harness.tools.public_names COMMIT
 
-The command writes the list for COMMIT to the folder that the constant LISTS names. The list has one entry per module.
-A name with a leading dot is a member of the preceding class:
+The command writes the list to tests/harness/test_project/released/names/COMMIT.txt. The list has one entry per
+module. A name with a leading dot is a member of the preceding class:
 
     raft.persister: Persister(observer=None) .Copy(observer=None) .RaftStateSize()
 
 A name is public if it does not begin with `_`, and its module defines it or lists it in `__all__`. pytest hooks are
-omitted. Signatures omit annotations, and show `...` for any default other than a number, a word, a bool or None.
-Classes list only the members that this project defines. This makes the list identical on all Python versions.
+omitted. Signatures omit annotations, and show `...` for any default other than a number, a bool, None or a one-word
+string. Classes list only the members that this project defines. This makes the list identical on all Python versions.
 """
 
 from __future__ import annotations

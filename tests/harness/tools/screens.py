@@ -27,7 +27,14 @@ def rewrite(file: Path) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("files", nargs="*", type=Path, default=sorted(STORED.glob("*.txt")), metavar="FILE")
+    parser.add_argument(
+        "files",
+        nargs="*",
+        type=Path,
+        default=sorted(STORED.glob("*.txt")),
+        metavar="FILE",
+        help="the screens to regenerate (default: all)",
+    )
     files = parser.parse_args().files
     for file in files:
         if not file.is_file():

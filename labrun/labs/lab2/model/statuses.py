@@ -12,8 +12,8 @@ is the status if its value in that reply has these properties:
 4. The trial shows that each other value is a refusal. A Raft may have several values for success, such as APPENDED and
    DUPLICATE. If the rules took one of them for a refusal, they would accuse the leader that counts it.
 
-For votes, property 4 applies to each value by itself: a value that is not shown to refuse may count as a vote.
-Otherwise the field stays unknown, and the rules and stages that need it are left out.
+For votes, property 4 applies to each value separately: a candidate may count an ambiguous value as a vote.
+If a property does not hold, the field stays unknown, and the rules and stages that need it are left out.
 """
 
 from __future__ import annotations

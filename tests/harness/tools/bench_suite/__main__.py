@@ -4,8 +4,8 @@
     python -m tests.harness.tools.bench_suite --beside FOLDER   # compare it with another checkout
     python -m tests.harness.tools.bench_suite --tables          # tables for the parts and for long logs
 
-The figures are CPU time and peak memory, as medians over several seeds. With `--beside`, the two checkouts alternate
-for each seed, so that background load affects both equally. The last column is the median ratio.
+CPU times are medians over several seeds; peak memory is measured in a single run. With `--beside`, the two checkouts
+alternate for each seed, so that background load affects both equally. The last column is the median ratio.
 
 `--race` is measured with `--race-share 0`. A higher share adds scheduling points, so the same seed would produce a
 different run, which may take twice as long.
@@ -225,7 +225,9 @@ def main() -> None:
         "--seeds", type=int, default=15, help="number of seeds; slow benchmarks use a third as many (default: 15)"
     )
     parser.add_argument(
-        "--grading", action="store_true", help="only benchmark grading; --beside may then name a released version"
+        "--grading",
+        action="store_true",
+        help="only benchmark grading; --beside may then be a checkout of an earlier release",
     )
     parser.add_argument("--tables", action="store_true", help="only print tables for the parts and for long logs")
     options = parser.parse_args()

@@ -41,7 +41,7 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
         "--modes",
         nargs="+",
         choices=MODES,
-        help="modes to run (default: the first five, plus sandbox every tenth seed)",
+        help=f"modes to run (default: {', '.join(USUAL_MODES)}, plus sandbox for every tenth seed)",
     )
     add("--scenarios", type=int, default=Run.scenarios, metavar="N", help="scenarios per hunt (default: %(default)s)")
     add("--no-shrink", action="store_true", help="do not shrink false alarms; list all of the Raft's variations")

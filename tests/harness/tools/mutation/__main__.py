@@ -69,9 +69,14 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     add("--again", choices=["tests", "hunt"], help="rerun this stage for the changes that no lab test caught")
     add("--results", type=Path, default=FOLDER, metavar="FOLDER", help="folder in which to store the results")
     add("--report", action="store_true", help="print the stored results, and exit")
-    add("--causes", action="store_true", help="also report which lines the facts and likely causes point to")
+    add("--causes", action="store_true", help="also count how often failure reports point to the mutated code")
     add("--show", action="store_true", help="print each change as a diff, and exit")
-    add("--write", type=Path, metavar="FOLDER", help="write the solution (mutated, with --only) to FOLDER, and exit")
+    add(
+        "--write",
+        type=Path,
+        metavar="FOLDER",
+        help="write the solution to FOLDER, and exit; with --only, first apply the matching change",
+    )
     options = parser.parse_args(argv)
     if options.vary and (options.service or options.causes):
         parser.error("--vary cannot be combined with --service or --causes")

@@ -1,11 +1,11 @@
-"""Measure how many of their target situations the hunt's scenario patterns reach in each correct Raft.
+"""Count how many of the hunt's patterns succeed with each correct Raft.
 
     python -m tests.harness.tools.mutation.reach
     python -m tests.harness.tools.mutation.reach --only 'pool|one-call' --situations snapshot --tries 10
     python -m tests.harness.tools.mutation.reach --raft myraft.py
 
-Each pattern is retried until it reaches its situation, by default up to the same limit as in the first round of a
-hunt. The exit status is 1 if any scenario fails or produces a warning.
+A pattern is a sequence of steps that aims to produce one rare situation. The tool runs each pattern until its
+situation occurs, at most --tries times. The exit status is 1 if any scenario fails or produces a warning.
 """
 
 from __future__ import annotations

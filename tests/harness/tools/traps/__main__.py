@@ -1,10 +1,13 @@
-"""Check that the lab finds each planted trap, and that the final screen of its report points to the mistake.
+"""Check that the lab finds and explains each trap, that is, each mistake that the assignments warn about.
 
     python -m tests.harness.tools.traps [PART or NAME ...]
 
-Each mistake is planted in one or more designs of a solution, which run only the test or fixed scenario that should
-find it. The first finding is then reproduced with the command that a student would use, and reports.py evaluates the
-screen. The exit status is 1 if there is a miss that is not listed in known_misses.py.
+The tool plants each trap in one or more correct solutions ("designs"), and runs only the test or fixed scenario that
+should find it. It then reproduces the first finding with the command that a student would use, and checks that the
+report's final screen points to the trap (see reports.py).
+
+The exit status is 1 if any seed misses a trap. It is also 1 if a report does not point to its trap, unless
+known_misses.py lists that trap.
 """
 
 from __future__ import annotations
@@ -91,7 +94,7 @@ def print_totals(results: list[Measured]) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("selected", nargs="*", metavar="PART or NAME")
+    parser.add_argument("selected", nargs="*", metavar="PART or NAME", help="the traps to plant (default: all)")
     parser.add_argument("--seed", type=int, default=1, help="first seed (default: 1)")
     parser.add_argument("--seeds", type=int, default=3, help="number of seeds (default: 3)")
     parser.add_argument(

@@ -4,8 +4,8 @@
     python -m tests.harness.tools.verdict_mutants --only lateness --tests tests/harness/test_labgrade/students
 
 The tool copies the project, including uncommitted changes, and runs the quick tests once to find out which tests
-cover each mutated line. It then runs only those tests for each mutant. It cannot detect coverage inside the grader's
-sandbox or through a cached result, so the README's test command may catch a few of the survivors.
+cover each mutated line. It then runs only those tests for each mutant. It misses tests that reach a line only inside
+the grader's sandbox or through a cached result, so running all quick tests may catch a few of the survivors.
 
 The same seed selects the same mutants, as long as their statements still exist. Not every survivor is a gap in the
 tests: a mutant may change only the wording of a message, or have no effect.
