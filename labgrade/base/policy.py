@@ -15,7 +15,7 @@
     paper = "fail"                        # checks of the paper's rules: "off", "warn" (report violations) or "fail"
     extended_rules = "count"              # "off", "list" (report only), "count" (most can cost points) or "all"
     not_run = "fail"                      # how to score trials that Gradescope had no time for: "fail" or "leave out"
-    give_up = 3                           # fail a test's remaining trials once this many in a row hang or hit a limit
+    give_up = 3                           # fail a test's remaining trials once this many in a row exceed a limit
     timeout = 60                          # time limit per trial, in seconds (CPU time in the modes "sim" and "race")
     memory = 1024                         # memory limit per server, in MB
     sandbox = "auto"                      # "auto", "bwrap", "user" or "none"

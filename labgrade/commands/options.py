@@ -145,7 +145,7 @@ def _add_grade_command(commands: Commands) -> None:
         "--give-up",
         type=int,
         metavar="K",
-        help="if a test hangs or exceeds a resource limit in K consecutive trials, skip its remaining trials and "
+        help="if a test exceeds a time or memory limit in K consecutive trials, skip its remaining trials and "
         f"count them as failed; 0 disables this (default: {DEFAULTS.give_up})",
     )
     add(

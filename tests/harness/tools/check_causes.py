@@ -12,7 +12,7 @@ expected results:
     Message: is CommandValid                           a substring of a failure message that needs no diagnosis
 
 Any other kind of diagnosis counts as wrong, as does any diagnosis of a correct Raft. A correct Raft needs none of
-these lines, but `Test` lines can select the tests to run. The tool diagnoses failures in the same way as
+these lines; in `right/`, `Test` lines select the tests to run. The tool diagnoses failures in the same way as
 `pytest --sim`. The exit status is 1 if any diagnosis was wrong.
 """
 
