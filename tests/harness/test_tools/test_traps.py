@@ -50,6 +50,7 @@ def test_screen_is_judged(screen, fault, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(1200)  # late_in_later_move records many cases, which takes about six minutes on a shared core
 @pytest.mark.parametrize("name", [planted.name for planted in SAMPLE.values()])
 def test_each_scenario_finds_a_mistake(name):
     screen_of(name, list(PLANTED[name].designs)[:2][-1])
