@@ -145,8 +145,8 @@ def _add_grade_command(commands: Commands) -> None:
         "--give-up",
         type=int,
         metavar="K",
-        help="if a test exceeds a time or memory limit in K consecutive trials, skip its remaining trials and "
-        f"count them as failed; 0 disables this (default: {DEFAULTS.give_up})",
+        help="if K consecutive trials of a test exceed a time or memory limit, or loop without waiting, skip the "
+        f"remaining trials and count them as failed; 0 disables this (default: {DEFAULTS.give_up})",
     )
     add(
         "--hunt",
