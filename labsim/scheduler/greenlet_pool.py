@@ -39,15 +39,17 @@ class GreenletPool:
             works.append(greenlet(self._serve, self.root).switch(works))
 
     def _serve(self, works: list[Work]) -> NoReturn:
-        """The life of a greenlet."""
+        """The life of a greenlet.
+
+        No variable may refer to the work, even while it runs. Up to Python 3.12, a report that reads `f_locals` leaves
+        a copy of the variables in this frame, and that copy would keep the world in memory.
+        """
         me = getcurrent()
-        work = works.pop()
         while True:
-            successor = work()
-            del work
+            successor = works.pop()()
             me.gr_context = None  # the context variables of a new thread are empty
             self.idle.append(me)
-            work = successor.switch()
+            works.append(successor.switch())
             del successor
 
 

@@ -1102,6 +1102,30 @@ def test_closing_a_world_ends_every_thread(program: Open, capfd: pytest.CaptureF
     assert capfd.readouterr() == ("", "")
 
 
+def test_world_is_freed_after_the_variables_of_its_threads_were_read(program: Open) -> None:
+    """Reports and debuggers read whole stacks, whose outermost frames outlive the world."""
+    source = """
+        variables = []
+        def read_stack():
+            frame = sys._getframe()
+            while frame is not None:
+                variables.extend(frame.f_locals)
+                frame = frame.f_back
+        def main():
+            for _ in range(2):  # the second thread reuses a greenlet
+                thread = threading.Thread(target=read_stack)
+                thread.start()
+                thread.join()
+    """
+    with program(source) as (world, module):
+        world.run(module.main)
+        assert "frame" in module.variables
+    scheduler = weakref.ref(world.scheduler)
+    del world, module
+    gc.collect()
+    assert scheduler() is None
+
+
 PRESSES = """
     class Raft:
         def __init__(self, work, press):
