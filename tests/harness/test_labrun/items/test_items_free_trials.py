@@ -16,6 +16,7 @@ from support.changes import PLAIN, changed
 from support.paths import BROKEN
 
 TRIALS = 6
+FIRST_SEED = 864277978  # with this seed, the lab reads the variables of a pooled greenlet, which outlives the trial
 MAX_SURVIVORS = 3  # a failure, its recording, and the failure before it, which pytest keeps for its debugger
 
 SHORT_TEST = """
@@ -124,7 +125,8 @@ def test_worker_of_the_grader_frees_its_trials(lab, survivors):
 
 
 def test_worker_of_a_check_frees_the_trials_of_earlier_jobs(lab, survivors):
-    jobs = [json.dumps([f"status{number}", *job(lab, f"job{number}", 1)]) for number in range(TRIALS)]
+    seeds = range(FIRST_SEED, FIRST_SEED + TRIALS)
+    jobs = [json.dumps([f"status{seed}", *job(lab, f"job{seed}", 1, f"--seed={seed}")]) for seed in seeds]
     environment = os.environ | {"PYTHONPATH": str(REPOSITORY)}
     subprocess.run([sys.executable, serve.__file__], input="\n".join(jobs), text=True, env=environment, check=True)
     survivors()
