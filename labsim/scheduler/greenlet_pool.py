@@ -41,8 +41,10 @@ class GreenletPool:
     def _serve(self, works: list[Work]) -> NoReturn:
         """The life of a greenlet.
 
-        No variable may refer to the work, even while it runs. Up to Python 3.12, a report that reads `f_locals` leaves
-        a copy of the variables in this frame, and that copy would keep the world in memory.
+        This frame outlives each world, so never assign the work to a variable. Up to Python 3.12, reading `f_locals`
+        leaves a copy of the variables in the frame, and that copy would keep the world in memory.
+
+        All greenlets share `works`. Each pops the item that was just appended.
         """
         me = getcurrent()
         while True:

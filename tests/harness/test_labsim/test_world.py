@@ -1103,13 +1103,13 @@ def test_closing_a_world_ends_every_thread(program: Open, capfd: pytest.CaptureF
 
 
 def test_world_is_freed_after_the_variables_of_its_threads_were_read(program: Open) -> None:
-    """Reports and debuggers read whole stacks, whose outermost frames outlive the world."""
+    """Up to Python 3.12, reading a frame's variables copies them, and a thread's outermost frame outlives the world."""
     source = """
-        variables = []
+        names = []
         def read_stack():
             frame = sys._getframe()
             while frame is not None:
-                variables.extend(frame.f_locals)
+                names.extend(frame.f_locals)
                 frame = frame.f_back
         def main():
             for _ in range(2):  # the second thread reuses a greenlet
@@ -1119,7 +1119,7 @@ def test_world_is_freed_after_the_variables_of_its_threads_were_read(program: Op
     """
     with program(source) as (world, module):
         world.run(module.main)
-        assert "frame" in module.variables
+        assert "works" in module.names  # a variable of GreenletPool._serve
     scheduler = weakref.ref(world.scheduler)
     del world, module
     gc.collect()
