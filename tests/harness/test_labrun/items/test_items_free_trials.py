@@ -16,7 +16,7 @@ from support.changes import PLAIN, changed
 from support.paths import BROKEN
 
 TRIALS = 6
-FIRST_SEED = 864277978  # with this seed, the lab reads the variables of a pooled greenlet, which outlives the trial
+FIRST_SEED = 864277978  # the seed decides which stacks are read; this one exposed a leak in GreenletPool
 MAX_SURVIVORS = 3  # a failure, its recording, and the failure before it, which pytest keeps for its debugger
 
 SHORT_TEST = """
