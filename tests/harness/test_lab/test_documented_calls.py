@@ -165,7 +165,8 @@ def TestMovingShard(make_config):
         assert shard.other_key_of(shard.new) != shard.key
         shard.finish_and_check()
         assert scenario.has_returned()
-    assert not scenario.missed
+    if not IN_REAL_TIME:  # there, the request can arrive before it is held. All calls run after such a miss, too
+        assert not scenario.missed
 
 
 def TestMovingShards(make_config):
@@ -178,7 +179,8 @@ def TestMovingShards(make_config):
 """
 
 VIRTUAL_WAYS = ["--sim --inspect", "--race"]
-WAYS = ["--sim --isolate", *VIRTUAL_WAYS, "", "--isolate"]
+REAL_WAYS = ["", "--isolate"]
+WAYS = ["--sim --isolate", *VIRTUAL_WAYS, *REAL_WAYS]
 SOURCES = {"2D": LAB_2, "3B": LAB_3, "4B": LAB_4, "2B": STALLS}
 CASES = [(part, way) for part in SOURCES for way in (VIRTUAL_WAYS if SOURCES[part] is STALLS else WAYS)]
 
@@ -194,7 +196,8 @@ def test_each_documented_call_is_used():
 @pytest.mark.slow
 @pytest.mark.parametrize(("part", "way"), CASES)
 def test_calls_work(lab, part, way):
-    source = f"import pytest\npytestmark = getattr(pytest.mark, {part!r})\n{SOURCES[part]}"
+    header = f"import pytest\npytestmark = getattr(pytest.mark, {part!r})\nIN_REAL_TIME = {way in REAL_WAYS}\n"
+    source = header + SOURCES[part]
     raft = lab.pytester.makepyfile(myraft=PLAIN)  # no thread stalls inside a reference solution
     options = [f"--raft={raft}"] if part.startswith("2") else []
     result = lab.run_quick(*way.split(), *options, "--seed=1", source=source)
