@@ -30,6 +30,12 @@ Since version 1.8, `student/swept.py` is a Raft that fails when it restarts from
 
     sweep               -m 4B --raft swept.py --hunt 5x --seed 1. The fixed scenario has messages as its arguments
 
+Version 1.9 was the last to generate dense scenarios for services. `student/slowservice` and `student/slowshardkv` fail when
+a handler has stalled, and `student/plain.py` is a correct Raft. These scenarios are not shrunk, and end at the failure:
+
+    dense-service-3B    -m 3B --raft plain.py --service slowservice --hunt 50x --seed 1. The scenario disturbs the clerks
+    dense-service-4B    -m 4B --raft plain.py --shardkv slowshardkv --hunt 20x --seed 1. A shard moves back and forth
+
 If seeds ever give other random numbers, replace the numbers after unpacking the Raft.
 """
 
@@ -59,9 +65,18 @@ FAILED_TRIALS = {
     "51d5a3f0": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "296c3b12": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "0e554b85": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
+    "d24cef73": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
 }
 # The number in the command of --check
-LISTED_SCENARIOS = {"f1393c3": 3, "25cf341": 3, "c632e59": 3, "51d5a3f0": 4, "296c3b12": 4, "0e554b85": 4}
+LISTED_SCENARIOS = {
+    "f1393c3": 3,
+    "25cf341": 3,
+    "c632e59": 3,
+    "51d5a3f0": 4,
+    "296c3b12": 4,
+    "0e554b85": 4,
+    "d24cef73": 4,
+}
 STALL_IN_START = 'cfg.stalls.before("Raft.Start", "with self.mu:", {seconds}, nth=2)'
 SERVICES = {
     "3B": ["--service=myservice"],
@@ -71,9 +86,11 @@ SERVICES = {
 
 # The newest release comes first: .ci/run has the first case of a slow test, and most students have its caches.
 each_release = pytest.mark.parametrize("release", list(reversed(FAILED_TRIALS)))
-each_release_with_all_hunts = pytest.mark.parametrize("release", ["0e554b85", "296c3b12", "51d5a3f0", "c632e59"])
+each_release_with_all_hunts = pytest.mark.parametrize(
+    "release", ["d24cef73", "0e554b85", "296c3b12", "51d5a3f0", "c632e59"]
+)
 each_release_with_dense_crashes = pytest.mark.parametrize(
-    "release", ["0e554b85", pytest.param("296c3b12", marks=pytest.mark.slow)]
+    "release", ["d24cef73", *(pytest.param(older, marks=pytest.mark.slow) for older in ("0e554b85", "296c3b12"))]
 )
 
 
@@ -178,7 +195,8 @@ def test_command_from_a_hunt_runs_the_scenario_before_shrinking(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("release", "stall", "interval"), [("0e554b85", 0.41, 0.2), ("296c3b12", 0.41, 0.2), ("51d5a3f0", 1.22, 0.4)]
+    ("release", "stall", "interval"),
+    [("d24cef73", 0.41, 0.2), ("0e554b85", 0.41, 0.2), ("296c3b12", 0.41, 0.2), ("51d5a3f0", 1.22, 0.4)],
 )
 def test_dense_scenario_stalls_the_same_line(tmp_path: Path, release: str, stall: float, interval: float) -> None:
     output = failing_run(student_with(release, "stalled", tmp_path), "--hunt=1x", part="2B", raft="stalling.py")
@@ -238,8 +256,44 @@ def test_whole_dense_scenario_passes_with_a_correct_raft(tmp_path: Path, release
     assert "passes now" in done.stdout
 
 
-def test_scenario_of_the_sweep_disturbs_the_same_message(tmp_path: Path) -> None:
-    output = failing_run(student_with("0e554b85", "sweep", tmp_path), "--hunt=1x", part="4B", raft="swept.py")
+@pytest.mark.parametrize(
+    ("part", "service", "lines"),
+    [
+        (
+            "3B",
+            "--service=slowservice",
+            [
+                'stalls.before("KVServer.submit", "with self.mu:", 1.2)',
+                "delays.drop_requests([-2], [0])",
+                "delays.delay_requests([-1], [1], 4.8)",
+                "crashes.after_commit([0, 1, 2], 0.8, later=0.15)",
+            ],
+        ),
+        (
+            "4B",
+            "--shardkv=slowshardkv",
+            [
+                'stalls.before("ShardKV.FetchShard", "with self.mu:", 1.2)',
+                "random_clients.focus([3], 8)",
+                'delays.drop_requests(cfg.groups[0].numbers, cfg.groups[1].numbers, "FetchShard")',
+                'delays.hold_replies(cfg.groups[1].leader_numbers(), cfg.groups[0].numbers, "DeleteShard")',
+            ],
+        ),
+    ],
+    ids=["3B", "4B"],
+)
+def test_dense_scenario_of_a_service_fails_again(tmp_path: Path, part: str, service: str, lines: list[str]) -> None:
+    """A stored scenario must still run, although hunts of services no longer generate its kind."""
+    student = student_with("d24cef73", f"dense-service-{part}", tmp_path)
+    output = failing_run(student, service, "--hunt=1x", part=part, raft="plain.py")  # the last option counts
+    assert "the scenario that failed in the last hunt fails again" in output
+    assert "ValueError: rare in a dense scenario" in output
+    assert [line for line in lines if f"cfg.{line}" not in output] == []
+
+
+@pytest.mark.parametrize("release", ["d24cef73", pytest.param("0e554b85", marks=pytest.mark.slow)])
+def test_scenario_of_the_sweep_disturbs_the_same_message(tmp_path: Path, release: str) -> None:
+    output = failing_run(student_with(release, "sweep", tmp_path), "--hunt=1x", part="4B", raft="swept.py")
     assert "the scenario that failed in the last hunt fails again" in output
     assert "ValueError: rare in the sweep" in output
     assert "the new owner's FetchShard follows a snapshot" in output
@@ -266,6 +320,8 @@ def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: 
 @pytest.mark.parametrize(
     ("release", "cache", "message"),
     [
+        ("d24cef73", "trials", "IndexError: rare in a second seed"),
+        ("d24cef73", "real", "RuntimeError: rare in real time"),
         ("0e554b85", "trials", "IndexError: rare in a second seed"),
         ("0e554b85", "real", "RuntimeError: rare in real time"),
         ("296c3b12", "trials", "IndexError: rare in a second seed"),

@@ -36,7 +36,7 @@ further answers, in `answers/`. There the lab's score of each student is 80:
     Kit    in Jo's group; the class list has no grade
 
 `released/0e554b85.tar.xz` has both terms. In `cleared/`, the same five students were uploaded, and the next class list had no
-grades for Gus and Hal. The staff has answered with `keep` for Hal.
+grades for Gus and Hal. The staff has answered with `keep` for Hal. `released/d24cef73.tar.xz` has the same three folders.
 
 `released/odd-courses.tar.xz` has three courses that versions 1.0 to 1.1 (e33de1a) have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
@@ -377,7 +377,7 @@ def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> No
 
 
 @pytest.mark.parametrize(
-    "released", ["f1393c3", "25cf341", "c632e59", "51d5a3f0", "296c3b12", "0e554b85"], indirect=True
+    "released", ["f1393c3", "25cf341", "c632e59", "51d5a3f0", "296c3b12", "0e554b85", "d24cef73"], indirect=True
 )
 def test_journal_of_an_exception_gives_a_picture(released: Path) -> None:
     report = released / "student/report"
@@ -423,7 +423,7 @@ def test_cache_of_check_keeps_its_failure(released: Path) -> None:
     assert "TestInitialElection2A" in failed_in_check(released / "student")
 
 
-@pytest.fixture(params=["51d5a3f0", "296c3b12", "0e554b85"])
+@pytest.fixture(params=["51d5a3f0", "296c3b12", "0e554b85", "d24cef73"])
 def canvas_term(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> SmallCourse:
@@ -481,7 +481,7 @@ def test_edits_of_the_stored_sources_are_noticed(canvas_term: SmallCourse) -> No
     assert "class.csv has changed" in printed
 
 
-@pytest.fixture(params=["296c3b12", "0e554b85"])
+@pytest.fixture(params=["296c3b12", "0e554b85", "d24cef73"])
 def answered_term(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> SmallCourse:
@@ -524,11 +524,12 @@ def test_kept_grade_of_a_member_of_a_group_is_undone(answered_term: SmallCourse)
     assert answered_term.upload() == dict.fromkeys(["Cox, Ivy", "Day, Jo", "Elm, Kit"], "80")
 
 
+@pytest.mark.parametrize("release", ["0e554b85", "d24cef73"])
 def test_cleared_grades_stay_out_of_the_upload_until_they_are_accepted(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    release: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     course = SmallCourse(tmp_path, monkeypatch, capsys)
-    unpack("0e554b85", tmp_path, "cleared")
+    unpack(release, tmp_path, "cleared")
     monkeypatch.chdir("cleared")
     printed = course.run("return", "out", "--roster", "class.csv")
     assert re.findall(r"(\w+) has no row in the upload", printed) == ["Gus"]

@@ -46,6 +46,7 @@ RELEASES = [
     "51d5a3f0",
     "296c3b12",
     "0e554b85",
+    "d24cef73",
 ]
 LISTS = Path(__file__).parents[1] / "test_project" / "released" / "names"
 PACKAGES = ("labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade")
