@@ -31,7 +31,8 @@ def _clock(s: Scheduler, start: int) -> tuple[Callable[[], float], Callable[[], 
 
     def nanoseconds() -> int:
         s.point("clock")
-        return start + s.now()
+        offset = s.current.clock_offset
+        return start + s.now() + (offset() if offset else 0)
 
     return lambda: nanoseconds() / SECOND, nanoseconds
 

@@ -315,6 +315,13 @@ class Scheduler:
         thread.timer = self._timers_set = number = self._timers_set + 1
         heappush(self.timers, (self.stretch_end - self.left * self.event_cost + duration, number, thread))
 
+    def shorten_waits(self, duration: int, selects: Callable[[SimThread], bool]) -> None:
+        """Let the sleeps and timeouts of some threads end `duration` ns earlier, or at once."""
+        now = self.now()
+        for deadline, number, thread in sorted(self.timers):
+            if thread.timer == number and not thread.woken and selects(thread):
+                self._set_timer(thread, max(0, deadline - duration - now))
+
     # -- choosing and switching --------------------------------------------------------------------------------------
 
     def point(self, what: str, on: object = "") -> None:
@@ -439,6 +446,7 @@ class Scheduler:
             self._leave(blocking=True)
         self.started += 1
         thread = SimThread(self.started, (function, args, kwargs), getattr(function, "__self__", None))
+        thread.clock_offset = self.current.clock_offset
         if self._by_priority:
             thread.priority = self._draws.random()
         self.threads[thread.number] = thread
