@@ -29,6 +29,7 @@ from shardctrler._harness.client import ControllerClient, ControllerOperation
 from shardctrler._harness.invariants import describe_configs
 from shardctrler._harness.scenarios.random_clients import RandomChanges, check_all_configs
 from shardctrler._harness.scenarios.steering import ControllerSteering
+from shardctrler._harness.scenarios.walk import ControllerWalk
 
 __all__ = ["Config", "ControllerClient", "Trial"]
 
@@ -46,8 +47,11 @@ class Trial(ClerkTrial):
         super().__init__(*args, **kwargs)
         self.controller_history: list[ControllerOperation] = []
 
-    def make_config(self, n: int, *, unreliable: bool = False) -> Config:  # type: ignore[override]
-        """Return a controller of n connected servers."""
+    def make_config(  # type: ignore[override]
+        self, n: int, *, unreliable: bool = False, controls_raft: bool = False
+    ) -> Config:
+        """Return a controller of n connected servers. `controls_raft` is for tests that use `cfg.walk`."""
+        self.choose_raft(controls_raft)
         return Config(self, n, unreliable)
 
     def evidence(self) -> dict[str, Any]:
@@ -72,9 +76,8 @@ class Config(ServiceConfig):
         ends = self._shuffled_ends(instance, to)
         clerk = self._make_clerk("controller clerk", instance, list(ends.values()))
         client = ControllerClient(self, clerk, -1 - instance.number, self._trial.controller_history)
-        for i, end in ends.items():
-            client.ends[i] = str(end.endname)
-            end.client = client
+        client.ends = {i: str(end.endname) for i, end in ends.items()}
+        client.adopt(ends.values())
         return client
 
     def _result_line(self, figures: Figures) -> str:
@@ -139,6 +142,11 @@ class Config(ServiceConfig):
     def scenario(self) -> ControllerSteering:  # type: ignore[override]
         """The waits that steer the servers into the situation of a fixed scenario."""
         return ControllerSteering(self, self.delays, lambda: self.makeClient(self.All()))
+
+    @functools.cached_property
+    def walk(self) -> ControllerWalk:
+        """The steps of a hunt's walks."""
+        return ControllerWalk(self, self.scenario, [self])
 
     def start_clients(self, count: int) -> None:
         """Start clients that make random changes and Queries until `finish_clients` is called."""

@@ -41,6 +41,7 @@ from shardkv._harness.groups import ControllerGroup, ShardGroup
 from shardkv._harness.hangs import Hang, describe_hang, describe_threads
 from shardkv._harness.scenarios.random_clients import RandomClients
 from shardkv._harness.scenarios.steering import ShardSteering
+from shardkv._harness.scenarios.walk import ShardWalk
 
 __all__ = ["Client", "Config", "Trial"]
 
@@ -59,10 +60,14 @@ class Trial(shardctrler.config.Trial):
     servers_of_groups: Sequence[range] = ()
 
     def make_config(  # type: ignore[override]
-        self, n: int, *, unreliable: bool = False, maxraftstate: int = -1
+        self, n: int, *, unreliable: bool = False, maxraftstate: int = -1, controls_raft: bool = False
     ) -> Config:
-        """Return a controller and three groups of n servers, which make snapshots if `maxraftstate` is positive."""
+        """Return a controller and three groups of n servers, which make snapshots if `maxraftstate` is positive.
+
+        `controls_raft` is for tests that use `cfg.walk`.
+        """
         self.maxraftstate = maxraftstate
+        self.choose_raft(controls_raft)
         return Config(self, n, unreliable, maxraftstate)
 
     def evidence(self) -> dict[str, Any]:
@@ -186,8 +191,7 @@ class Config(ClerkConfig):
         client = Client(
             self, clerk, {servers[name]: str(end.endname) for name, end in ends.items()}, -1 - instance.number
         )
-        for end in ends.values():
-            end.client = client
+        client.adopt(ends.values())
         return client
 
     def make_controller_client(self, controller: ControllerGroup) -> ControllerClient:
@@ -197,8 +201,7 @@ class Config(ClerkConfig):
         clerk = self._make_clerk("controller clerk", instance, list(ends))
         history = self._trial.controller_history if controller is self.controller else []
         client = ControllerClient(self, clerk, -1 - instance.number, history)
-        for end in ends:
-            end.client = client
+        client.adopt(ends)
         return client
 
     def _ends_to(self, controller: ControllerGroup, clerk: Instance) -> list[ClerkEnd]:
@@ -275,6 +278,11 @@ class Config(ClerkConfig):
     def scenario(self) -> ShardSteering:
         """The waits that steer the servers into the situation of a fixed scenario."""
         return ShardSteering(self, self.delays, self.groups, self.mck, self.makeClient)
+
+    @functools.cached_property
+    def walk(self) -> ShardWalk:
+        """The steps of a hunt's walks."""
+        return ShardWalk(self, self.scenario, self.controller, self.groups, self.mck)
 
     @property
     def random_clients(self) -> RandomClients:

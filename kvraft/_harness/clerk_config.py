@@ -6,8 +6,8 @@ import gc
 import inspect
 import threading
 import time
-from collections.abc import Callable, Sequence
-from typing import Any, Generic, Protocol, Self, TypeVar
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar
 
 import raft.config
 from kvraft._harness.clerk_calls import ClerkCall
@@ -22,6 +22,11 @@ from labrpc.harness.trial import Host, Makers
 from labrpc.harness.without_kill import threads_of
 from raft._harness.raft_group import CALLERS
 from raft._harness.scenarios.duties import MAX_DELAY, POLL
+
+if TYPE_CHECKING:
+    from kvraft._harness.client import ClerkEnd
+    from kvraft._harness.scenarios.stand_in_raft import StandInGroup
+    from labrpc import Request
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -59,6 +64,7 @@ class ClerkTrial(raft.config.Trial):
         self.slow_ends = SLOW_ENDS if virtual else 0
         self.history: list[Operation] = []
         self.clerk_calls: list[ClerkCall] = []
+        self.stand_ins: dict[range, StandInGroup] = {}  # by the numbers of each group's servers
         self.hanging: Any = None  # the operation that has failed the test by not returning
         self.maxraftstate = -1
         self.unexpected_key: str | None = None  # whose value made Client.check fail
@@ -76,6 +82,17 @@ class ClerkTrial(raft.config.Trial):
         host: Host | None = None,
     ) -> Self:
         return cls(makers, seed, out, observer, virtual, host)
+
+    def choose_raft(self, controls_raft: bool) -> None:
+        """Decide whether the servers get a stand-in for their Raft. Call this before they start."""
+        self.uses_stand_in = controls_raft and self.admits_stand_in()
+
+    def note_extra(self, reason: str) -> None:
+        """Note that the service gets more from its Raft than raft.api promises. With a stand-in, end the test."""
+        if not self.extra:
+            self.extra = reason
+            if self.uses_stand_in:
+                self.fail_later(LabFailure("the service needs its own Raft", reason))
 
     def note_hang(self, operation: OpenOperation, since: float) -> None:
         """Keep the operation that fails the test, because it has not returned since the servers had to answer (s)."""
@@ -117,6 +134,7 @@ class ClerkConfig(Cluster):
         self.operations = 0
         self.clients = 0  # how many work at the same time, for SLOW_ENDS
         self._next_burst = 0.0  # s since the test began
+        self._paces_only_retries = False
         self._main = threading.current_thread()
         self._awaited: set[threading.Thread] = set()  # by calls of `_call_wait_for_client`
         self._stopping_clients: Sequence[CheckedClient] = ()  # each wait checks their progress, too
@@ -143,6 +161,11 @@ class ClerkConfig(Cluster):
 
     def _left_to_harness(self) -> list[threading.Thread]:
         return threads_of(self._without_kill) if self._without_kill else []
+
+    def _release_threads(self) -> None:
+        super()._release_threads()
+        for stand_ins in self._trial.stand_ins.values():
+            stand_ins.close()
 
     def _count_commands(self) -> int:
         return self.operations
@@ -188,6 +211,10 @@ class ClerkConfig(Cluster):
     @property
     def _is_paced(self) -> bool:
         return bool(self._trial.slow_ends and self.clients)
+
+    def _pace_only_retries(self) -> None:
+        """Slow down the retries of all clerks, for a test that chooses the time of each operation itself."""
+        self._paces_only_retries = True
 
     def _wait_for_burst(self) -> None:
         """Join the clients that pause, or begin a pause."""
@@ -281,9 +308,17 @@ class ClerkUser(Generic[OperationType]):
         self.number = number
         self.ends: dict[int, str] = {}  # the name of the clerk's end to each server, if they are one group
         self.call: OperationType | None = None  # the operation that has not returned yet
+        self.own_ends: list[ClerkEnd] = []  # those whose Calls are recorded
+        self.last_request: Request | None = None  # on one of these ends
         self._begun = 0  # operations in other threads than the main one
         self._thread: threading.Thread | None = None  # of the last `scenario.begin`
         cfg._clerk_users.append(self)
+
+    def adopt(self, ends: Iterable[ClerkEnd]) -> None:
+        """Record the Calls on these ends of the clerk from now on."""
+        for end in ends:
+            end.client = self
+            self.own_ends.append(end)
 
     @property
     def is_about_to_call(self) -> bool:

@@ -10,6 +10,7 @@ import raft.config
 from kvraft._harness.clerk_config import ClerkConfig, ClerkTrial, ClerkUser
 from kvraft._harness.client import ClerkEnd
 from kvraft._harness.scenarios.steering import ServiceSteering
+from kvraft._harness.scenarios.walk import Walk
 from kvraft._harness.service_group import ServiceGroup
 from labrpc.harness.group import Group
 from labrpc.harness.instance import Instance
@@ -35,6 +36,11 @@ class ServiceConfig(ServiceGroup, ClerkConfig, raft.config.Config):
     def scenario(self) -> ServiceSteering:  # type: ignore[override]
         """The waits with which a fixed scenario of a hunt reaches its situation."""
         return ServiceSteering(self, self.delays, lambda: self.makeClient(self.All()))
+
+    @functools.cached_property
+    def walk(self) -> Walk:
+        """The steps of a hunt's walks."""
+        return Walk(self, self.scenario, [self])
 
     def _shuffled_ends(self, clerk: Instance, to: Collection[int]) -> dict[int, ClerkEnd]:
         """Return a new clerk's end to each server, in a random order. Only those to the servers in `to` work."""

@@ -27,8 +27,8 @@ import random
 import threading
 import time
 from collections.abc import Callable, Collection, Iterator
-from dataclasses import dataclass, field
-from typing import NamedTuple
+from dataclasses import dataclass, field, replace
+from typing import Literal, NamedTuple
 
 import labgob
 import labrpc
@@ -72,10 +72,14 @@ class _Hold:
     containing: str  # a text in the request
     drops: bool = False
     seconds: float = 0.0  # the longest delay; 0 for messages that wait for their release
+    ends_at: float | None = None  # s on the clock; later messages pass
+    releases_at: float | None = None  # s on the clock
 
     def applies_to(self, message: Message) -> bool:
         is_on_route = message.sender in self.senders and message.receiver in self.receivers
         if message.is_reply != self.is_reply or not is_on_route:
+            return False
+        if self.ends_at is not None and time.monotonic() > self.ends_at:
             return False
         return _is_of(message.request, self.method) and message.has(self.containing)
 
@@ -148,6 +152,21 @@ class Delays:
         """Delay each such reply for a random time of up to `seconds`, from now on until `stop_holding`."""
         self._add(_Hold(True, senders, receivers, method, "", seconds=seconds))
 
+    def disturb(
+        self,
+        messages: Literal["requests", "replies"],
+        senders: Collection[int],
+        receivers: Collection[int],
+        method: str = "",
+        *,
+        during: float,
+        until: float | None = None,
+    ) -> None:
+        """Hold the messages of the next `during` seconds until `until` seconds from now, or else lose them."""
+        now = time.monotonic()
+        hold = _Hold(messages == "replies", senders, receivers, method, "", drops=until is None, ends_at=now + during)
+        self._add(hold if until is None else replace(hold, releases_at=now + until))
+
     def follow_replies(self, on_reply: Callable[[Message], None]) -> None:
         """Pass each further reply to a function, before it is held or dropped."""
         self._on_reply = on_reply
@@ -161,12 +180,16 @@ class Delays:
     @contextlib.contextmanager
     def filtering(self, may_pass: Callable[[Message], bool]) -> Iterator[None]:
         """Show each message to a function before it is held or dropped. It is lost unless that returns True."""
-        self._filter = may_pass
-        self._net.detain = self._detain
+        self.filter_by(may_pass)
         try:
             yield
         finally:
             self._filter = None
+
+    def filter_by(self, may_pass: Callable[[Message], bool]) -> None:
+        """Like `filtering`, but for the rest of the test."""
+        self._filter = may_pass
+        self._net.detain = self._detain
 
     def count_held(self, senders: Collection[int], receivers: Collection[int]) -> int:
         """Return the number of held messages from these senders to these receivers."""
@@ -262,7 +285,10 @@ class Delays:
         words = [verb, hold.method, "replies" if hold.is_reply else "requests"]
         if hold.containing:
             words.append(f"about {hold.containing!r}")
-        self._note(f"{' '.join(filter(None, words))} from {_name(hold.senders)} to {_name(hold.receivers)}", "hold")
+        words.append(f"from {_name(hold.senders)} to {_name(hold.receivers)}")
+        if hold.ends_at is not None:
+            words.append(f"for {hold.ends_at - time.monotonic():.2f} s")
+        self._note(" ".join(filter(None, words)), "hold")
         with self._mu:
             self._holds.append(hold)
         self._net.detain = self._detain
@@ -316,12 +342,14 @@ class Delays:
             time.sleep(LOSS_TIME)
             return False
         if hold.seconds:
-            return self._delay(held, hold.seconds)
+            return self._delay(held, min(1000 * hold.seconds, labrpc.LONG_DELAY_MS) * self._rng.random())
+        if hold.releases_at is not None:
+            return self._delay(held, 1000 * max(0.0, hold.releases_at - time.monotonic()))
         return held.gate.wait(labrpc.LONG_DELAY_MS) and held.arrives
 
-    def _delay(self, held: _Held, seconds: float) -> bool:
-        """Wait for a random time, or until `release` or `lose`. Return whether the message arrives."""
-        if held.gate.wait(min(1000 * seconds, labrpc.LONG_DELAY_MS) * self._rng.random()):
+    def _delay(self, held: _Held, ms: float) -> bool:
+        """Wait for some time, or until `release` or `lose`. Return whether the message arrives."""
+        if held.gate.wait(ms):
             return held.arrives
         with self._mu:
             self._held = [other for other in self._held if other is not held]

@@ -56,9 +56,12 @@ class Steering:
         self._next_reply: dict[Hashable, float] = {}  # by `_lane_of`: its earliest time
 
     def __enter__(self) -> Self:
+        self._take_over_network()
+        return self
+
+    def _take_over_network(self) -> None:
         self._cluster.net.LongDelays(False)  # only the scenario delays a Call for seconds
         self._delays.follow_replies(self._note_reply)
-        return self
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
         if not isinstance(error, _NotReached):

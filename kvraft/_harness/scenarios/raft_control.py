@@ -1,0 +1,152 @@
+"""The orders that a walk gives to the Rafts of a group, and two ways to carry them out.
+
+The stand-in (kvraft._harness.scenarios.stand_in_raft) obeys at once. The solution's own Raft is steered by losing and
+delaying its messages, and by setting a server's clock forward until its election timeout ends. Where that is
+impossible, as on real threads, the walk waits for each election.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection
+from typing import Literal, Protocol
+
+from kvraft._harness.scenarios.stand_in_raft import StandInGroup
+from kvraft._harness.service_group import ServiceGroup
+from raft._harness.scenarios.delays import Message
+from raft._harness.scenarios.duties import favouring
+from raft._harness.scenarios.steering import Steering
+
+__tracebackhide__ = True
+
+MAX_ELECTION_TIME = 3.0  # s. Afterwards the walk goes on without a leader
+MAX_LOST_ELECTIONS = 2  # of a server whose log is behind
+JUMP = 0.1  # s by which a clock moves at a time
+MAX_JUMPS = 100  # a Raft that counts ticks sees only one tick for each jump
+REACTION_TIME = 0.0005  # s after each jump
+ELECTION_TIME = 0.02  # s from the election timeout to the victory, on a good network
+
+Pause = Literal["replication", "commits"] | None
+
+
+class RaftControl(Protocol):
+    """Servers are indices in the group."""
+
+    def begin(self) -> None:
+        """Prepare a group whose servers have just been started."""
+
+    def set_commit_time(self, seconds: float) -> None: ...
+
+    def pause(self, what: Pause) -> None:
+        """Keep new entries from the followers, or only from being committed. None ends the pause."""
+
+    def elect(self, server: int, majority: Collection[int]) -> None:
+        """Let a server lead, if it can. `majority` has the servers that reach each other, or none."""
+
+    def adapt(self, majority: Collection[int]) -> None:
+        """Let the group react to a crash, a start, or a change of its connections."""
+
+
+class StandInControl:
+    """Controls the stand-ins of a group."""
+
+    def __init__(self, group: StandInGroup) -> None:
+        self._group = group
+
+    def begin(self) -> None:
+        self._group.wake()
+
+    def set_commit_time(self, seconds: float) -> None:
+        self._group.round_time = seconds
+
+    def pause(self, what: Pause) -> None:
+        self._group.replicates = what != "replication"
+        self._group.commits = what is None
+        self._group.wake()
+
+    def elect(self, server: int, majority: Collection[int]) -> None:
+        self._group.elect(server)
+
+    def adapt(self, majority: Collection[int]) -> None:
+        self._group.wake()
+
+
+class OwnRaftControl:
+    """Controls the solution's own Rafts. The walk shows each message within the group to `lets_pass`."""
+
+    def __init__(self, group: ServiceGroup, steering: Steering) -> None:
+        self._group = group
+        self._steering = steering
+        self._sets_clocks = bool(group._clocks)
+        self._commit_time = 0.0
+        self._pause: Pause = None
+        self._paused_leader: int | None = None  # its number in the trial
+
+    def set_commit_time(self, seconds: float) -> None:
+        self._commit_time = seconds
+
+    def pause(self, what: Pause) -> None:
+        self._pause = what
+        self._paused_leader = next(iter(self._group.leader_numbers()), None) if what else None
+
+    def lets_pass(self, message: Message) -> bool:
+        if not message.is_reply:
+            return not (self._pause == "replication" and message.sender == self._paused_leader)
+        if self._commit_time:
+            time.sleep(self._commit_time * self._group._cluster.rng.uniform(0, 2))
+        return not (self._pause == "commits" and message.receiver == self._paused_leader)
+
+    def begin(self) -> None:
+        """Get a first leader, and try whether a follower can depose it at once.
+
+        If not, the voters may protect their leader's lease, which a clock that jumps would break.
+        """
+        everyone = self._group.All()
+        self.adapt(everyone)
+        self._group._cluster.sleep(ELECTION_TIME)  # for the first heartbeats
+        leader = self._group.Leader()
+        if self._sets_clocks:
+            self._sets_clocks = leader is not None and self._wins_at_once((leader + 1) % self._group.n)
+        self.adapt(everyone)
+
+    def elect(self, server: int, majority: Collection[int]) -> None:
+        if server not in majority or server == self._group.Leader():
+            return
+        if self._group._numbers[server] == self._paused_leader:
+            self.pause(None)  # it needs the votes
+        if self._sets_clocks:
+            self._wins_at_once(server)
+            self.adapt(majority)
+            return
+        first_term, _ = self._group.GetState(server)
+
+        def is_decided() -> bool:
+            term, leads = self._group.GetState(server)
+            return leads or term > first_term + MAX_LOST_ELECTIONS
+
+        with favouring(self._group, server):
+            self._steering.happens(is_decided, MAX_ELECTION_TIME)
+
+    def adapt(self, majority: Collection[int]) -> None:
+        if not majority:
+            return
+        for server in self._group._cluster.rng.sample(list(majority), len(majority)):
+            if self._sets_clocks and not self._has_leader(majority):
+                self._wins_at_once(server)
+        self._steering.happens(lambda: self._has_leader(majority), MAX_ELECTION_TIME)
+
+    def _has_leader(self, majority: Collection[int]) -> bool:
+        """Whether the server with the newest term among a majority leads."""
+        _, leads = max(map(self._group.GetState, majority))
+        return leads
+
+    def _wins_at_once(self, server: int) -> bool:
+        """Set a server's clock forward until it begins an election, and return whether it wins."""
+        cluster = self._group._cluster
+        first_term, _ = self._group.GetState(server)
+        for _ in range(MAX_JUMPS):
+            self._group._clocks[server].set_forward(JUMP)
+            cluster.sleep(REACTION_TIME)
+            if self._group.GetState(server)[0] > first_term:
+                break
+        return self._steering.happens(lambda: self._group.GetState(server)[1], ELECTION_TIME + 2 * self._commit_time)

@@ -1,0 +1,313 @@
+"""The steps of a walk, as `cfg.walk`: operations and faults, during which the scenario decides what Raft does.
+
+    with make_config(3, maxraftstate=300, controls_raft=True) as cfg:
+        cfg.walk.start(2)                            # two clients
+        cfg.walk.pause_commits(0)                    # in the group cfg.groups[0]
+        cfg.walk.begin(1, "Append", "a", "x")
+        cfg.sleep(0.01)
+        cfg.walk.cut_off(cfg.walk.leader(0))
+        cfg.walk.finish()
+
+Servers are numbers in the trial. Each step is legal in any state, and does nothing if it is impossible, so a walk stays
+valid when shrinking removes steps. No step waits for the service, apart from `settle`, `check_majority` and `finish`.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Sequence
+from typing import Any
+
+from kvraft._harness.clerk_config import ClerkConfig
+from kvraft._harness.scenarios.echo import Echo
+from kvraft._harness.scenarios.raft_control import OwnRaftControl, Pause, RaftControl, StandInControl
+from kvraft._harness.scenarios.steering import ServiceSteering
+from kvraft._harness.service_group import ServiceGroup
+from raft._harness.scenarios.delays import Message
+
+__tracebackhide__ = True
+
+KEYS = ("a", "ab", "b")  # in part 4B, the first two are in one shard
+MAX_ECHO_TIME = 1.0  # s for the replies
+LATEST_SILENCE = 30.0  # s since the test began. A later minute of silence might exceed the test's time limit
+
+# For `keep_changing`:
+BUSY_CLIENTS = 8  # a stalled handler blocks only its own client
+CHANGES = 8
+BUSY_TIME = 0.3  # s between two changes
+OPERATION_GAP = 0.02  # s
+
+
+class Walk:
+    """Steers some groups of a service, and their clients. `clients` has the clients by their numbers."""
+
+    def __init__(self, cfg: ClerkConfig, steering: ServiceSteering, groups: Sequence[ServiceGroup]) -> None:
+        self.clients: dict[int, Any] = {}
+        self._cfg = cfg
+        self._steering = steering
+        self._delays = steering._delays
+        self._groups = groups
+        self._controls: list[RaftControl] = []
+        for group in groups:
+            stand_in = group._stand_in
+            self._controls.append(StandInControl(stand_in) if stand_in else OwnRaftControl(group, steering))
+        self._cut_off: list[int | None] = [None] * len(groups)  # an index in each group
+        self._leaders = [[0, 0] for _ in groups]  # the last two that the walk has seen, as indices
+        self._values = (f"({number})" for number in itertools.count(1001))  # the steps have lower numbers
+
+    def start(self, clients: int) -> None:
+        """Make some clients, and wait for leaders."""
+        self._cfg._pace_only_retries()
+        self._steering._take_over_network()
+        if not self._cfg._trial.uses_stand_in:
+            self._delays.filter_by(self._lets_pass)
+        for _ in range(clients):
+            client = self._steering.new_client()
+            self.clients[client.number] = client
+        for control in self._controls:
+            control.begin()
+
+    def _lets_pass(self, message: Message) -> bool:
+        for group, control in zip(self._groups, self._controls, strict=True):
+            if message.sender in group._numbers and message.receiver in group._numbers:
+                assert isinstance(control, OwnRaftControl)
+                return control.lets_pass(message)
+        return True
+
+    # --- clients ---
+
+    @property
+    def clerks(self) -> list[int]:
+        """The numbers by which `cfg.delays` knows the clients."""
+        return self._steering.numbers_of(*self.clients.values())
+
+    def is_idle(self, client: int) -> bool:
+        """Whether a client can begin an operation. Asking does not change the run."""
+        return self.clients[client].call is None and not self.clients[client].is_about_to_call
+
+    def is_valid(self, method: str, *args: Any) -> bool:
+        """Whether the assignment allows an operation now. Asking does not change the run."""
+        return True
+
+    def begin(self, client: int, method: str, *args: Any) -> None:
+        """Let an idle client begin a valid operation, as in `begin(1, "Put", "a", "x")`."""
+        if self.is_idle(client) and self.is_valid(method, *args):
+            self._steering.begin(getattr(self.clients[client], method), *args)
+
+    # --- leaders and commits ---
+
+    def leader(self, g: int) -> int:
+        """Return the leader of a group's newest term. Without a leader, return the last one."""
+        leader, seen = self._groups[g].Leader(), self._leaders[g]
+        if leader is not None and leader != seen[-1]:
+            seen[:] = seen[-1], leader
+        return self._groups[g]._numbers[seen[-1]]
+
+    def former_leader(self, g: int) -> int:
+        """Return the server that led a group before `leader`."""
+        self.leader(g)
+        return self._groups[g]._numbers[self._leaders[g][0]]
+
+    def elect(self, server: int) -> None:
+        """Let a server lead a new term, if a majority can vote for it."""
+        g, i = self._place_of(server)
+        self.leader(g)  # for `former_leader`
+        if i in self._groups[g]._running:
+            self._cfg._note(f"elect {server}")
+            self._controls[g].elect(i, self._majority(g))
+
+    def set_commit_time(self, seconds: float) -> None:
+        """Let commits take about so long in all groups."""
+        self._cfg._note(f"commits take about {1000 * seconds:g} ms")
+        for control in self._controls:
+            control.set_commit_time(seconds)
+
+    def pause_replication(self, g: int) -> None:
+        """Keep a group's new entries from its followers, until `resume`."""
+        self._pause(g, "replication")
+
+    def pause_commits(self, g: int) -> None:
+        """Let a group's new entries reach its followers, but commit none of them until `resume`."""
+        self._pause(g, "commits")
+
+    def _pause(self, g: int, what: Pause) -> None:
+        self._cfg._note(f"pause {what} among {list(self._groups[g]._numbers)}", "hold")
+        self._controls[g].pause(what)
+
+    def resume(self, g: int) -> None:
+        self._cfg._note(f"resume replication and commits among {list(self._groups[g]._numbers)}")
+        self._controls[g].pause(None)
+
+    def delay_applying(self, server: int, seconds: float) -> None:
+        """Let a server's service get nothing from its applyCh for some time. Its Raft goes on."""
+        g, i = self._place_of(server)
+        self._cfg._note(f"applyCh of {server} delivers nothing for {seconds:g} s", "hold")
+        self._groups[g]._makers[i].delay_messages(seconds)
+
+    # --- servers ---
+
+    def cut_off(self, server: int) -> None:
+        """Cut a server off from its peers, in place of another one. Clerks and other groups still reach it."""
+        g, i = self._place_of(server)
+        self._cut_off[g] = i
+        self._reconnect_peers(g)
+
+    def reconnect(self, g: int) -> None:
+        """Connect the server of a group that is cut off."""
+        if self._cut_off[g] is not None:
+            self._cut_off[g] = None
+            self._reconnect_peers(g)
+
+    def crash(self, *servers: int) -> None:
+        """Crash servers of one group. They stay down until `restart_crashed`."""
+        g = self._crash(servers)
+        self._controls[g].adapt(self._majority(g))
+
+    def restart(self, *servers: int) -> None:
+        """Crash servers of one group, and start all its crashed servers with their saved state."""
+        self.restart_crashed(self._crash(servers))
+
+    def restart_crashed(self, g: int) -> None:
+        group = self._groups[g]
+        crashed = [i for i in group.All() if i not in group._running]
+        for i in crashed:
+            group.start1(i)
+        if crashed:
+            self._reconnect_peers(g)
+
+    def _crash(self, servers: Sequence[int]) -> int:
+        """Crash servers, and return their group."""
+        g, _ = self._place_of(servers[0])
+        self.leader(g)  # for `former_leader`
+        for server in servers:
+            self._groups[g].crash1(self._groups[g]._numbers.index(server))
+        return g
+
+    def _place_of(self, server: int) -> tuple[int, int]:
+        """Return a server's group, and its index there."""
+        for g, group in enumerate(self._groups):
+            if server in group._numbers:
+                return g, group._numbers.index(server)
+        raise ValueError(f"a walk does not steer server {server}")
+
+    def _reconnect_peers(self, g: int) -> None:
+        """Connect a group's running servers with each other, apart from one that is cut off."""
+        group, cut_off = self._groups[g], self._cut_off[g]
+        if cut_off in group._running:
+            group.partition([cut_off], [i for i in group._running if i != cut_off])
+        else:
+            for i in group._running:
+                group.connect(i)
+        self._controls[g].adapt(self._majority(g))
+
+    def _majority(self, g: int) -> list[int]:
+        """Return the running servers of a group that are not cut off, or none if they are too few."""
+        group = self._groups[g]
+        servers = [i for i in group._running if i != self._cut_off[g]]
+        return servers if len(servers) > group.n // 2 else []
+
+    # --- the end of a walk ---
+
+    def check_majority(self) -> None:
+        """End all faults but one server of each group that is down or cut off. Each client must then read each key."""
+        self._end_faults(keeps_minorities=True)
+        self._await_answers()
+        for key in self._keys():
+            for client in self.clients.values():
+                self._steering.begin(client.read, key)
+            self._await_answers()
+
+    def settle(self) -> None:
+        """End all faults. The open operations must then return."""
+        self._end_faults(keeps_minorities=False)
+        self._await_answers()
+
+    def keep_silent(self, seconds: float) -> None:
+        """Let time pass without any operation."""
+        if self._cfg.seconds() < LATEST_SILENCE:
+            self._cfg.sleep(seconds)
+
+    def write_each_key(self) -> None:
+        """Call `settle`, and let a new client append to each key. A Put that is executed again would undo that."""
+        self.settle()
+        client = self._steering.new_client()
+        for key in self._keys():
+            self._steering.begin(client.write, key, next(self._values))
+            self._await_answers()
+
+    def echo(self) -> None:
+        """Call `settle`, and send each client's last request to all servers again (see the module `echo`)."""
+        self.settle()
+        for thread in Echo(self._cfg, [group._numbers for group in self._groups]).send(self.clients.values()):
+            self._cfg.wait_for(thread, MAX_ECHO_TIME)
+
+    def finish(self) -> None:
+        """Call `settle`, read each key with a new client, and check the history."""
+        self.settle()
+        client = self._steering.new_client()
+        for key in self._keys():
+            self._steering.begin(client.read, key)
+            self._await_answers()
+        self._check_history()
+
+    def _keys(self) -> Sequence[str]:
+        return KEYS
+
+    def _check_history(self) -> None:
+        self._cfg.check_history()
+
+    def _end_faults(self, *, keeps_minorities: bool) -> None:
+        if self._cfg._trial.stalls:
+            self._cfg.stalls.stop()
+        self._cfg.setunreliable(False)
+        self._delays.stop_holding()
+        self._delays.release()
+        for g, control in enumerate(self._controls):
+            control.pause(None)
+            control.set_commit_time(0)
+            if not (keeps_minorities and self._majority(g)):
+                self.restart_crashed(g)
+            if not keeps_minorities:
+                self.reconnect(g)
+
+    def _await_answers(self) -> None:
+        self._steering.happens(self._steering.has_returned, self._time_to_catch_up())
+        self._cfg.check_answers()
+
+    def _time_to_catch_up(self) -> float:
+        """Return the seconds that a correct service may need before the time limit for an answer begins."""
+        return 0.0
+
+    # --- a whole walk, for the sweep of stalls ---
+
+    def keep_changing(self) -> None:
+        """Keep clients busy while leaders change, servers restart and shards move. Then call `finish`."""
+        self.start(BUSY_CLIENTS)
+        self._work(BUSY_TIME)
+        for number in range(CHANGES):
+            self._change(number)
+            self._work(BUSY_TIME)
+        self.finish()
+
+    def _change(self, number: int) -> None:
+        self._change_leader(0, number)
+
+    def _change_leader(self, g: int, number: int) -> None:
+        """Take the next of four steps, in which a leader is deposed, leads again, and restarts."""
+        match number % 4:
+            case 0:
+                self.cut_off(self.leader(g))
+            case 1:
+                self.reconnect(g)
+            case 2:
+                self.elect(self.former_leader(g))
+            case 3:
+                self.restart(self.leader(g))
+
+    def _work(self, seconds: float) -> None:
+        rng = self._cfg.rng
+        for _ in range(round(seconds / OPERATION_GAP)):
+            if idle := [client for client in self.clients if self.is_idle(client)]:
+                client, key, kind = rng.choice(idle), rng.choice(KEYS), rng.choice(["read", "write", "overwrite"])
+                self.begin(client, kind, *([key] if kind == "read" else [key, next(self._values)]))
+            self._cfg.sleep(OPERATION_GAP)

@@ -1,0 +1,70 @@
+"""`cfg.walk` in part 4B (see kvraft._harness.scenarios.walk). The controller gets no faults."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from kvraft._harness.clerk_config import ClerkConfig
+from kvraft._harness.scenarios.steering import ServiceSteering
+from kvraft._harness.scenarios.walk import KEYS, Walk
+from shardctrler._harness.client import ControllerClient
+from shardkv._harness.groups import ControllerGroup, ShardGroup
+from shardkv.api import key2shard
+
+__tracebackhide__ = True
+
+TRANSFER_TIME = 1.0  # s that the assignment allows for the moves of one configuration
+
+
+class ShardWalk(Walk):
+    """Steers the groups of a sharded service. `mck` is a client of the controller."""
+
+    _groups: Sequence[ShardGroup]
+
+    def __init__(
+        self,
+        cfg: ClerkConfig,
+        steering: ServiceSteering,
+        controller: ControllerGroup,
+        groups: Sequence[ShardGroup],
+        mck: ControllerClient,
+    ) -> None:
+        super().__init__(cfg, steering, groups)
+        if controller._stand_in:  # its followers would execute each Query, which takes a fifth of a walk's CPU time
+            controller._stand_in.announces_commits = False
+        self._mck = mck
+        self._joined: set[int] = set()
+
+    def start(self, clients: int, groups: Sequence[int] = (0, 1, 2)) -> None:
+        """Also let some groups join."""
+        super().start(clients)
+        self.join(*groups)
+
+    def join(self, *groups: int) -> None:
+        """Let those of the groups join that have not joined."""
+        if new := [self._groups[g] for g in groups if g not in self._joined]:
+            self._joined.update(groups)
+            self._mck.Join({group.gid: group.names for group in new})
+
+    def leave(self, *groups: int) -> None:
+        """Let groups leave, unless no group would remain."""
+        leaving = [g for g in groups if g in self._joined]
+        if 0 < len(leaving) < len(self._joined):
+            self._joined.difference_update(leaving)
+            self._mck.Leave([self._groups[g].gid for g in leaving])
+
+    def move(self, key: str, g: int) -> None:
+        """Give a key's shard to a group. If the group has not joined, it joins first."""
+        self.join(g)
+        self._mck.Move(key2shard(key), self._groups[g].gid)
+
+    def _time_to_catch_up(self) -> float:
+        return TRANSFER_TIME * sum(operation.kind != "Query" for operation in self._mck.history)
+
+    def _change(self, number: int) -> None:
+        """Move both shards to the next group. Every other time, also change the leader of their old owner."""
+        for key in KEYS[1:]:
+            self.move(key, number % len(self._groups))
+        if number % 2:
+            g = (number - 1) % len(self._groups)
+            self.elect(self._cfg.rng.choice(self._groups[g]._numbers))
