@@ -19,7 +19,7 @@ from typing import Literal
 from labrpc.harness.failures import kind_of
 from labrun.hunt.activity import Activity
 from labrun.hunt.fixed import FixedScenarioRun
-from labrun.hunt.plan import Outcome, Pattern, Plan, Profile, ScenarioRun, hunts_of
+from labrun.hunt.plan import Outcome, Pattern, Plan, Profile, ScenarioRun, Sweep, hunts_of
 from labrun.hunt.steps import Scenario
 from labrun.record import cause_of, message_of, without_numbers
 from labrun.scoring import ExtendedRules
@@ -55,6 +55,7 @@ class Target:
     is_graded: bool = False  # whether this is a policy's hunt, which has only the graded scenarios
     # --check has reported these already, and adds more during the hunt. A scenario continues past them.
     reported_rules: set[str] = field(default_factory=set, compare=False)
+    _learnings: dict[str, Outcome] = field(default_factory=dict, init=False, compare=False)
 
     @property
     def test(self) -> str:
@@ -74,20 +75,28 @@ class Target:
         return Source(*(solution.modules()[:MAX_FILES] for solution in self.solutions))
 
     def cases_of(self, scenario: Scenario) -> list[Scenario]:
-        """If a scenario only names a function of the plan's sweep, return its cases. Otherwise it is its only case."""
-        function, sweep = self.plan.fixed_of(scenario), self.plan.sweep
-        if function is None or sweep is None or function not in sweep.functions or scenario.fixed_arguments:
+        """If a scenario only names a function of a sweep, return its cases. Otherwise it is its only case."""
+        function = self.plan.fixed_of(scenario)
+        sweep = next((sweep for sweep in self.plan.sweeps if function in sweep.functions), None)
+        if function is None or sweep is None or scenario.fixed_arguments:
             return [scenario]
-        if self.learning.kind:  # the hunt must report this failure, and knows no cases
-            return [self.learning.scenario]
-        cases = sweep.cases_of(function, self.learning.learned)
+        learning = self.learning(sweep)
+        if learning.kind:  # the hunt must report this failure, and knows no cases
+            return [learning.scenario]
+        cases = sweep.cases_of(function, learning.learned)
         return [Scenario.of_fixed(self.part, function.__name__, *arguments) for arguments in cases]
 
-    @functools.cached_property
-    def learning(self) -> Outcome:
-        """The run of `Sweep.learn`."""
-        assert self.plan.sweep is not None
-        return execute(self, Scenario.of_fixed(self.part, self.plan.sweep.learn.__name__), LEARNING_SEED)
+    def learning(self, sweep: Sweep) -> Outcome:
+        """Return the outcome of `sweep.learn`, which runs once."""
+        name = sweep.learn.__name__
+        if name not in self._learnings:
+            self._learnings[name] = execute(self, Scenario.of_fixed(self.part, name), LEARNING_SEED)
+        return self._learnings[name]
+
+    @property
+    def extra(self) -> str:
+        """Why the walks so far have needed the solution's own base, or ""."""
+        return self.solutions.extras.get(self.part, "")
 
     def possible(self, patterns: Iterable[Pattern]) -> list[Pattern]:
         """Return the patterns whose situations can occur in the solutions' design."""
@@ -105,6 +114,8 @@ class Target:
         make: Callable[..., ScenarioRun] = functools.partial(self.plan.new_run, profile)
         if function := self.plan.fixed_of(scenario):
             make = functools.partial(FixedScenarioRun, function=function)
+        elif walks := self.plan.walks_of(scenario):
+            make = walks.new_run
         return make(
             solutions=self.solutions,
             file=Path(__file__),

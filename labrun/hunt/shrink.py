@@ -74,6 +74,9 @@ def size_of(outcome: Outcome) -> tuple[int, ...]:
 
 def smaller(scenario: Scenario, plan: Plan) -> Iterator[Scenario]:
     """Yield scenarios that are smaller or simpler than this one, each by a single reduction."""
+    if walks := plan.walks_of(scenario):
+        yield from walks.smaller(scenario)
+        return
     if scenario.checks_duties:
         yield replace(scenario, checks_duties=False)
     for servers in (3, 5):

@@ -24,7 +24,7 @@ EVERY_ROLE = 127  # the bits of seven roles
 class Step(NamedTuple):
     """One step of a scenario, and the pause after it, which is the sum of `pause`, `beats` and `timeouts`."""
 
-    kind: str  # what the step does; the lab defines the kinds, apart from "wait", "stall" and "fixed"
+    kind: str  # what the step does; the lab defines the kinds, apart from "wait", "stall", "fixed" and "walk"
     target: int = 0  # chooses the server, or the sides of a partition
     commands: int = 1
     pause: int = 0  # ms
@@ -36,7 +36,7 @@ class Step(NamedTuple):
     at: int = 0  # an index in the log, or another number that the kind defines
     needs: str = ""  # a trait; a solution that lacks it skips the step (Profile.lacks)
     length: float = 0  # election timeouts: the longest stall, delay or wait for a state
-    code: str = ""  # of the line at which a thread stalls
+    code: str = ""  # of the line at which a thread stalls; in a walk, the step's own line
 
     @property
     def awaits_a_state(self) -> bool:
@@ -69,6 +69,10 @@ class Scenario:
     @property
     def has_stalls(self) -> bool:
         return any(step.kind == "stall" for step in self.steps)
+
+    @property
+    def is_walk(self) -> bool:
+        return bool(self.steps) and self.steps[0].kind == "walk"
 
     @functools.cached_property
     def is_dense(self) -> bool:

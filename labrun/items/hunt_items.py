@@ -236,6 +236,11 @@ class CheckHunt(HuntRunner):
             self._reported.add(rule)
             self.target.reported_rules.add(rule)
 
+    def _unchecked(self) -> list[str]:
+        """A check shows no lines of its hunts, so the note on walks joins the things that were not checked."""
+        notes = [self._note_on_own_raft()] if self.target.extra else []
+        return [*super()._unchecked(), *notes]
+
     def broken_reported_rules(self) -> tuple[str, ...]:
         return tuple(sorted(self._broken_reported))
 

@@ -27,7 +27,7 @@ from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Target
-from labrun.hunt.plan import Outcome, Plan, ScenarioRun
+from labrun.hunt.plan import Outcome, Plan, ScenarioRun, situation_of
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario, Step
 from labrun.items.identities import TRIAL
@@ -112,14 +112,21 @@ class HuntRunner(ItemRunner):
                 scenarios = counted(hunt.scenarios, "scenario")
                 if hunt.fixed:
                     scenarios = f"{hunt.fixed_scenarios} fixed and {counted(hunt.scenarios, 'generated scenario')}"
+                if hunt.walks:
+                    scenarios += f" ({counted(hunt.walks, 'walk')})"
                 speed = f"{scenarios} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
                 self.print_line(f"  {speed}; {hunt.cpu:.1f} s of CPU time")
+            if self.target.extra:
+                self.print_line(f"  {self._note_on_own_raft()}")
         if found:
             raise self._explain(found)
         if hunt.scenarios or hunt.fixed:
             self._show_coverage()
         if hunt.warned:
             self._show_warnings(hunt.warned.outcome)
+
+    def _note_on_own_raft(self) -> str:
+        return f"the walks run on your own Raft, and so are slower, because {shown(self.target.extra)}"
 
     def _explain(self, found: Found) -> HuntFailure:
         """Record and examine the failing scenario, as far as the hunt's time allows. Return the hunt's failure."""
@@ -324,9 +331,11 @@ class HuntRunner(ItemRunner):
 
     def _unchecked(self) -> list[str]:
         """Return the rules that do not apply to the solution, and a sweep that has no cases, each with its reason."""
-        unchecked, sweep = list(self.target.profile.unchecked), self.target.plan.sweep
-        if sweep and not all(self.hunt.cases.values()) and not self.target.learning.learned:
-            unchecked.append(sweep.unchecked)
+        unchecked = list(self.target.profile.unchecked)
+        for sweep in self.target.plan.sweeps:
+            has_begun = any(situation_of(function) in self.hunt.cases for function in sweep.functions)
+            if has_begun and not self.target.learning(sweep).learned and not self.target.learning(sweep).kind:
+                unchecked.append(sweep.unchecked)
         return unchecked
 
 

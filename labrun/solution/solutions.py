@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -73,6 +74,21 @@ class Solutions:
         of_references = {file for solution in self if self.is_reference(solution) for file in solution.modules()}
         of_user = {file for solution in self if not self.is_reference(solution) for file in solution.modules()}
         return frozenset(map(str, of_references - of_user))
+
+    @functools.cached_property
+    def extras(self) -> dict[str, str]:
+        """By part: the results of `Tools.find_extra` so far. Its probe takes as long as several scenarios."""
+        return {}
+
+    @functools.cached_property
+    def files_of_base(self) -> frozenset[str]:
+        """The paths of the files that the first piece needs."""
+        return frozenset(map(str, self.base.modules()))
+
+    @functools.cached_property
+    def files_below_subject(self) -> frozenset[str]:
+        """The paths of the files that all pieces but the last one need."""
+        return frozenset(str(file) for solution in self.pieces[:-1] for file in solution.modules())
 
     def with_references(self, *, but: Piece) -> Solutions:
         """Replace all solutions but one by the lab's own. Raises SolutionError if one is missing."""

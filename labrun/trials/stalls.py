@@ -164,6 +164,10 @@ class Stalls:
         self._scheduler.before_acquire = self._visit
         vars(self._world.import_module("labgob"))["before_encode"] = self._visit
 
+    def lines(self) -> list[StallLine]:
+        """Return the lines that threads have reached without a lock since `watch`."""
+        return sorted(self.visits)
+
     def _visit(self, lock: Lock | None = None) -> None:
         """Count the line of a thread that is about to take a lock or to make a Call, and perhaps stall it."""
         thread = self._scheduler.current

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 from labrun.catalog.description import Lab
 
 if TYPE_CHECKING:
+    from labrun.solution.solutions import Solutions
     from labrun.watchers.rule_check import RuleSet
     from labwatch import Journal
     from labwatch.findings.evidence import Evidence
@@ -44,6 +45,10 @@ class Tools:
         from labwatch.findings.examined_model import PlainModel
 
         return Diagnostics[PlainModel](PlainModel, DETECTORS, INSPECTIONS)
+
+    def find_extra(self, solutions: Solutions, part: str) -> str:
+        """Return why the solutions cannot run on a stand-in for their base, or "" if they can."""
+        return ""
 
     def before_make(self, role: str) -> BeforeMake | None:
         """Return a function that the recorder calls with the arguments of the solution's function for a role."""

@@ -156,9 +156,18 @@ class TrialRun(ABC):
 
     def check_rules(self) -> RuleCheck | None:
         """Return the rules of the finished trial, and check its journal now if need be. None if that is impossible."""
+        if self.uses_stand_in:
+            return None
         if self.rules is None and self.journal is not None and (rules := self.tools.rules()):
             self.rules = self._new_rule_check(self.journal, rules).read()
+            if self.trial and self.trial.new_clock:
+                self.rules.ignore_timing()
         return self.rules
+
+    @property
+    def uses_stand_in(self) -> bool:
+        """Whether the test has got a stand-in in place of the piece on which the solution builds."""
+        return self.trial is not None and self.trial.uses_stand_in
 
     @property
     def tools(self) -> Tools:

@@ -36,6 +36,7 @@ class RuleSet(NamedTuple):
     make: Callable[..., Rules]  # takes `durable`, `virtual` and `extended`, as labwatch.Monitor does
     counts_from: Mapping[str, str]  # by rule: the mildest value of --extended-rules with which it counts, or "never"
     joint: frozenset[str] = frozenset()  # the rules about several servers, and not about one server's own decision
+    timed: frozenset[str] = frozenset()  # the rules that measure how long a server has waited
 
     def forgiven(self, policy: ExtendedRules) -> frozenset[str]:
         """Return the rules that count only with a stricter value of --extended-rules."""
@@ -67,12 +68,21 @@ class RuleCheck:
         self._forgiven = rules.forgiven(extended_rules)
         self.unscored = {rule for rule, mildest in rules.counts_from.items() if mildest == "never"}
         self._reported = reported
+        self._timed = rules.timed
+        self._ignores_timing = False
         self._is_incomplete = False
 
     def follow(self) -> RuleCheck:
         """Check the trial while it runs. Call this before the journal's first event."""
         self._journal.listen(self._rules.see, self._rules.kinds)
         return self
+
+    def stop_following(self) -> None:
+        self._journal.stop_listening(self._rules.see)
+
+    def ignore_timing(self) -> None:
+        """Leave out the findings that a server's clock may explain, because the test sets it forward."""
+        self._ignores_timing = True
 
     def read(self) -> RuleCheck:
         """Check a finished trial, unless the journal has dropped events: the rules need all."""
@@ -95,7 +105,10 @@ class RuleCheck:
 
     @property
     def findings(self) -> list[Finding]:
-        return [finding for finding in self.monitor.findings if finding.kind not in self._reported]
+        findings = [finding for finding in self.monitor.findings if finding.kind not in self._reported]
+        if self._ignores_timing:
+            return [finding for finding in findings if finding.kind not in self._timed and finding.family is not HINT]
+        return findings
 
     @property
     def broken_reported(self) -> tuple[str, ...]:

@@ -20,7 +20,9 @@ class RaftTools(Tools):
         from labrun.labs.lab2.rules import RULES, Monitor
 
         counts_from = {kind: rule.counts_from for kind, rule in RULES.items()}
-        return RuleSet(Monitor, counts_from, frozenset(kind for kind, rule in RULES.items() if rule.is_joint))
+        joint = frozenset(kind for kind, rule in RULES.items() if rule.is_joint)
+        timed = frozenset(kind for kind, rule in RULES.items() if rule.is_about_time or "timer" in rule.variables)
+        return RuleSet(Monitor, counts_from, joint, timed)
 
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.lab2.diagnoses import DETECTORS, INSPECTIONS

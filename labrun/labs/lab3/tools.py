@@ -11,6 +11,7 @@ from labrun.trials.tools import Diagnostics
 if TYPE_CHECKING:
     from labrun.hunt.plan import Plan
     from labrun.isolated.judge.judge import Judge
+    from labrun.solution.solutions import Solutions
 
 
 class ServiceTools(RaftTools):
@@ -18,6 +19,11 @@ class ServiceTools(RaftTools):
         from labrun.labs.lab3.diagnoses import DETECTORS, INSPECTIONS, KeyValueModel
 
         return Diagnostics[KeyValueModel](KeyValueModel, DETECTORS, INSPECTIONS)
+
+    def find_extra(self, solutions: Solutions, part: str) -> str:
+        from labrun.labs.lab3.walks.probe import find_extra
+
+        return find_extra(solutions, part)
 
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab3.hunt import PLANS

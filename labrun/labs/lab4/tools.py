@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from labrun.labs.lab2.tools import RaftTools
+from labrun.labs.lab3.tools import ServiceTools
 from labrun.trials.tools import Diagnostics
 
 if TYPE_CHECKING:
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from labwatch import Journal
 
 
-class ControllerTools(RaftTools):
+class ControllerTools(ServiceTools):
     """The tools of part 4A."""
 
     def diagnostics(self) -> Diagnostics[Any]:

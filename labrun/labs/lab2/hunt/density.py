@@ -52,13 +52,12 @@ def crash_at_event(rng: Random) -> Step:
 
 
 class DenseSteps:
-    """Draws the steps for one scenario. `clients` has the roles of the clients whose messages a fault may hit."""
+    """Draws the steps for one scenario."""
 
-    def __init__(self, rng: Random, activity: Activity, servers: int, clients: Sequence[int] = ()) -> None:
+    def __init__(self, rng: Random, activity: Activity, servers: int) -> None:
         self._rng = rng
         self._activity = activity
         self._roles = [1 << role for role in range(servers)]
-        self._clients = clients
         self._has_stalls = rng.random() < STALL_SHARE
 
     def around(self, steps: Sequence[Step], timeouts: float) -> Iterator[Step]:
@@ -76,7 +75,6 @@ class DenseSteps:
             self._crash_at_event: 1.5,
             self._slow_service: 0.3,
             self._change_stalls: 0.3,
-            self._disturb_client: 2 if self._clients else 0,
             lambda: itertools.islice(given, 1): 1,  # the next one of the given steps
         }
         # Each scenario omits some kinds of faults, and has three times as many of others. But each deposes leaders.
@@ -137,10 +135,6 @@ class DenseSteps:
         yield from disturb(self._rng, [("requests", side, all_but(side)), ("requests", all_but(side), side)])
         yield Step("await_election", length=1)
 
-    def _disturb_client(self) -> Iterator[Step]:
-        client, server = self._rng.choice(self._clients), self._someone()
-        yield from disturb(self._rng, [self._rng.choice([("requests", client, server), ("replies", server, client)])])
-
     def _mend(self) -> Iterator[Step]:
         yield from (Step("stop_holding"), Step("connect_all"), Step("restart"))
 
@@ -161,11 +155,7 @@ class DenseSteps:
         """With late replies, a leader repeats entries, and commits several at once."""
         if self._rng.random() < 0.5:
             yield from (*self._mend(), Step("delay_replies", roles=all_but(LEADER), receivers=LEADER, length=0.5))
-        step = crash_at_event(self._rng)
-        if step.kind == "crash_after_reply" and self._clients:
-            yield step._replace(roles=LEADER, receivers=sum(self._clients))
-        else:
-            yield step._replace(roles=EVERY_ROLE, receivers=EVERY_ROLE)
+        yield crash_at_event(self._rng)._replace(roles=EVERY_ROLE, receivers=EVERY_ROLE)
 
     def _slow_service(self) -> Iterator[Step]:
         yield Step("slow_services", self._rng.randrange(len(self._roles)))

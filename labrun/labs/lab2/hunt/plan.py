@@ -34,6 +34,7 @@ PAUSES = (
 FIRST_STEPS = (WAIT, Step("wait", timeouts=0.4), Step("wait", timeouts=0.75), *[Step("await_leader", beats=2)] * 3)
 GET_STATE_SHARE = 0.3  # in this share of the scenarios, a `get_state` follows each pause of more than a heartbeat
 MEAN_STEPS, MAX_STEPS = 8, 60
+DENSE_LENGTH = 20  # election timeouts
 MAX_DENSE_SERVERS = 5  # a dense scenario with seven would take as long as several with three
 METHODS = ("", "", "", "RequestVote", "AppendEntries", "InstallSnapshot")  # of held messages
 WAIT_BEATS = 1.5  # replace a wait for entries in a part whose scenarios send no commands
@@ -102,8 +103,6 @@ class RaftPlan(Plan):
 
     interpreter_class: ClassVar[type[RaftInterpreter]] = RaftInterpreter
     stored_kinds: ClassVar[Mapping[str, str]] = STORED_KINDS
-    dense_length: ClassVar[float] = 20  # election timeouts
-    client_roles: ClassVar[tuple[int, ...]] = ()
 
     kinds: tuple[str, ...]  # of random steps
     max_burst: int = 0  # commands in one step
@@ -164,7 +163,7 @@ class RaftPlan(Plan):
 
     def intensify(self, rng: Random, scenario: Scenario, activity: Activity) -> Scenario:
         servers = min(scenario.servers, MAX_DENSE_SERVERS)
-        steps = DenseSteps(rng, activity, servers, self.client_roles).around(scenario.steps, self.dense_length)
+        steps = DenseSteps(rng, activity, servers).around(scenario.steps, DENSE_LENGTH)
         return replace(scenario, servers=servers, steps=tuple(self._possible(steps)))
 
     def simpler(self, step: Step) -> Iterator[Step]:

@@ -16,6 +16,7 @@ from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.log_stages import applies
 from labrun.labs.lab3.diagnoses.execution import Execution
 from labrun.labs.lab3.diagnoses.handling import Handler, last_decision_of_clerk, lines_of
+from labrun.labs.lab3.diagnoses.without_messages import PhaseOfStandIns, has_stand_ins, latest_election
 from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex, fields_of, looks_refused
 from labwatch import journal as j
 from labwatch.detectors.locks import line_of
@@ -49,7 +50,7 @@ class Hang:
     def __init__(self, service: ServiceIndex) -> None:
         self.service = service
         self.trial = service.trial
-        self.phase = LastPhase(service.trial)
+        self.phase = PhaseOfStandIns(self.trial) if has_stand_ins(self.trial) else LastPhase(self.trial)
         self.since = self.phase.end - LONG
         self.operation = hanging_operation(service.harness)
         self._all_calls = [call for call in service.calls(self.operation) if call.server in self.trial.numbers]
@@ -169,6 +170,8 @@ def service_reads(hang: Hang) -> Iterator[Finding]:
     """This comes before the Raft's stages, because a Raft cannot apply an entry that its service does not take."""
     trial, phase, places = hang.trial, hang.phase, hang.service.places
     blocked = {thread.server for thread in trial.evidence.threads if thread.call.endswith("Channel.put")}
+    if isinstance(phase, PhaseOfStandIns) and phase.leader and phase.is_leader_blocked:
+        blocked.add(phase.leader.server)
     for server in phase.servers:
         known, reader = trial.servers[server], places.applying()
         since = known.messages[-1].time if known.messages else 0.0
@@ -184,7 +187,7 @@ def service_reads(hang: Hang) -> Iterator[Finding]:
                 times=[since],
             )
         is_snapshot_last = known.applied_snapshots and known.applied_snapshots[-1] is known.messages[-1]
-        if is_snapshot_last and (install := _unused_install(hang.service)):
+        if is_snapshot_last and not has_stand_ins(trial) and (install := _unused_install(hang.service)):
             yield Finding(
                 f"the service of server {server} got a snapshot at {since:.3f} s, and no entry after it, and never "
                 f"calls its Raft's CondInstallSnapshot ({install})",
@@ -207,6 +210,8 @@ def _unused_install(service: ServiceIndex) -> Line | None:
 
 @detects("stalled stage", STAGE)
 def raft_works(hang: Hang) -> Iterator[Finding]:
+    if has_stand_ins(hang.trial):
+        return
     if hang.phase.has_majority and (found := first_missing(raft.STAGES, hang.phase)):
         waiting = {thread.server for thread in hang.trial.evidence.threads if thread.call.endswith("Channel.put")}
         if found.kind == applies.kind and found.servers[0] in waiting:
@@ -266,6 +271,9 @@ def handler_returns(hang: Hang) -> Iterator[Finding]:
 
 def _went_to_a_leader(hang: Hang, call: ClerkCall) -> bool:
     """Whether a Call's server was the newest leader when the clerk sent it."""
+    if has_stand_ins(hang.trial):
+        election = latest_election(hang.trial, call.sent)
+        return election is not None and election.server == call.server
     earlier = [append for append in hang.trial.calls_of("append") if append.sent.time <= call.sent]
     newest = max(earlier, key=lambda append: append.term, default=None)
     return newest is not None and newest.sent.server == call.server

@@ -14,6 +14,7 @@ from labrun.labs.lab3.diagnoses.execution import Execution, shows_stores
 from labrun.labs.lab3.diagnoses.handling import Handler, lines_of
 from labrun.labs.lab3.diagnoses.request_numbers import repeated_with_another_number
 from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
+from labrun.labs.lab3.diagnoses.without_messages import has_stand_ins
 from labrun.labs.lab3.diagnoses.wrong_result import WrongResult
 from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex
 from labwatch.findings.fact import Fact
@@ -125,7 +126,7 @@ def restored_snapshots(service: ServiceIndex, server: int, indices: range) -> It
     known = service.trial.servers[server]
     received = {call.args.lastincludedindex for call, _ in service.trial.received("install") if call.sent.to == server}
     for snapshot in known.applied_snapshots:
-        if snapshot.index in indices and snapshot.index in received:
+        if snapshot.index in indices and (snapshot.index in received or has_stand_ins(service.trial)):
             when = f"up to index {snapshot.index}, {time_of(snapshot)}"
             yield f"server {server} received a snapshot from the leader ({when})"
     for start in known.starts[1:]:

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labrun.labs.lab2.diagnoses.log_stages import has_entry_of_its_term
-from labrun.labs.lab3.diagnoses import stages
+from labrun.labs.lab2.diagnoses import log_stages
+from labrun.labs.lab3.diagnoses import stages, without_messages
 from labrun.labs.lab4.diagnoses.shard_way import ShardWay
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labrun.labs.lab4.diagnoses.stopped_shard import StoppedShard, describe_call, last_telling_call
@@ -48,7 +48,8 @@ def _missing_stages(trial: ShardedModel, way: ShardWay | None) -> Iterator[Findi
     hang = hangs[awaited]
     if way and not hang.is_kept_from_leader:  # otherwise nothing that the leader does could help this clerk
         for group in trial.shard_groups:  # a group that refuses all requests gets no new entry from them
-            if finding := first_missing([has_entry_of_its_term], hangs[group].phase):
+            module = without_messages if without_messages.has_stand_ins(group) else log_stages
+            if finding := first_missing([module.has_entry_of_its_term], hangs[group].phase):
                 yield from in_its_group(replace(finding, places=group.service.places.polling()), group)
         if any(call.reply is not None for call in hang.calls):
             yield from StoppedShard(trial, way, hang, awaited).findings()

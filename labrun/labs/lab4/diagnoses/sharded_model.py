@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import cast
 
 from labrun.labs.lab3.diagnoses.stages import LONG
+from labrun.labs.lab3.diagnoses.without_messages import has_stand_ins, latest_election
 from labrun.labs.lab3.diagnoses.wrong_result import WrongResult, wrong_get
 from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labrun.labs.lab4.diagnoses.controller import ControllerIndex, configurations_in, wrong_query
@@ -46,6 +47,9 @@ class GroupModel(ServiceModel):
     @functools.cached_property
     def leader(self) -> int | None:
         """The running server that has lately sent as the leader of the newest term."""
+        if has_stand_ins(self):
+            election = latest_election(self, self.end)
+            return election.server if election and election.server in self.live else None
         lately = (each for each in self.leaderships() if each.last > self.end - LONG and each.server in self.live)
         newest = max(lately, key=lambda leadership: leadership.term, default=None)
         return newest.server if newest else None

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from fractions import Fraction
 from random import Random
 from typing import Any
 
 from labrun.hunt.activity import Activity
 from labrun.hunt.plan import Outcome, Pattern, ScenarioRun
 from labrun.hunt.steps import Scenario, Step
-from labrun.labs.lab2.hunt.density import LASTING_SHARE, STALL_SHARE, disturb
 from labrun.labs.lab2.hunt.profile import Profile
 from labrun.labs.lab3.hunt import ServicePlan
 from labrun.labs.lab4.hunt.density import TransferSteps
@@ -32,7 +32,6 @@ from shardkv.api import NShards
 __tracebackhide__ = True
 
 SERVERS = 3  # in each group
-CONCENTRATED_SHARE = 0.85  # of the dense scenarios; a guess
 MIN_STEPS, MAX_STEPS = 4, 14  # of a random scenario
 PAUSES = (*(Step("wait", pause=ms) for ms in (0, 0, 0, 10, 30, 100, 100, 250, 500)), ELECTION)
 
@@ -74,6 +73,7 @@ class ShardPlan(ServicePlan):
     """How to hunt in part 4B. It varies scenarios and probes the Raft as lab 3 does."""
 
     stored_kinds = STORED_KINDS
+    dense_share = Fraction(1, 2)  # only these check the saved states during a blocked transfer, and retire a group
 
     def generate(self, rng: Random) -> Scenario:
         """Return changes of the configuration between faults of some kinds."""
@@ -101,25 +101,7 @@ class ShardPlan(ServicePlan):
         return replace(scenario, steps=tuple(rng.choice(EXTENSIONS)(rng, scenario.steps)))
 
     def intensify(self, rng: Random, scenario: Scenario, activity: Activity) -> Scenario:
-        """Usually concentrate on a few shards. Otherwise add stalls, changes, and faults between all parties."""
-        if rng.random() < CONCENTRATED_SHARE:
-            return replace(scenario, steps=tuple(TransferSteps(rng, activity).steps()))
-        steps = list(activity.random_stalls(rng)) if rng.random() < STALL_SHARE else []
-        for step in scenario.steps:
-            steps.append(step)
-            if step.kind in (*CHANGES, *FAULTS):
-                steps += _disturb_parties(rng, activity)
-                steps.append(self._random_step(rng, rng.choice([*CHANGES, "stop_holding"])))
-        if rng.random() < LASTING_SHARE:
-            fault = self._random_step(rng, rng.choice(["partition_leader", "partition_leader", "crash_one"]))
-            fault = fault._replace(roles=rng.choice(GROUPS), pause=250)  # of one group, and never of the controller
-            steps += [
-                Step("start_clients"),
-                fault,
-                self._random_step(rng, "move"),
-                Step("check_majority", roles=fault.roles),
-            ]
-        return replace(scenario, steps=(*steps, Step("check_sizes")))
+        return replace(scenario, steps=tuple(TransferSteps(rng, activity).steps()))
 
     def simpler(self, step: Step) -> Iterator[Step]:
         """Yield the step for each one of its parties."""
@@ -132,15 +114,6 @@ class ShardPlan(ServicePlan):
 
     def new_run(self, profile: Profile | None, **fields: Any) -> ScenarioRun:
         return ShardScenarioRun(**fields, profile=profile or Profile())
-
-
-def _disturb_parties(rng: Random, activity: Activity) -> Iterator[Step]:
-    """Lose or delay the messages of a group with itself, another group, the controller or the clients."""
-    group, other = rng.choice(GROUPS), rng.choice(GROUPS)
-    caller, callee = rng.choice([(group, other), (group, other), (group, other), (group, CONTROLLER), (CLIENTS, group)])
-    kinds = activity.kinds_of_messages(between_groups=group != other) if (caller, callee) == (group, other) else []
-    for step in disturb(rng, [rng.choice([("requests", caller, callee), ("replies", callee, caller)])], kinds):
-        yield step._replace(target=rng.choice([0, LEADER_ONLY])) if step.roles in GROUPS else step
 
 
 @dataclass(eq=False, kw_only=True)

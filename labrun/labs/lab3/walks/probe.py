@@ -1,0 +1,94 @@
+"""Find out whether a service needs its own Raft, or can run on the stand-in (kvraft._harness.scenarios.stand_in_raft).
+
+A service may rely on *extras*: whatever its own Raft does beyond raft.api. It must never fail for the lack of one, so
+the lab looks for extras in three ways, and runs the walks on the service's own Raft if it finds any:
+
+1. A calm walk on the own Raft shows the attributes that the service uses, and what that Raft puts on applyCh.
+2. The same walk must pass on the stand-in. This covers the extras that the lab cannot name, such as a snapshot on
+   applyCh after each restart, or a leader that resigns when it is cut off.
+3. A later walk ends as soon as the service uses an attribute that the stand-in lacks. It then runs again on the own
+   Raft (labrun.trials.virtual_time).
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from labrun.hunt.execute import Target
+from labrun.hunt.plan import ScenarioRun
+from labrun.hunt.steps import Scenario
+from labrun.labs.lab3.walks.run import ServiceWalks
+from labrun.labs.lab3.walks.steps import SERVERS
+from labrun.solution.locate import SolutionError
+from labrun.solution.solutions import Solutions
+from labrun.trials.trial_run import LabTest
+from labrun.trials.world_run import failure_of
+from labsim import Unsupported
+from labwatch import journal as j
+
+SEED = 1  # the answer must be the same in each process
+START_TIME = 0.02  # s by which an entry may be applied before its Start has returned
+
+
+def find_extra(solutions: Solutions, part: str) -> str:
+    """Return why a service needs its own Raft, in words that continue "because", or ""."""
+    target = Target(solutions, part if solutions.lab.part(part) else solutions.lab.parts[0].name)
+    walks = target.plan.walks
+    assert isinstance(walks, ServiceWalks)
+    scenario = Scenario(target.part, SERVERS, tuple(walks.steps_class.calm_walk(walks.limits)))
+
+    own, _ = _run(target, scenario, extra="the probe")
+    if own.trial is None or own.journal is None:
+        return ""  # the servers cannot start, and the other scenarios say why
+    if extra := own.trial.extra or next(_extras_on_apply_channel(own.journal.events), ""):
+        return extra
+    if solutions.trusts_base or not solutions.own:
+        return ""  # the reference Raft has nothing else to rely on
+    stand_in, failure = _run(target, scenario, extra="")
+    if stand_in.extra:
+        return stand_in.extra
+    return "the service fails a calm scenario without that Raft" if failure else ""
+
+
+def _run(target: Target, scenario: Scenario, extra: str) -> tuple[ScenarioRun, Exception | None]:
+    run = target.new_run(scenario, SEED, None, keep_journal=True)
+    run.extra, run.paper = extra, False
+    failure = failure_of(run, LabTest())
+    if isinstance(failure, SolutionError | Unsupported):
+        raise failure
+    return run, failure
+
+
+def _extras_on_apply_channel(events: Sequence[j.Event]) -> Iterator[str]:
+    """Yield the messages with which a Raft may wake its service, although no call of Start has caused them."""
+    by_group: dict[int, list[j.OfServer]] = defaultdict(list)
+    for e in j.before_clean_up(events):
+        if isinstance(e, j.Start | j.Took | j.Applied | j.Ignored | j.MadeSnapshot):
+            by_group[e.server // SERVERS].append(e)
+    for of_group in by_group.values():
+        accepted = [e for e in of_group if isinstance(e, j.Took)]
+        applied = [e for e in of_group if isinstance(e, j.Applied)]
+        if any(isinstance(e, j.Ignored) for e in of_group):
+            yield "the Raft puts messages on applyCh that are neither commands nor snapshots"
+        if {e.index for e in applied} - {e.index for e in accepted}:
+            yield "the Raft adds entries of its own to the log"
+        if _commits_without_new_entry(of_group):
+            yield "the Raft applies old entries after a restart without a new one"
+
+
+def _commits_without_new_entry(events: Sequence[j.OfServer]) -> bool:
+    """Whether a group does more than Figure 2 after a restart. The calm walk restarts only whole groups."""
+    accepted = [e.time for e in events if isinstance(e, j.Took)]
+    restart = 0.0  # s
+    known = 0  # the index up to which a restarted server may know from a snapshot that entries are committed
+    for e in events:
+        if isinstance(e, j.Start):
+            restart = e.time
+        elif isinstance(e, j.MadeSnapshot):
+            known = max(known, e.index)
+        elif isinstance(e, j.Applied):
+            has_new_entry = any(restart < time < e.time + START_TIME for time in accepted)
+            if e.index > known and not has_new_entry:
+                return True
+    return False

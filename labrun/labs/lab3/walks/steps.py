@@ -1,0 +1,288 @@
+"""Draw the steps of a walk over one group of servers.
+
+Each walk has only a few kinds of faults, so that these meet again and again, and it has a pace of its own. A fault
+begins at a random time and lasts for a random time, whatever else happens then. All shares and lengths are guesses.
+
+The `code` of a step is its line of a lab test, so a stored walk needs nothing but the documented calls. There are two
+exceptions. The first step has the arguments of `make_config` and `cfg.walk.start`. An operation has only the arguments
+that follow its client, because the run gives it to a client that is idle.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+from collections.abc import Callable, Iterator, Sequence
+from random import Random
+
+from kvraft._harness.scenarios.walk import KEYS
+from labrun.hunt.activity import Activity
+from labrun.hunt.steps import Step
+from labrun.labs.lab2.hunt.interpreter import stall_line
+from labrun.labs.lab2.hunt.profile import Profile
+
+SERVERS = 3  # in each group
+OPERATION = "operation"  # the kind of step
+MESSAGES = ("requests", "replies")
+
+COMMIT_TIMES = (0, 0, 0.005, 0.02, 0.05)  # s
+FAULTS = (5, 15, 40)  # in a walk. Many faults meet more often, but some mistakes need progress in between
+CLIENTS = (2, 2, 4, 4, 4, 8, 8, 16)
+EQUAL_SHARE = 0.1  # of the walks write only two values, one of which is empty
+LONG_VALUE_SHARE = 0.1  # of the walks write some long values
+MAX_LONG_FAULT = 1.5  # s, which outlasts the timeouts of most handlers
+LONG_SHARE = 0.2  # of the faults
+CLOSE_SHARE = 0.3  # of the operations begin just after another step
+QUIET_SHARE = 0.2  # of the walks: their operations stop early, because any request may repair a stuck group
+STALL_SHARE = 0.25  # of the walks
+MINORITY_SHARE = 0.3  # of the walks end with a server that is still cut off
+SILENCE = 60  # s
+
+Fault = Callable[[float], None]
+"""Adds the steps of a fault that begins at a time (s)."""
+
+
+class WalkSteps:
+    """Draws one walk. `limits` has the values of maxraftstate to choose from."""
+
+    paces: Sequence[float] = (0.02, 0.06, 0.15)  # s that a usual fault lasts
+    slots = 40  # a walk lasts so many times its pace
+    operations = 120
+    silent_share = 0.3  # of the walks
+
+    def __init__(self, rng: Random, activity: Activity, limits: Sequence[int]) -> None:
+        self._rng = rng
+        self._activity = activity
+        self._limits = limits
+        self._pace = rng.choice(self.paces)
+        self._length = self.slots * self._pace  # s
+        self._commit_time = rng.choice(COMMIT_TIMES)
+        self._fault_count = rng.choice(FAULTS)
+        self._clients = rng.choice(CLIENTS)
+        self._values = (f"({number})" for number in itertools.count(1))
+        self._style_of_values = rng.random()
+        self._timeline: list[tuple[float, Step]] = []
+
+    def steps(self) -> Iterator[Step]:
+        yield self._first_step()
+        if self._commit_time:
+            yield walk_step("set_commit_time", self._commit_time)
+        if self._rng.random() < STALL_SHARE:
+            for stall in self._activity.random_stalls(self._rng):
+                yield Step("stall", code=stall_line(stall, Profile()))
+        self._add_faults()
+        self._add_operations()
+        yield from self._in_order()
+        yield from self._ending()
+
+    @classmethod
+    def calm_walk(cls, limits: Sequence[int]) -> Iterator[Step]:
+        """Yield a fixed walk in which a Raft does each of its jobs once, and no faults overlap."""
+        yield Step("walk", at=max(limit for limit in limits if limit <= 1000), commands=1)
+        yield from cls._calm_faults()
+
+    @classmethod
+    def _calm_faults(cls) -> Iterator[Step]:
+        return cls._calm_faults_of(0, range(SERVERS))
+
+    @staticmethod
+    def _calm_faults_of(g: int, servers: range) -> Iterator[Step]:
+        """A leader is cut off with a request, and catches up. Then all servers restart, and get no request at first."""
+        yield from (walk_step("check_majority"), walk_step("cut_off", f"cfg.walk.leader({g})"))
+        yield from (*[walk_step("check_majority")] * 6, walk_step("write_each_key")._replace(pause=200))
+        yield from (walk_step("elect", f"cfg.walk.former_leader({g})"), walk_step("write_each_key"))
+        for _ in range(2):  # one restart might follow a snapshot directly
+            yield from (walk_step("restart", *servers)._replace(pause=200), walk_step("write_each_key"))
+
+    def _first_step(self) -> Step:
+        return Step("walk", at=self._rng.choice(self._limits), commands=self._clients)
+
+    def _in_order(self) -> Iterator[Step]:
+        """Yield the steps of the timeline, each with the pause until the next one."""
+        timeline = [(round(1000 * time), step) for time, step in self._timeline if time <= self._length]
+        timeline.sort(key=lambda pair: pair[0])
+        ends = [ms for ms, _ in timeline[1:]] + [round(1000 * self._length)]
+        for (ms, step), end in zip(timeline, ends, strict=True):
+            yield step._replace(pause=end - ms)
+
+    def _add(self, time: float, step: Step) -> None:
+        self._timeline.append((time, step))
+
+    # --- operations ---
+
+    def _add_operations(self) -> None:
+        rng = self._rng
+        end = self._length / 3 if rng.random() < QUIET_SHARE else self._length
+        other_steps = [time for time, _ in self._timeline if time < end] or [0.0]
+        for _ in range(round(self.operations * end / self._length)):
+            if rng.random() < CLOSE_SHARE:
+                time = rng.choice(other_steps) + rng.uniform(0, 0.005)
+            else:
+                time = rng.uniform(0, end)
+            self._add(time, self._operation()._replace(target=rng.randrange(self._clients)))
+
+    def _operation(self) -> Step:
+        kind, key = self._rng.choice(["Get", "Put", "Append"]), self._rng.choice(KEYS)
+        code = literals(kind, key) if kind == "Get" else f"{literals(kind, key)}, {self._value()}"
+        return Step(OPERATION, method=key, code=code)
+
+    def _value(self) -> str:
+        """Return an expression for a value. Usually it is new, so that a read shows which writes it has seen."""
+        if self._style_of_values < EQUAL_SHARE:
+            return literals(self._rng.choice(["", "x"]))
+        value = literals(next(self._values))
+        is_long = self._style_of_values < EQUAL_SHARE + LONG_VALUE_SHARE and self._rng.random() < 0.1
+        return f'{value} + "x" * 2000' if is_long else value
+
+    # --- faults ---
+
+    def _add_faults(self) -> None:
+        kinds = self._rng.sample(self._kinds_of_faults(), self._rng.randint(2, 4))
+        for _ in range(self._fault_count):
+            self._rng.choice(kinds)(self._time())
+
+    def _kinds_of_faults(self) -> list[Fault]:
+        return [
+            self._elect,
+            self._cut_off_leader,
+            self._cut_off,
+            self._pause,
+            self._delay_applying,
+            self._crash,
+            self._restart,
+            self._disturb_clerks,
+            self._lose_messages,
+        ]
+
+    def _time(self) -> float:
+        """Choose when a fault begins."""
+        return self._rng.uniform(0, self._length)
+
+    def _group(self, time: float) -> int:
+        """Choose the group that a fault hits."""
+        return 0
+
+    def _numbers(self, g: int) -> range:
+        """Return the numbers of a group's servers in the trial."""
+        return range(SERVERS)
+
+    def _server(self, g: int) -> str:
+        """Return an expression for a server of a group."""
+        roles = [f"cfg.walk.leader({g})", f"cfg.walk.former_leader({g})"]
+        return self._rng.choice([*roles, *map(str, self._numbers(g))])
+
+    def _duration(self) -> float:
+        if self._rng.random() < LONG_SHARE:
+            return self._rng.uniform(0, MAX_LONG_FAULT)
+        return self._rng.expovariate(1 / self._pace)
+
+    def _elect(self, time: float) -> None:
+        self._add(time, walk_step("elect", self._server(self._group(time))))
+
+    def _cut_off(self, time: float) -> None:
+        g = self._group(time)
+        self._cut_off_server(time, g, str(self._rng.choice(self._numbers(g))))
+
+    def _cut_off_leader(self, time: float) -> None:
+        g = self._group(time)
+        self._cut_off_server(time, g, f"cfg.walk.leader({g})", afterwards=f"cfg.walk.former_leader({g})")
+
+    def _cut_off_server(self, time: float, g: int, server: str, afterwards: str = "") -> None:
+        """Half of the servers that return lead soon. `afterwards` names the server then, if `server` does not."""
+        end = time + self._duration()
+        self._add(time, walk_step("cut_off", server))
+        self._add(end, walk_step("reconnect", g))
+        if self._rng.random() < 0.5:
+            self._add(end + self._rng.choice([0, 0.01]), walk_step("elect", afterwards or server))
+
+    def _pause(self, time: float) -> None:
+        g = self._group(time)
+        self._add(time, walk_step(self._rng.choice(["pause_commits", "pause_replication"]), g))
+        self._add(time + self._duration(), walk_step("resume", g))
+
+    def _delay_applying(self, time: float) -> None:
+        seconds = round(min(self._duration(), 0.8), 3)  # a Raft whose messages wait for a second gets a warning
+        self._add(time, walk_step("delay_applying", self._server(self._group(time)), seconds))
+
+    def _victims(self, g: int) -> Sequence[object]:
+        """Return one server of a group, or sometimes all."""
+        return self._numbers(g) if self._rng.random() < 0.3 else [self._server(g)]
+
+    def _crash(self, time: float) -> None:
+        g = self._group(time)
+        self._add(time, walk_step("crash", *self._victims(g)))
+        self._add(time + self._duration(), walk_step("restart_crashed", g))
+
+    def _restart(self, time: float) -> None:
+        self._add(time, walk_step("restart", *self._victims(self._group(time))))
+
+    def _disturb_clerks(self, time: float) -> None:
+        clerks = self._rng.choice(["cfg.walk.clerks", "cfg.walk.clerks[:1]"])
+        self._disturb(time, clerks, self._some_servers(self._group(time)))
+
+    def _some_servers(self, g: int) -> str:
+        """Return an expression for all servers of a group, or for its leader."""
+        return self._rng.choice([self._all_servers(g), f"[cfg.walk.leader({g})]"])
+
+    def _all_servers(self, g: int) -> str:
+        return str(list(self._numbers(g)))
+
+    def _disturb(self, time: float, callers: str, called: str) -> None:
+        """Lose the requests or the replies of some Calls for a while, or let them arrive much later."""
+        during = self._duration()
+        until = during + self._rng.uniform(0, self._length / 2) if self._rng.random() < 0.5 else None
+        self._add(time, disturbance(self._rng.choice(MESSAGES), callers, called, "", during, until))
+
+    def _lose_messages(self, time: float) -> None:
+        self._add(time, Step("unreliable", code="cfg.setunreliable(True)"))
+        self._add(time + self._duration(), Step("reliable", code="cfg.setunreliable(False)"))
+
+    # --- the ending ---
+
+    def _ending(self) -> Iterator[Step]:
+        """Yield the checks, and the echo with the events that a repeated request must survive."""
+        rng = self._rng
+        if rng.random() < MINORITY_SHARE:
+            yield from self._last_fault()
+            yield walk_step("check_majority")
+        yield walk_step("settle")
+        if rng.random() < self.silent_share:
+            yield walk_step("keep_silent", SILENCE)
+        yield from (walk_step("write_each_key"), *self._before_echo(), walk_step("echo"))
+        yield from self._new_leaders()
+        yield walk_step("echo")
+
+    def _last_fault(self) -> Iterator[Step]:
+        """Cut off a server for the check of the majority."""
+        yield walk_step("cut_off", self._server(0))
+
+    def _before_echo(self) -> Iterator[Step]:
+        yield from ()
+
+    def _new_leaders(self) -> Iterator[Step]:
+        yield self._new_leader(0)
+
+    def _new_leader(self, g: int) -> Step:
+        if self._rng.random() < 0.5:
+            return walk_step("restart", *self._numbers(g))._replace(pause=10)
+        return walk_step("elect", self._rng.choice(self._numbers(g)))._replace(pause=10)
+
+
+def walk_step(method: str, *arguments: object) -> Step:
+    """Return the step that calls a method of `cfg.walk`. A string among the arguments is an expression."""
+    return Step(method, code=f"cfg.walk.{method}({', '.join(map(str, arguments))})")
+
+
+def disturbance(messages: str, callers: str, called: str, method: str, during: float, until: float | None) -> Step:
+    """Return a step for the requests or the replies of some Calls. See `cfg.delays.disturb`."""
+    arguments = [literals(messages), *([callers, called] if messages == "requests" else [called, callers])]
+    if method:
+        arguments.append(literals(method))
+    arguments.append(f"during={during:.3f}")
+    if until is not None:
+        arguments.append(f"until={until:.3f}")
+    return Step("lose" if until is None else "hold", code=f"cfg.delays.disturb({', '.join(arguments)})")
+
+
+def literals(*values: str | int) -> str:
+    return ", ".join(json.dumps(value) for value in values)

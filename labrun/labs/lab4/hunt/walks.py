@@ -1,0 +1,196 @@
+"""The steps of walks (labrun.labs.lab3.walks) over a controller, and over a sharded service."""
+
+from __future__ import annotations
+
+import itertools
+import json
+from collections.abc import Iterator, Sequence
+from random import Random
+from typing import NamedTuple
+
+from kvraft._harness.scenarios.walk import KEYS
+from labrun.hunt.activity import Activity
+from labrun.hunt.steps import Step
+from labrun.labs.lab3.walks.steps import (
+    FAULTS,
+    MESSAGES,
+    OPERATION,
+    SERVERS,
+    Fault,
+    WalkSteps,
+    disturbance,
+    literals,
+    walk_step,
+)
+from shardctrler.api import NShards
+
+GROUPS = range(3)
+MOVING_KEYS = KEYS[1:]  # one of each shard
+CHANGES = (5, 8, 11)  # of the configuration, in a walk of part 4B
+GAPS = (0.08, 0.25, 0.5)  # s between two changes, on average. Most services ask for a new one every 0.1 s
+LATE_SHARE = 0.25  # of the walks delay messages until a later move
+LATE_GAP = 0.4  # s between their changes
+LATE_TRANSFERS = 2  # in such a walk. More would disturb each other
+INVOLVED_SHARE = 0.7  # of the faults begin around a change, and as many hit one of its groups
+TRANSFER_TIME = 0.15  # s after a change in which most services move its shards
+NOTICE = 0.05  # s. A fault that begins so long before a change may still last during its transfer
+
+
+class ControllerSteps(WalkSteps):
+    """Draws a walk of part 4A. The run leaves out the operations that are invalid at their time."""
+
+    operations = 150
+
+    def __init__(self, rng: Random, activity: Activity, limits: Sequence[int]) -> None:
+        super().__init__(rng, activity, limits)
+        self._gids = range(1, 1 + rng.choice([3, 6, 2 * NShards]))
+
+    def _operation(self) -> Step:
+        rng = self._rng
+        kind = rng.choice(["Join", "Leave", "Move", "Query"])
+        gids = rng.sample(self._gids, rng.choice([1, 1, 2]))
+        if kind == "Join":
+            arguments = "{" + ", ".join(f"{gid}: {json.dumps([next(self._values)])}" for gid in gids) + "}"
+        elif kind == "Leave":
+            arguments = str(gids)
+        elif kind == "Move":
+            arguments = literals(rng.randrange(NShards), gids[0])
+        else:
+            arguments = literals(rng.choice([-1, rng.randrange(self.operations // 4)]))
+        return Step(OPERATION, method=kind, code=f"{literals(kind)}, {arguments}")
+
+
+class Change(NamedTuple):
+    """A Move of a key's shard. After a Join or Leave, the shard may have another old owner."""
+
+    time: float  # s
+    key: str
+    old: int
+    new: int
+
+
+class ShardSteps(WalkSteps):
+    """Draws a walk of part 4B."""
+
+    paces = (0.04, 0.08, 0.15)
+    operations = 90
+    silent_share = 0.02  # the servers poll during the silence, which costs as much as five walks
+
+    def __init__(self, rng: Random, activity: Activity, limits: Sequence[int]) -> None:
+        super().__init__(rng, activity, limits)
+        self._owners = {key: rng.choice(GROUPS) for key in MOVING_KEYS}  # unless a Join or Leave has moved the shard
+        self._changes: list[Change] = []
+        self._gap, self._change_count = rng.choice(GAPS), rng.choice(CHANGES)
+        self._delays_transfers = rng.random() < LATE_SHARE
+        if self._delays_transfers:  # the groups must keep up with the changes
+            self._gap, self._commit_time, self._fault_count = LATE_GAP, 0, min(FAULTS)
+        self._length = self._gap * (self._change_count + 1)
+
+    @classmethod
+    def _calm_faults(cls) -> Iterator[Step]:
+        for g in (0, 1):
+            yield from (walk_step("move", literals(key), g) for key in MOVING_KEYS)
+            yield walk_step("write_each_key")
+        yield from cls._calm_faults_of(1, range(2 * SERVERS, 3 * SERVERS))
+
+    def _first_step(self) -> Step:
+        groups = sorted(self._rng.sample(GROUPS, self._rng.randint(1, len(GROUPS))))
+        return super()._first_step()._replace(code=f", groups={groups}")
+
+    def _add_faults(self) -> None:
+        for key, g in self._owners.items():
+            self._add(0, walk_step("move", literals(key), g))
+        changes_members = not self._delays_transfers and self._rng.random() < 0.6
+        keys = self._rng.choice([MOVING_KEYS, MOVING_KEYS[:1]])
+        for number in range(1, self._change_count + 1):
+            time = self._gap * (number + self._rng.uniform(-0.2, 0.2))
+            if changes_members and self._rng.random() < 0.5:
+                self._join_or_leave(time)
+            else:
+                self._add(time, self._move(time, self._rng.choice(keys)))
+        if self._delays_transfers:
+            for _ in range(LATE_TRANSFERS):
+                self._delay_transfer()
+        super()._add_faults()
+
+    def _move(self, time: float, key: str) -> Step:
+        old = self._owners[key]
+        new = self._owners[key] = self._rng.choice([g for g in GROUPS if g != old])
+        self._changes.append(Change(time, key, old, new))
+        return walk_step("move", literals(key), new)
+
+    def _join_or_leave(self, time: float) -> None:
+        groups = self._rng.sample(GROUPS, self._rng.choice([1, 1, 2]))
+        self._add(time, walk_step(self._rng.choice(["join", "leave"]), *sorted(groups)))
+
+    def _kinds_of_faults(self) -> list[Fault]:
+        return [*super()._kinds_of_faults(), self._disturb_transfers, self._disturb_transfers, self._disturb_queries]
+
+    def _time(self) -> float:
+        if self._changes and self._rng.random() < INVOLVED_SHARE:
+            return max(0.0, self._rng.choice(self._changes).time + self._rng.uniform(-NOTICE, TRANSFER_TIME))
+        return super()._time()
+
+    def _involved(self, time: float) -> list[int]:
+        """Return two groups in a random order, usually those of the latest change."""
+        earlier = [change for change in self._changes if change.time < time + NOTICE]
+        if earlier and self._rng.random() < INVOLVED_SHARE:
+            return self._rng.sample([earlier[-1].old, earlier[-1].new], 2)
+        return self._rng.sample(GROUPS, 2)
+
+    def _group(self, time: float) -> int:
+        return self._involved(time)[0]
+
+    def _numbers(self, g: int) -> range:
+        return range((g + 1) * SERVERS, (g + 2) * SERVERS)  # the controller comes first
+
+    def _disturb_transfers(self, time: float) -> None:
+        caller, called = self._involved(time)
+        self._disturb(time, self._some_servers(caller), self._all_servers(called))
+
+    def _delay_transfer(self) -> None:
+        """Hold messages of one move until a later move of the same shard, whose own messages are lost meanwhile.
+
+        A caller that waits for its Call sends no retry. So other servers lead in between, and then the callers again.
+        """
+        rng = self._rng
+        pairs = [(a, b) for a, b in itertools.combinations(self._changes, 2) if _are_alike(a, b)]
+        if not pairs:
+            return
+        first, later = rng.choice(pairs)
+        messages = rng.choice(MESSAGES)
+        method = rng.choice(["", rng.choice(["", *self._activity.kinds_of_messages(between_groups=True)])])
+        until = later.time + TRANSFER_TIME - first.time
+        for caller, called in ((first.old, first.new), (first.new, first.old)):
+            leader, successor = rng.sample(self._numbers(caller), 2)
+            hold = disturbance(messages, f"[{leader}]", self._all_servers(called), method, TRANSFER_TIME, until)
+            self._add(first.time, walk_step("elect", leader))
+            self._add(first.time, hold)
+            self._add(first.time + TRANSFER_TIME, walk_step("elect", successor))
+            self._add(later.time, walk_step("elect", leader))
+        for caller, called in ((later.old, later.new), (later.new, later.old)):
+            servers = self._all_servers(caller), self._all_servers(called)
+            self._add(later.time, disturbance("requests", *servers, "", TRANSFER_TIME + NOTICE, None))
+
+    def _disturb_queries(self, time: float) -> None:
+        self._disturb(time, self._some_servers(self._group(time)), "cfg.controller.numbers")
+
+    def _last_fault(self) -> Iterator[Step]:
+        """Also move a shard to the group of the server that is cut off, or away from it."""
+        move = self._move(self._length, self._rng.choice(MOVING_KEYS))
+        for g in (self._changes[-1].old, self._changes[-1].new):
+            yield walk_step("cut_off", self._server(g))
+        yield move
+
+    def _before_echo(self) -> Iterator[Step]:
+        if self._rng.random() < 0.7:
+            yield from (self._move(self._length, key) for key in MOVING_KEYS)
+            yield walk_step("write_each_key")
+
+    def _new_leaders(self) -> Iterator[Step]:
+        yield from map(self._new_leader, sorted(set(self._owners.values())))
+
+
+def _are_alike(one: Change, other: Change) -> bool:
+    """Whether a group does the same in two moves, but with another partner. The sweep has the moves of two groups."""
+    return one.key == other.key and (one.old == other.old) != (one.new == other.new)
