@@ -6,6 +6,7 @@ import gc
 import inspect
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar
 
@@ -36,6 +37,7 @@ TRIMMING_TIME = 5.0  # s in which a group elects a leader, applies its log, and 
 SLOW_ENDS = 10
 """In virtual time, clients pause so many ms for each operation on average, times the number of clients."""
 
+KEPT_REQUESTS = 4  # of each clerk, for the echo of a walk
 BURST = 2  # operations of a client between two pauses
 
 
@@ -309,7 +311,7 @@ class ClerkUser(Generic[OperationType]):
         self.ends: dict[int, str] = {}  # the name of the clerk's end to each server, if they are one group
         self.call: OperationType | None = None  # the operation that has not returned yet
         self.own_ends: list[ClerkEnd] = []  # those whose Calls are recorded
-        self.last_request: Request | None = None  # on one of these ends
+        self.last_requests: deque[Request] = deque(maxlen=KEPT_REQUESTS)  # on these ends, without retries
         self._begun = 0  # operations in other threads than the main one
         self._thread: threading.Thread | None = None  # of the last `scenario.begin`
         cfg._clerk_users.append(self)
@@ -319,6 +321,11 @@ class ClerkUser(Generic[OperationType]):
         for end in ends:
             end.client = self
             self.own_ends.append(end)
+
+    def note_request(self, request: Request) -> None:
+        last = self.last_requests[-1] if self.last_requests else None
+        if last is None or (last.method, last.args) != (request.method, request.args):
+            self.last_requests.append(request)
 
     @property
     def is_about_to_call(self) -> bool:

@@ -8,6 +8,7 @@ that fails is shrunk for as long as it keeps its failure. If none fails, the fir
     steps         scenarios and their steps, as data
     plan          what a lab provides for the hunt of one part (`HuntTools.hunts`)
     fixed         scenarios that are written as lab tests, for the traps of an assignment
+    stall_sweep   a fixed scenario for each line at which a thread can stall
     activity      the solution's lines and kinds of messages, at which stalls and dense faults aim
     execute       run one scenario in one simulated world
     rounds        the order of the patterns, and which of them have reached their situations

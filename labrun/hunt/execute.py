@@ -143,8 +143,12 @@ def execute(
     wait_for_calls: bool = False,
     depth: Depth = "verdict",
     activity: Activity | None = None,
+    confirms: bool = True,
 ) -> Outcome:
-    """Run a scenario, and add what the solution has done to `activity`."""
+    """Run a scenario, and add what the solution has done to `activity`.
+
+    Unless it `confirms` its failures, a scenario does not run a second time, and its outcome may be `is_unconfirmed`.
+    """
     trial = target.new_run(
         scenario, seed, target.profile, wait_for_calls=wait_for_calls, keep_journal=depth != "verdict"
     )
@@ -164,7 +168,8 @@ def execute(
         outcome.is_flood = kind_of(e) == "flood"
         failed_in_background = trial.trial is not None and trial.trial.failure is not None
         may_be_delay = outcome.has_reached_check and cause == outcome.cause_of_delay
-        if may_be_delay and not failed_in_background and not wait_for_calls:
+        outcome.is_unconfirmed = may_be_delay and not failed_in_background and not wait_for_calls
+        if outcome.is_unconfirmed and confirms:
             return execute(target, scenario, seed, wait_for_calls=True, depth=depth, activity=activity)
     else:
         outcome = trial.outcome()

@@ -3,10 +3,12 @@
 This is legal because the clerk has sent nothing since. A write that is executed again shows in the reads that follow.
 A Get that is answered again joins the history, with the time from its first call until the new reply.
 
-The harness does not know a solution's messages, so it learns two things from the Calls of the trial:
+The harness does not know a solution's messages, so it learns three things from the Calls of the trial:
 
 - Which groups may get a request. A request may name its group or its configuration, and a server may trust that. So it
   goes to other groups only if some clerk has sent the same request of that method to two groups.
+- Whether older requests may arrive, too. If a clerk has ended an operation while one of its Calls was still open, as
+  after a timeout of its own, then the network could delay any such Call. The echo then includes a few earlier writes.
 - What a reply to a Get means. The result is in the field that had the result of the original Get. The reply counts only
   if all its other fields are as they were then, or if a clerk has taken the same reply for a missing key.
 """
@@ -37,28 +39,36 @@ class Echo:
         self._cfg = cfg
         self._groups = groups
         self._calls = list(cfg._trial.clerk_calls)
-        self._receivers: dict[tuple[int, str, bytes], set[range]] = defaultdict(set)  # by clerk and request
+        self._originals: dict[tuple[int, str, bytes], list[ClerkCall]] = defaultdict(list)  # by clerk and request
         for call in self._calls:
-            self._receivers[call.clerk, call.method, call.args].update(g for g in groups if call.server in g)
-        self._portable = {method for (_, method, _), groups in self._receivers.items() if len(groups) > 1}
+            self._originals[call.clerk, call.method, call.args].append(call)
+        self._portable = {calls[0].method for calls in self._originals.values() if len(self._groups_of(calls)) > 1}
+        self._abandoned = {call.method for call in self._calls if call.sent < call.operation.returned < call.ended}
         self._for_missing_keys = list(self._replies_without_result())
 
     def send(self, clients: Iterable[ClerkUser[Any]]) -> list[threading.Thread]:
         """Repeat the last requests of idle clients, and return the threads that wait for the replies."""
         threads = []
         for client in clients:
-            if (request := client.last_request) is None:
-                continue
-            calls = [c for c in self._calls if (c.clerk, c.method, c.args) == _key_of(client, request)]
-            if not calls:  # the clerk has sent it between two operations
-                continue
-            self._cfg._note(f"client {client.number} repeats its last request, for {calls[-1].operation.as_call}")
-            for end in self._ends_for(client, request):
-                threads.append(self._cfg.spawn(f"client {client.number}", self._repeat, end, request, calls))
+            for request in client.last_requests:
+                calls = self._originals[_key_of(client, request)]  # none if it was sent between two operations
+                is_last = request is client.last_requests[-1]
+                if not calls or not (is_last or self._may_be_overtaken(calls[-1])):
+                    continue
+                self._cfg._note(f"client {client.number}'s request for {calls[-1].operation.as_call} arrives again")
+                for end in self._ends_for(request, client, calls):
+                    threads.append(self._cfg.spawn(f"client {client.number}", self._repeat, end, request, calls))
         return threads
 
-    def _ends_for(self, client: ClerkUser[Any], request: Request) -> Iterator[ClerkEnd]:
-        groups = self._groups if request.method in self._portable else self._receivers[_key_of(client, request)]
+    def _may_be_overtaken(self, call: ClerkCall) -> bool:
+        """Whether a copy of a write may arrive after its clerk's later requests."""
+        return call.method in self._abandoned and call.operation.kind not in ("Get", "Query")
+
+    def _groups_of(self, calls: Sequence[ClerkCall]) -> list[range]:
+        return [group for group in self._groups if any(call.server in group for call in calls)]
+
+    def _ends_for(self, request: Request, client: ClerkUser[Any], calls: Sequence[ClerkCall]) -> Iterator[ClerkEnd]:
+        groups = self._groups if request.method in self._portable else self._groups_of(calls)
         for end in client.own_ends:
             if any(end.server in group for group in groups):
                 yield end
@@ -106,6 +116,8 @@ def _reply_with_result(calls: Sequence[ClerkCall]) -> tuple[str, dict[str, Any]]
     get = calls[-1].operation
     if not (isinstance(get, Operation) and get.kind == "Get" and get.value):
         return None
+    if any(call.operation.as_call != get.as_call for call in calls):
+        return None  # a thread of an earlier operation has sent the request
     readings = []
     for call in calls:
         reply = _fields_of(call.reply) if call.operation is get else {}

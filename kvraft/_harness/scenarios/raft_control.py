@@ -7,6 +7,7 @@ impossible, as on real threads, the walk waits for each election.
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Collection
 from typing import Literal, Protocol
@@ -20,6 +21,7 @@ from raft._harness.scenarios.steering import Steering
 __tracebackhide__ = True
 
 MAX_ELECTION_TIME = 3.0  # s. Afterwards the walk goes on without a leader
+MAX_HOLD = 0.9  # s for a reply. Clean-up waits only a second for a thread
 MAX_LOST_ELECTIONS = 2  # of a server whose log is behind
 JUMP = 0.1  # s by which a clock moves at a time
 MAX_JUMPS = 100  # a Raft that counts ticks sees only one tick for each jump
@@ -38,7 +40,7 @@ class RaftControl(Protocol):
     def set_commit_time(self, seconds: float) -> None: ...
 
     def pause(self, what: Pause) -> None:
-        """Keep new entries from the followers, or only from being committed. None ends the pause."""
+        """Keep new entries from the followers, or their acknowledgements from the leader. None ends the pause."""
 
     def elect(self, server: int, majority: Collection[int]) -> None:
         """Let a server lead, if it can. `majority` has the servers that reach each other, or none."""
@@ -61,8 +63,10 @@ class StandInControl:
 
     def pause(self, what: Pause) -> None:
         self._group.replicates = what != "replication"
-        self._group.commits = what is None
-        self._group.wake()
+        if what == "commits":
+            self._group.pause_commits()
+        else:
+            self._group.resume_commits()
 
     def elect(self, server: int, majority: Collection[int]) -> None:
         self._group.elect(server)
@@ -80,6 +84,7 @@ class OwnRaftControl:
         self._sets_clocks = bool(group._clocks)
         self._commit_time = 0.0
         self._pause: Pause = None
+        self._pause_is_over = threading.Event()  # a new one for each pause
         self._paused_leader: int | None = None  # its number in the trial
 
     def set_commit_time(self, seconds: float) -> None:
@@ -87,6 +92,8 @@ class OwnRaftControl:
 
     def pause(self, what: Pause) -> None:
         self._pause = what
+        self._pause_is_over.set()
+        self._pause_is_over = threading.Event()
         self._paused_leader = next(iter(self._group.leader_numbers()), None) if what else None
 
     def lets_pass(self, message: Message) -> bool:
@@ -94,7 +101,9 @@ class OwnRaftControl:
             return not (self._pause == "replication" and message.sender == self._paused_leader)
         if self._commit_time:
             time.sleep(self._commit_time * self._group._cluster.rng.uniform(0, 2))
-        return not (self._pause == "commits" and message.receiver == self._paused_leader)
+        if self._pause == "commits" and message.receiver == self._paused_leader:
+            return self._pause_is_over.wait(MAX_HOLD)
+        return True
 
     def begin(self) -> None:
         """Get a first leader, and try whether a follower can depose it at once.

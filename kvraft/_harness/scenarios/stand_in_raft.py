@@ -222,13 +222,13 @@ class StandInGroup:
         self.report_state = report_state
         self.round_time = 0.0  # s, on average. An election takes one round, and so does a commit
         self.replicates = True  # whether entries travel, and elections take place by themselves
-        self.commits = True
         self.announces_commits = True  # whether followers learn of commits
         self._majority = n // 2 + 1
         self._rng = rng
         self._note_extra = note_extra
         self._instances: dict[int, StandInRaft] = {}  # the newest one of each server
         self._newest_term = 0
+        self._paused_terms: set[int] = set()  # whose leaders get no acknowledgements yet
         self._work = _Signal()
         self._is_closed = False
         threading.Thread(target=self._run_rounds, name="rounds", daemon=True).start()
@@ -265,6 +265,14 @@ class StandInGroup:
                 self._contact(leader, candidate, limit=None)
             if self._can_win(candidate):
                 self._hold_election(candidate)
+        self.wake()
+
+    def pause_commits(self) -> None:
+        """Delay the acknowledgements to the leader until `resume_commits`. It may have been replaced by then."""
+        self._paused_terms.add(self._newest_term)
+
+    def resume_commits(self) -> None:
+        self._paused_terms.clear()
         self.wake()
 
     def last_uncommitted(self, me: int) -> int:
@@ -328,7 +336,7 @@ class StandInGroup:
                     self._contact(leader, follower, limit=1 if draw < LOSS_SHARE + SINGLE_SHARE else None)
                 if self._lags(follower, leader):
                     self.wake()
-        if not (leader._leads and self.commits):
+        if not leader._leads or leader._term in self._paused_terms:
             return
         on_majority = sorted([leader._last, *leader._matched.values()], reverse=True)[self._majority - 1 :]
         if on_majority and on_majority[0] > leader._committed and leader._term_at(on_majority[0]) == leader._term:

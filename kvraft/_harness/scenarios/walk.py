@@ -9,7 +9,7 @@
         cfg.walk.finish()
 
 Servers are numbers in the trial. Each step is legal in any state, and does nothing if it is impossible, so a walk stays
-valid when shrinking removes steps. No step waits for the service, apart from `settle`, `check_majority` and `finish`.
+valid when shrinking removes steps. No step waits for the service, apart from those that end a walk.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ import itertools
 from collections.abc import Sequence
 from typing import Any
 
-from kvraft._harness.clerk_config import ClerkConfig
+from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
 from kvraft._harness.scenarios.echo import Echo
 from kvraft._harness.scenarios.raft_control import OwnRaftControl, Pause, RaftControl, StandInControl
 from kvraft._harness.scenarios.steering import ServiceSteering
@@ -28,6 +28,7 @@ from raft._harness.scenarios.delays import Message
 __tracebackhide__ = True
 
 KEYS = ("a", "ab", "b")  # in part 4B, the first two are in one shard
+SHORT_PATIENCE = 3.0  # s in which most services answer after the faults
 MAX_ECHO_TIME = 1.0  # s for the replies
 LATEST_SILENCE = 30.0  # s since the test began. A later minute of silence might exceed the test's time limit
 
@@ -35,6 +36,7 @@ LATEST_SILENCE = 30.0  # s since the test began. A later minute of silence might
 BUSY_CLIENTS = 8  # a stalled handler blocks only its own client
 CHANGES = 8
 BUSY_TIME = 0.3  # s between two changes
+SLOW_COMMITS = 0.02  # s, during the second half
 OPERATION_GAP = 0.02  # s
 
 
@@ -43,6 +45,7 @@ class Walk:
 
     def __init__(self, cfg: ClerkConfig, steering: ServiceSteering, groups: Sequence[ServiceGroup]) -> None:
         self.clients: dict[int, Any] = {}
+        self.is_patient = True  # False for a trial run of a hunt, whose failure a patient run must confirm
         self._cfg = cfg
         self._steering = steering
         self._delays = steering._delays
@@ -51,6 +54,8 @@ class Walk:
         for group in groups:
             stand_in = group._stand_in
             self._controls.append(StandInControl(stand_in) if stand_in else OwnRaftControl(group, steering))
+        # Asking whether a thread is alive would be a scheduling point, which a printed test does not have.
+        self._busy: set[ClerkUser[Any]] = set()
         self._cut_off: list[int | None] = [None] * len(groups)  # an index in each group
         self._leaders = [[0, 0] for _ in groups]  # the last two that the walk has seen, as indices
         self._values = (f"({number})" for number in itertools.count(1001))  # the steps have lower numbers
@@ -83,7 +88,7 @@ class Walk:
 
     def is_idle(self, client: int) -> bool:
         """Whether a client can begin an operation. Asking does not change the run."""
-        return self.clients[client].call is None and not self.clients[client].is_about_to_call
+        return self.clients[client] not in self._busy
 
     def is_valid(self, method: str, *args: Any) -> bool:
         """Whether the assignment allows an operation now. Asking does not change the run."""
@@ -92,7 +97,15 @@ class Walk:
     def begin(self, client: int, method: str, *args: Any) -> None:
         """Let an idle client begin a valid operation, as in `begin(1, "Put", "a", "x")`."""
         if self.is_idle(client) and self.is_valid(method, *args):
-            self._steering.begin(getattr(self.clients[client], method), *args)
+            self._begin(self.clients[client], method, *args)
+
+    def _begin(self, client: ClerkUser[Any], method: str, *args: Any) -> None:
+        def operate() -> None:
+            getattr(client, method)(*args)
+            self._busy.remove(client)
+
+        self._busy.add(client)
+        client._thread = self._cfg.spawn(f"client {client.number}", operate)
 
     # --- leaders and commits ---
 
@@ -214,13 +227,24 @@ class Walk:
         self._await_answers()
         for key in self._keys():
             for client in self.clients.values():
-                self._steering.begin(client.read, key)
+                self._begin(client, "read", key)
             self._await_answers()
 
     def settle(self) -> None:
         """End all faults. The open operations must then return."""
         self._end_faults(keeps_minorities=False)
         self._await_answers()
+
+    def read_at_each_leader(self) -> None:
+        """Call `settle`, and let a new client read each key. Then do so again with each other server as the leader."""
+        self.settle()
+        reader = self._steering.new_client()
+        self._read_each_key(reader)  # before an election can repair a group that is stuck
+        first_leaders = [self.leader(g) for g in range(len(self._groups))]
+        for offset in range(1, self._groups[0].n):
+            for group, leader in zip(self._groups, first_leaders, strict=True):
+                self.elect(group._numbers[(group._numbers.index(leader) + offset) % group.n])
+            self._read_each_key(reader)
 
     def keep_silent(self, seconds: float) -> None:
         """Let time pass without any operation."""
@@ -232,7 +256,7 @@ class Walk:
         self.settle()
         client = self._steering.new_client()
         for key in self._keys():
-            self._steering.begin(client.write, key, next(self._values))
+            self._begin(client, "write", key, next(self._values))
             self._await_answers()
 
     def echo(self) -> None:
@@ -244,11 +268,13 @@ class Walk:
     def finish(self) -> None:
         """Call `settle`, read each key with a new client, and check the history."""
         self.settle()
-        client = self._steering.new_client()
-        for key in self._keys():
-            self._steering.begin(client.read, key)
-            self._await_answers()
+        self._read_each_key(self._steering.new_client())
         self._check_history()
+
+    def _read_each_key(self, client: Any) -> None:
+        for key in self._keys():
+            self._begin(client, "read", key)
+            self._await_answers()
 
     def _keys(self) -> Sequence[str]:
         return KEYS
@@ -260,8 +286,9 @@ class Walk:
         if self._cfg._trial.stalls:
             self._cfg.stalls.stop()
         self._cfg.setunreliable(False)
-        self._delays.stop_holding()
-        self._delays.release()
+        if self._delays.has_faults:
+            self._delays.stop_holding()
+            self._delays.release()
         for g, control in enumerate(self._controls):
             control.pause(None)
             control.set_commit_time(0)
@@ -271,8 +298,15 @@ class Walk:
                 self.reconnect(g)
 
     def _await_answers(self) -> None:
-        self._steering.happens(self._steering.has_returned, self._time_to_catch_up())
-        self._cfg.check_answers()
+        def has_returned() -> bool:
+            return not self._busy
+
+        if not self._steering.happens(has_returned, SHORT_PATIENCE):
+            if not self.is_patient:
+                self._cfg.fail("an operation has not returned", "the walk did not wait long", kind="duty", cause="duty")
+            self._steering.happens(has_returned, self._time_to_catch_up())
+            self._cfg.check_answers()
+            self._steering.happens(has_returned)  # a thread ends a moment after its operation
 
     def _time_to_catch_up(self) -> float:
         """Return the seconds that a correct service may need before the time limit for an answer begins."""
@@ -285,6 +319,7 @@ class Walk:
         self.start(BUSY_CLIENTS)
         self._work(BUSY_TIME)
         for number in range(CHANGES):
+            self.set_commit_time(SLOW_COMMITS if number >= CHANGES // 2 else 0)
             self._change(number)
             self._work(BUSY_TIME)
         self.finish()

@@ -218,6 +218,11 @@ class Delays:
         return bool(self._held)  # a lock would let a hunt, which looks before each step, change the schedule
 
     @property
+    def has_faults(self) -> bool:
+        """Whether `stop_holding` or `release` has anything to do."""
+        return bool(self._holds or self._held)
+
+    @property
     def delays_a_service(self) -> bool:
         """Whether a service is slow, or has been held since the last `release` or `lose`."""
         return bool(self._slow) or any(held.request is None for held in self._held)

@@ -26,7 +26,7 @@ class ControllerWalk(Walk):
         That must be certain, so no open operation may concern the group.
         """
         gids = _gids_in(method, args)
-        if any(user.is_about_to_call for user in self.clients.values()):
+        if any(client.call is None for client in self._busy):
             return not gids  # the history lacks that operation yet
         present: set[int] = set()
         for operation in next(iter(self.clients.values())).history:

@@ -62,9 +62,10 @@ class ShardWalk(Walk):
         return TRANSFER_TIME * sum(operation.kind != "Query" for operation in self._mck.history)
 
     def _change(self, number: int) -> None:
-        """Move both shards to the next group. Every other time, also change the leader of their old owner."""
-        for key in KEYS[1:]:
-            self.move(key, number % len(self._groups))
+        """Move a shard to the next group and change the old owner's leader, or move it away and back at once."""
+        owner, next_group = number // 2 % len(self._groups), (number // 2 + 1) % len(self._groups)
+        self.move(KEYS[0], next_group)
         if number % 2:
-            g = (number - 1) % len(self._groups)
-            self.elect(self._cfg.rng.choice(self._groups[g]._numbers))
+            self.elect(self._cfg.rng.choice(self._groups[owner]._numbers))
+        else:
+            self.move(KEYS[0], owner)

@@ -52,7 +52,7 @@ def find_extra(solutions: Solutions, part: str) -> str:
 
 
 def _run(target: Target, scenario: Scenario, extra: str) -> tuple[ScenarioRun, Exception | None]:
-    run = target.new_run(scenario, SEED, None, keep_journal=True)
+    run = target.new_run(scenario, SEED, None, wait_for_calls=True, keep_journal=True)
     run.extra, run.paper = extra, False
     failure = failure_of(run, LabTest())
     if isinstance(failure, SolutionError | Unsupported):

@@ -50,7 +50,7 @@ def _config_of(scenario: Scenario) -> dict[str, int | bool]:
 
 @dataclass(eq=False, kw_only=True)
 class WalkRun(ScenarioRun):
-    """Runs a walk."""
+    """Runs a walk. Only with `wait_for_calls` does it wait for an answer as long as its printed test does."""
 
     _lines: list[str] = field(default_factory=list, init=False)  # the executed ones, including the one that failed
     _steps: list[Step] = field(default_factory=list, init=False)  # as they were executed
@@ -61,6 +61,7 @@ class WalkRun(ScenarioRun):
 
     def _walk(self, make_config: Callable[..., Any]) -> None:
         with make_config(self.scenario.servers, **_config_of(self.scenario)) as cfg:
+            cfg.walk.is_patient = self.wait_for_calls
             for step in self.scenario.steps:
                 if step.kind == OPERATION:
                     step = _for_idle_client(step, cfg.walk)
@@ -78,7 +79,9 @@ class WalkRun(ScenarioRun):
     def outcome(self) -> Outcome:
         steps = tuple(self._steps) or self.scenario.steps[:1]
         scenario = replace(self.scenario, steps=steps)
-        return Outcome(scenario, self.seed, False, self._lines, steps=len(self._lines), timed_steps=steps)
+        outcome = Outcome(scenario, self.seed, self.wait_for_calls, self._lines, len(self._lines), timed_steps=steps)
+        outcome.has_reached_check, outcome.cause_of_delay = True, "duty"  # so that a patient run confirms a hang
+        return outcome
 
 
 def _for_idle_client(step: Step, walk: Any) -> Step:
@@ -125,8 +128,9 @@ def _smaller(steps: tuple[Step, ...]) -> Iterator[tuple[Step, ...]]:
     if first.commands > (clients := 1 + max((step.target for step in others), default=0)):
         yield first._replace(commands=clients), *others
     for n, step in enumerate(steps):
-        if step.pause:
-            yield *steps[:n], step._replace(pause=0), *steps[n + 1 :]
+        for pause in (0, 10, 200):
+            if pause < step.pause / 2:
+                yield *steps[:n], step._replace(pause=pause), *steps[n + 1 :]
 
 
 def _without(steps: Sequence[Step], places: Container[int]) -> tuple[Step, ...]:

@@ -1,7 +1,8 @@
 """Draw the steps of a walk over one group of servers.
 
 Each walk has only a few kinds of faults, so that these meet again and again, and it has a pace of its own. A fault
-begins at a random time and lasts for a random time, whatever else happens then. All shares and lengths are guesses.
+lasts for a random time. In half of the walks, it also begins at a random time, whatever else happens then.
+All shares and lengths are guesses.
 
 The `code` of a step is its line of a lab test, so a stored walk needs nothing but the documented calls. There are two
 exceptions. The first step has the arguments of `make_config` and `cfg.walk.start`. An operation has only the arguments
@@ -16,7 +17,7 @@ from collections.abc import Callable, Iterator, Sequence
 from random import Random
 
 from kvraft._harness.scenarios.walk import KEYS
-from labrun.hunt.activity import Activity
+from labrun.hunt.activity import STALL_LENGTHS, Activity
 from labrun.hunt.steps import Step
 from labrun.labs.lab2.hunt.interpreter import stall_line
 from labrun.labs.lab2.hunt.profile import Profile
@@ -32,11 +33,12 @@ EQUAL_SHARE = 0.1  # of the walks write only two values, one of which is empty
 LONG_VALUE_SHARE = 0.1  # of the walks write some long values
 MAX_LONG_FAULT = 1.5  # s, which outlasts the timeouts of most handlers
 LONG_SHARE = 0.2  # of the faults
-CLOSE_SHARE = 0.3  # of the operations begin just after another step
+CLOSE_SHARE = 0.5  # of the operations begin just after another step
 QUIET_SHARE = 0.2  # of the walks: their operations stop early, because any request may repair a stuck group
-STALL_SHARE = 0.25  # of the walks
+STALL_SHARE = 0.3  # of the walks
 MINORITY_SHARE = 0.3  # of the walks end with a server that is still cut off
 SILENCE = 60  # s
+OUTAGE = 10_000  # ms
 
 Fault = Callable[[float], None]
 """Adds the steps of a fault that begins at a time (s)."""
@@ -49,6 +51,7 @@ class WalkSteps:
     slots = 40  # a walk lasts so many times its pace
     operations = 120
     silent_share = 0.3  # of the walks
+    outage_share = 0.15  # of the walks have one long pause, during which their faults and retries go on
 
     def __init__(self, rng: Random, activity: Activity, limits: Sequence[int]) -> None:
         self._rng = rng
@@ -60,7 +63,10 @@ class WalkSteps:
         self._fault_count = rng.choice(FAULTS)
         self._clients = rng.choice(CLIENTS)
         self._values = (f"({number})" for number in itertools.count(1))
+        self._keys = rng.choice([KEYS, KEYS, KEYS[:1]])
+        self._overlaps_faults = rng.random() < 0.5
         self._style_of_values = rng.random()
+        self._end_of_faults = 0.0  # s
         self._timeline: list[tuple[float, Step]] = []
 
     def steps(self) -> Iterator[Step]:
@@ -68,8 +74,7 @@ class WalkSteps:
         if self._commit_time:
             yield walk_step("set_commit_time", self._commit_time)
         if self._rng.random() < STALL_SHARE:
-            for stall in self._activity.random_stalls(self._rng):
-                yield Step("stall", code=stall_line(stall, Profile()))
+            yield from self._stalls()
         self._add_faults()
         self._add_operations()
         yield from self._in_order()
@@ -97,13 +102,22 @@ class WalkSteps:
     def _first_step(self) -> Step:
         return Step("walk", at=self._rng.choice(self._limits), commands=self._clients)
 
+    def _stalls(self) -> Iterator[Step]:
+        """Usually only one line stalls, so that the service still makes progress."""
+        stalls = list(self._activity.random_stalls(self._rng))
+        if stalls and self._rng.random() < 0.7:
+            stalls = [stalls[0]._replace(length=max(STALL_LENGTHS))]
+        for stall in stalls:
+            yield Step("stall", code=stall_line(stall, Profile()))
+
     def _in_order(self) -> Iterator[Step]:
         """Yield the steps of the timeline, each with the pause until the next one."""
         timeline = [(round(1000 * time), step) for time, step in self._timeline if time <= self._length]
         timeline.sort(key=lambda pair: pair[0])
         ends = [ms for ms, _ in timeline[1:]] + [round(1000 * self._length)]
-        for (ms, step), end in zip(timeline, ends, strict=True):
-            yield step._replace(pause=end - ms)
+        outage = self._rng.randrange(len(timeline)) if self._rng.random() < self.outage_share else None
+        for place, ((ms, step), end) in enumerate(zip(timeline, ends, strict=True)):
+            yield step._replace(pause=OUTAGE if place == outage else end - ms)
 
     def _add(self, time: float, step: Step) -> None:
         self._timeline.append((time, step))
@@ -116,13 +130,13 @@ class WalkSteps:
         other_steps = [time for time, _ in self._timeline if time < end] or [0.0]
         for _ in range(round(self.operations * end / self._length)):
             if rng.random() < CLOSE_SHARE:
-                time = rng.choice(other_steps) + rng.uniform(0, 0.005)
+                time = rng.choice(other_steps) + rng.uniform(0, rng.choice([0.005, self._pace]))
             else:
                 time = rng.uniform(0, end)
             self._add(time, self._operation()._replace(target=rng.randrange(self._clients)))
 
     def _operation(self) -> Step:
-        kind, key = self._rng.choice(["Get", "Put", "Append"]), self._rng.choice(KEYS)
+        kind, key = self._rng.choice(["Get", "Put", "Append"]), self._rng.choice(self._keys)
         code = literals(kind, key) if kind == "Get" else f"{literals(kind, key)}, {self._value()}"
         return Step(OPERATION, method=key, code=code)
 
@@ -140,10 +154,13 @@ class WalkSteps:
         kinds = self._rng.sample(self._kinds_of_faults(), self._rng.randint(2, 4))
         for _ in range(self._fault_count):
             self._rng.choice(kinds)(self._time())
+            self._end_of_faults = max(time for time, _ in self._timeline)
 
     def _kinds_of_faults(self) -> list[Fault]:
+        """A kind with several variants appears twice."""
         return [
             self._elect,
+            self._cut_off_leader,
             self._cut_off_leader,
             self._cut_off,
             self._pause,
@@ -155,8 +172,10 @@ class WalkSteps:
         ]
 
     def _time(self) -> float:
-        """Choose when a fault begins."""
-        return self._rng.uniform(0, self._length)
+        """Choose when a fault begins: at any time, or soon after the others, so that it runs its whole course."""
+        if self._overlaps_faults:
+            return self._rng.uniform(0, self._length)
+        return self._end_of_faults + self._rng.uniform(0, 2 * self._pace)
 
     def _group(self, time: float) -> int:
         """Choose the group that a fault hits."""
@@ -181,15 +200,23 @@ class WalkSteps:
 
     def _cut_off(self, time: float) -> None:
         g = self._group(time)
-        self._cut_off_server(time, g, str(self._rng.choice(self._numbers(g))))
+        self._cut_off_server(time, self._duration(), g, str(self._rng.choice(self._numbers(g))))
 
     def _cut_off_leader(self, time: float) -> None:
-        g = self._group(time)
-        self._cut_off_server(time, g, f"cfg.walk.leader({g})", afterwards=f"cfg.walk.former_leader({g})")
+        """Some clerks may be cut off from it, too, and so find its successor at once. Its last replies may be late."""
+        rng, g = self._rng, self._group(time)
+        duration = self._duration()
+        if rng.random() < 0.5:
+            clerks = f"cfg.walk.clerks[:{self._clients // 2}]"
+            self._add(time, disturbance("requests", clerks, f"[cfg.walk.leader({g})]", "", duration, None))
+        if rng.random() < 0.5:
+            self._add(max(0.0, time - rng.expovariate(1 / self._pace)), walk_step("pause_commits", g))
+            self._add(time + duration * rng.uniform(0.5, 1), walk_step("resume", g))
+        self._cut_off_server(time, duration, g, f"cfg.walk.leader({g})", afterwards=f"cfg.walk.former_leader({g})")
 
-    def _cut_off_server(self, time: float, g: int, server: str, afterwards: str = "") -> None:
+    def _cut_off_server(self, time: float, duration: float, g: int, server: str, afterwards: str = "") -> None:
         """Half of the servers that return lead soon. `afterwards` names the server then, if `server` does not."""
-        end = time + self._duration()
+        end = time + duration
         self._add(time, walk_step("cut_off", server))
         self._add(end, walk_step("reconnect", g))
         if self._rng.random() < 0.5:
@@ -245,7 +272,7 @@ class WalkSteps:
         if rng.random() < MINORITY_SHARE:
             yield from self._last_fault()
             yield walk_step("check_majority")
-        yield walk_step("settle")
+        yield walk_step("read_at_each_leader")
         if rng.random() < self.silent_share:
             yield walk_step("keep_silent", SILENCE)
         yield from (walk_step("write_each_key"), *self._before_echo(), walk_step("echo"))

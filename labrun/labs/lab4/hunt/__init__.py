@@ -4,6 +4,7 @@
     interpreter the steps of part 4B, and their lines of a lab test
     patterns    sequences of these steps that aim at the moments of a transfer
     extensions  longer and further faults for any scenario
+    walks       the steps of the walks of both parts
     plan        random scenarios for part 4B, and the run of one
 
 **Correct solutions pass.** A scenario of part 4B has few changes, and at least one group has always joined. The test

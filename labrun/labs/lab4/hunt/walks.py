@@ -45,12 +45,16 @@ class ControllerSteps(WalkSteps):
         super().__init__(rng, activity, limits)
         self._gids = range(1, 1 + rng.choice([3, 6, 2 * NShards]))
 
+    def _name_in(self, gid: int) -> str:
+        """Return the name of a server. In half of the walks, a group always joins with the same one."""
+        return f"server-{gid}" if self._style_of_values < 0.5 else next(self._values)
+
     def _operation(self) -> Step:
         rng = self._rng
         kind = rng.choice(["Join", "Leave", "Move", "Query"])
         gids = rng.sample(self._gids, rng.choice([1, 1, 2]))
         if kind == "Join":
-            arguments = "{" + ", ".join(f"{gid}: {json.dumps([next(self._values)])}" for gid in gids) + "}"
+            arguments = "{" + ", ".join(f"{gid}: {json.dumps([self._name_in(gid)])}" for gid in gids) + "}"
         elif kind == "Leave":
             arguments = str(gids)
         elif kind == "Move":
@@ -74,6 +78,7 @@ class ShardSteps(WalkSteps):
 
     paces = (0.04, 0.08, 0.15)
     operations = 90
+    outage_share = 0.04
     silent_share = 0.02  # the servers poll during the silence, which costs as much as five walks
 
     def __init__(self, rng: Random, activity: Activity, limits: Sequence[int]) -> None:
@@ -101,7 +106,7 @@ class ShardSteps(WalkSteps):
         for key, g in self._owners.items():
             self._add(0, walk_step("move", literals(key), g))
         changes_members = not self._delays_transfers and self._rng.random() < 0.6
-        keys = self._rng.choice([MOVING_KEYS, MOVING_KEYS[:1]])
+        keys = self._rng.choice([MOVING_KEYS, MOVING_KEYS[:1]]) if len(self._keys) > 1 else MOVING_KEYS[:1]
         for number in range(1, self._change_count + 1):
             time = self._gap * (number + self._rng.uniform(-0.2, 0.2))
             if changes_members and self._rng.random() < 0.5:
@@ -129,7 +134,7 @@ class ShardSteps(WalkSteps):
     def _time(self) -> float:
         if self._changes and self._rng.random() < INVOLVED_SHARE:
             return max(0.0, self._rng.choice(self._changes).time + self._rng.uniform(-NOTICE, TRANSFER_TIME))
-        return super()._time()
+        return self._rng.uniform(0, self._length)
 
     def _involved(self, time: float) -> list[int]:
         """Return two groups in a random order, usually those of the latest change."""
