@@ -39,6 +39,7 @@ from raft.raft import LogEntry
 from shardkv._harness.groups import ShardGroup
 from shardkv._harness.scenarios.random_clients import RandomClients
 from shardkv._harness.scenarios.steering import ShardSteering
+from shardkv._harness.scenarios.walk import ShardWalk
 from shardkv.config import Config as ShardConfig
 from support.changes import REFERENCE, changed, write_raft, write_service
 from support.course.own_lab_example import write_example
@@ -143,6 +144,7 @@ def test_documented_methods_exist() -> None:
         ("cfg.random_commands", [RandomCommands]),
         ("cfg.random_clients", [RandomClients]),
         ("cfg.groups[0]", [ShardGroup]),
+        ("cfg.walk", [ShardWalk]),
         ("scenario", [RaftSteering, ShardSteering]),
     ],
 )

@@ -1,8 +1,11 @@
-"""Look for false alarms in scenarios with frequent faults ("dense" scenarios) or stalled threads.
+"""Look for false alarms in scenarios with frequent faults ("dense" scenarios) or stalled threads, or in walks.
 
     python -m tests.harness.tools.dense_scenarios
 
-By default, the tool runs generated correct Rafts. The exit status is 1 if there is any failure or warning.
+By default, the tool runs generated correct Rafts. The exit status is 1 if there is any failure or warning. For a
+service, it runs walks instead, because a hunt does:
+
+    python -m tests.harness.tools.dense_scenarios 3B FOLDER --scenarios 200 --fixed stalled_line_with_snapshots
 """
 
 from __future__ import annotations
@@ -36,7 +39,7 @@ def findings_of(
     with no_output():
         hunt.try_fixed([function for function in target.plan.fixed if function.__name__ in fixed])
         for number in range(1, scenarios + 1):
-            hunt.try_dense(number)
+            (hunt.try_walk if target.plan.walks else hunt.try_dense)(number)
     steps = [
         symptom for symptom in symptoms if symptom.startswith(("proved", "warning")) or "internal error" in symptom
     ]

@@ -1,0 +1,287 @@
+"""Tests of walks: what they find, on which Raft they run, and how a student sees them."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from labrun.command_line.options import Amount
+from labrun.hunt.activity import Activity
+from labrun.hunt.execute import Target, execute
+from labrun.hunt.search import Hunt
+from labrun.hunt.steps import Scenario
+from labrun.labs.lab3.walks.probe import find_extra
+from labrun.trials.trial_run import LabTest
+from labrun.trials.world_run import failure_of, no_output
+from labwatch import journal as j
+from support.changes import INHERITED, PLAIN, changed
+from support.paths import SOLUTIONS, STYLES
+from support.walks import PLAIN_SERVICE, edited, run_walk, walk_of
+from tools.dense_scenarios import findings_of
+from tools.traps.finding import target_for
+
+UNUSUAL = SOLUTIONS / "unusual_services"
+NOT_LINEARIZABLE = "history is not linearizable"
+APPEND = 'cfg.walk.begin(0, "Append", "a", "x")', "cfg.walk.settle()"
+
+ONLY_WALKS = """
+from labrun.hunt.search import Hunt
+from labrun.labs.lab3.hunt import ServicePlan
+
+Hunt.try_fixed = lambda *args: None
+ServicePlan.walk_share = 1
+"""
+ANSWERS_BEFORE_THE_COMMIT = {
+    "return self.cond.wait_for(": 'return op.kind != "Get" or self.cond.wait_for(',
+}
+FORGETS_SILENT_CLERKS = {
+    "import threading\n": "import threading\nimport time\n",
+    "self.last_seq = {}\n": "self.last_seq = {}\n        self.last_op = time.monotonic()\n",
+    "op = msg.Command\n": """op = msg.Command
+                    if time.monotonic() > self.last_op + 50:
+                        self.last_seq.clear()
+                    self.last_op = time.monotonic()
+""",
+}
+
+
+def raft_with(methods: str) -> str:
+    return INHERITED + "\nclass Raft(base.Raft):\n" + methods
+
+
+# --- the echo ---
+
+
+def test_echo_after_a_silence_finds_a_table_that_expires(tmp_path):
+    forgetful = edited("3A", tmp_path / "kv", FORGETS_SILENT_CLERKS)
+    after_silence = *APPEND, "cfg.walk.keep_silent(60)", "cfg.walk.echo()"
+    assert run_walk(forgetful, *after_silence).message == NOT_LINEARIZABLE
+    assert run_walk(forgetful, *APPEND, "cfg.walk.echo()").message == ""
+    assert run_walk(target_for("3A", PLAIN_SERVICE), *after_silence).message == ""
+
+
+@pytest.mark.parametrize(
+    ("reply", "message"),
+    [
+        ("reply.Err = OK", NOT_LINEARIZABLE),
+        ("reply.Err, reply.Value = OK, 'y'", NOT_LINEARIZABLE),
+        ("reply.Err, reply.Value = OK, 'x'", ""),
+        ("reply.Err, reply.Value = ErrWrongLeader, 'y'", ""),
+    ],
+)
+def test_repeated_get_counts_only_if_the_clerk_would_accept_its_reply(reply, message, tmp_path):
+    repeats = f"reply):\n        if args.seq <= self.last_seq.get(args.client_id, 0):\n            {reply}\n            return\n"
+    target = edited("3A", tmp_path / "kv", {"def Get(self, args, reply):\n": f"def Get(self, args, {repeats}"})
+    lines = *APPEND, 'cfg.walk.begin(0, "Get", "a")', "cfg.walk.echo()"
+    assert run_walk(target, *lines).message == message
+
+
+# --- the sweep of stalls ---
+
+READS_IN_TWO_STEPS = {
+    """            reply.Value = self.data.get(args.Key, "")
+""": """            value = self.data.get(args.Key, "")
+        with self.mu:
+            reply.Value = value if value == self.data.get(args.Key, "") else ""
+"""
+}
+
+
+def sweep(target: Target) -> Hunt:
+    hunt = Hunt(target, 1, Amount(scenarios=1))
+    with no_output():
+        hunt.try_fixed(target.plan.sweeps[-1].functions, stops_at_failure=False)
+    return hunt
+
+
+def test_sweep_stalls_each_line_of_the_service_and_finds_the_wrong_one(tmp_path):
+    hunt = sweep(edited("3A", tmp_path / "kv", READS_IN_TWO_STEPS))
+    failed = [situation for situation, tries in hunt.fixed.items() if tries.has_failed]
+    assert [situation.partition(",")[0] for situation in failed] == [
+        "threads stall before `with self.mu:` (number 2) in KVServer.Get"
+    ]
+    assert len(hunt.fixed) >= 6
+
+
+def test_sweep_leaves_out_the_lines_of_the_own_raft(tmp_path):
+    target = edited("3A", tmp_path / "kv", {"self.rf.Start(op)": "self.rf.Start(op)\n        self.rf.log"}, raft=PLAIN)  # fmt: skip
+    cases = target.cases_of(Scenario.of_fixed("3A", "stalled_line"))
+    assert target.extra
+    assert {case.fixed_arguments[0].partition(".")[0] for case in cases} == {"KVServer", "Clerk"}
+
+
+def test_printed_case_of_the_sweep_may_have_any_line():
+    line = 'if self.call({"a": "\\N"}, """x"""):'
+    plan = target_for("3A", PLAIN_SERVICE).plan
+    namespace = {}
+    exec(plan.as_test(Scenario.of_fixed("3A", "stalled_line", "f", line, "1"), [], "seed=1"), namespace)
+    assert line in namespace["TestHunt3A"].__doc__
+
+
+# --- extras of the service's own Raft ---
+
+WITH_TERMS = """
+    def __init__(self, peers, me, persister, applyCh):
+        super().__init__(peers, me, persister, applyCh)
+        put = applyCh.put
+        applyCh.put = lambda message: (setattr(message, "CommandTerm", 1), put(message))
+"""
+WITH_EMPTY_ENTRIES = """
+    def becomeLeaderIfElected(self):
+        super().becomeLeaderIfElected()
+        if self.role == LEADER:
+            self.setFrom(self.lastIndex() + 1, [LogEntry(self.currentTerm, None)])
+            self.persist()
+"""
+WITH_NOTICES = """
+    def becomeLeaderIfElected(self):
+        super().becomeLeaderIfElected()
+        self.go("notice", self.applyCh.put, ApplyMsg())
+"""
+WITH_SNAPSHOT_AT_START = """
+    def boot(self):
+        self.readPersist()
+        if snapshot := self.persister.ReadSnapshot():
+            self.snapshotToApply = ApplyMsg(SnapshotValid=True, Snapshot=snapshot, SnapshotIndex=self.lastIncludedIndex)
+        super().boot()
+"""
+SKIPS_OTHER_MESSAGES = {"else:\n                    op = msg": "elif msg.Command:\n                    op = msg"}
+
+
+@pytest.mark.parametrize(
+    ("methods", "service", "extra"),
+    [
+        ("    pass", {}, ""),
+        ("    pass", {"self.persister.RaftStateSize()": "self.rf.persister.RaftStateSize()"}, ""),
+        ("    pass", {"self.persister.RaftStateSize()": "len(self.rf.encodedLog)"}, "the service uses `rf.encodedLog`"),
+        (WITH_TERMS, {}, "the Raft adds `CommandTerm` to an ApplyMsg"),
+        (WITH_EMPTY_ENTRIES, SKIPS_OTHER_MESSAGES, "the Raft adds entries of its own to the log"),
+        (WITH_NOTICES, SKIPS_OTHER_MESSAGES, "the Raft puts messages on applyCh that are neither commands nor snapshots"),
+        (WITH_SNAPSHOT_AT_START, {}, ""),
+        (WITH_SNAPSHOT_AT_START, {"self.restore(persister.ReadSnapshot())": "pass"}, "the service fails a calm scenario without that Raft"),
+    ],
+    ids=["none", "skeleton's field", "field", "message", "empty entry", "notice", "unused snapshot", "needed snapshot"],
+)  # fmt: skip
+def test_probe_finds_the_extras_of_a_raft(methods, service, extra, tmp_path):
+    target = edited("3B", tmp_path / "kv", service, raft=raft_with(methods))
+    assert find_extra(target.solutions, "3B") == extra
+
+
+def test_walk_that_meets_a_rare_extra_runs_again_on_the_own_raft(tmp_path):
+    rare = {"ok = self.submit(": 'args.Value == "rare" and self.rf.currentTerm\n        ok = self.submit('}
+    target = edited("3A", tmp_path / "kv", rare)
+    for value, uses_stand_in in (("usual", True), ("rare", False)):
+        run = target.new_run(walk_of("3A", f'cfg.walk.begin(0, "Put", "a", "{value}")'), 1, None)
+        assert failure_of(run, LabTest()) is None
+        assert run.uses_stand_in == uses_stand_in
+
+
+def election_time(raft: Path, tmp_path: Path) -> float:
+    """Return the seconds that a walk on a Raft needs to let each server lead."""
+    target = edited("3A", tmp_path / "kv", {}, raft=raft.read_text())
+    lines = [
+        f"cfg.walk.elect({server}) or cfg.sleep(0.01) or 1 / (cfg.Leader() == {server})" for server in (0, 1, 2, 0)
+    ]
+    run = target.new_run(walk_of("3A", *lines), 1, None, keep_journal=True)
+    run.extra = "the test says so"
+    assert failure_of(run, LabTest()) is None
+    assert not run.rules.findings
+    notes = [e for e in run.journal.events if isinstance(e, j.Noted)]
+    first = next(e.time for e in notes if e.text.startswith("elect "))
+    return next(e.time for e in notes if e.text == "hold no further messages") - first
+
+
+@pytest.mark.parametrize("style", ["conditions", "events", "pool", "ticker", "timers"])
+def test_own_raft_elects_a_leader_at_once(style, tmp_path):
+    assert election_time(STYLES / f"{style}.py", tmp_path) < 0.25
+
+
+def test_clocks_do_not_jump_if_voters_protect_their_leader(tmp_path):
+    assert election_time(SOLUTIONS / "right/leases.py", tmp_path) > 1
+
+
+# --- correct services ---
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("part", "service"),
+    [
+        ("3B", UNUSUAL / "clerk_checked_reads"),
+        ("3B", UNUSUAL / "check_quorum"),
+        ("4A", UNUSUAL / "parked_broadcast"),
+        ("4B", UNUSUAL / "expiring_results"),
+        ("4B", UNUSUAL / "hidden_noop"),
+        ("3A", SOLUTIONS / "service_styles/one_condition.py"),
+        ("4A", SOLUTIONS / "plain_shards/shardctrler"),
+        ("4B", SOLUTIONS / "plain_shards/shardkv"),
+    ],
+    ids=lambda value: getattr(value, "stem", value),
+)
+def test_correct_service_passes_walks_and_the_sweep_of_stalls(part, service):
+    target = target_for(part, service)
+    assert findings_of(target, 1, 10, fixed=["stalled_line", "stalled_line_with_snapshots"]) == []
+
+
+# --- hunts ---
+
+
+@pytest.mark.slow
+def test_walks_leave_the_graded_scenarios_as_they_are():
+    def graded_scenarios(target, count):
+        outcomes = []
+        hunt = Hunt(target, 1, Amount(scenarios=count), lambda hunt: outcomes.append(hunt.last))
+        with no_output():
+            hunt.run()
+        return [(outcome.scenario, outcome.seed) for outcome in outcomes if outcome.is_graded], hunt.walks
+
+    target = target_for("3A", PLAIN_SERVICE)
+    of_student, walks = graded_scenarios(target, 31)
+    assert walks == 27
+    assert graded_scenarios(Target(target.solutions, "3A", is_graded=True), 2) == (of_student, 0)
+
+
+def test_each_smaller_walk_can_run():
+    target = target_for("3B", PLAIN_SERVICE)
+    walk = execute(target, target.plan.walks.generate(Random(1), Activity()), 1).scenario
+    for smaller in Random(1).sample(list(target.plan.walks.smaller(walk)), 8):
+        assert execute(target, smaller, 1).kind is None
+
+
+def test_failing_walk_is_shrunk_printed_stored_and_explained(lab):
+    edited("3A", lab.pytester.path / "mykv", ANSWERS_BEFORE_THE_COMMIT, raft=PLAIN)
+    lab.solution(ONLY_WALKS, "conftest.py")
+    hunt = "-m3A", "--service=mykv", "--hunt=30x", "--seed=1"
+    output = lab.run_as_given(*hunt, "--report=out").stdout.str()
+    (record,) = json.loads(Path("out/results.json").read_text())["trials"]
+    assert "controls_raft=True" in record["story"]
+    assert len(record["story"].splitlines()) < 20
+    screen = output.partition("first failure")[2]
+    assert "server.py:56 in submit" in screen
+    assert "raft.py" not in screen
+    assert "stand" not in output.lower()
+
+    lab.solution(record["story"], "test_scenario.py")
+    assert NOT_LINEARIZABLE in lab.run_as_given("test_scenario.py", "--service=mykv").stdout.str()
+    lab.run_as_given("test_scenario.py", f"--service={PLAIN_SERVICE}").assert_outcomes(passed=1)
+    assert "the scenario that failed in the last hunt fails again" in lab.run_as_given(*hunt).stdout.str()
+
+
+def test_hunt_says_in_one_line_that_it_needs_the_own_raft(lab):
+    edited("3A", lab.pytester.path / "mykv", {}, raft=raft_with(WITH_TERMS))
+    lab.solution(ONLY_WALKS, "conftest.py")
+    result = lab.run_as_given("-m3A", "--service=mykv", "--hunt=3x", "--seed=1")
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["  the walks run on your own Raft, * because the Raft adds `CommandTerm` *"])
+
+
+@pytest.mark.parametrize("way", [[], ["--sim", "--isolate"], ["--race"]], ids=["real", "isolated", "race"])
+def test_walk_of_a_student_runs_in_each_way(way, lab):
+    lines = *APPEND, "cfg.walk.cut_off(cfg.walk.leader(0))", "cfg.walk.check_majority()", "cfg.walk.echo()"
+    plan = target_for("3A", PLAIN_SERVICE).plan
+    test = plan.as_test(walk_of("3A"), ["cfg.walk.start(2)", *lines, "cfg.walk.finish()"], "")
+    lab.solution(changed(test, {"@pytest.mark.hunt()\n": "", "TestHunt3A": "TestMine3A"}), "test_mine.py")
+    lab.run_as_given("test_mine.py", f"--service={PLAIN_SERVICE}", *way).assert_outcomes(passed=1)
