@@ -8,12 +8,13 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar
+from typing import Any, Generic, Protocol, Self, TypeVar
 
 import raft.config
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.history import Judgement, Operation, describe, judge
 from kvraft._harness.service_group import ServiceGroup
+from labrpc import Request
 from labrpc.harness.cluster import Cluster
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
@@ -23,11 +24,6 @@ from labrpc.harness.trial import Host, Makers
 from labrpc.harness.without_kill import threads_of
 from raft._harness.raft_group import CALLERS
 from raft._harness.scenarios.duties import MAX_DELAY, POLL
-
-if TYPE_CHECKING:
-    from kvraft._harness.client import ClerkEnd
-    from kvraft._harness.scenarios.stand_in_raft import StandInGroup
-    from labrpc import Request
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -66,7 +62,6 @@ class ClerkTrial(raft.config.Trial):
         self.slow_ends = SLOW_ENDS if virtual else 0
         self.history: list[Operation] = []
         self.clerk_calls: list[ClerkCall] = []
-        self.stand_ins: dict[range, StandInGroup] = {}  # by the numbers of each group's servers
         self.hanging: Any = None  # the operation that has failed the test by not returning
         self.maxraftstate = -1
         self.unexpected_key: str | None = None  # whose value made Client.check fail
@@ -88,13 +83,6 @@ class ClerkTrial(raft.config.Trial):
     def choose_raft(self, controls_raft: bool) -> None:
         """Decide whether the servers get a stand-in for their Raft. Call this before they start."""
         self.uses_stand_in = controls_raft and self.admits_stand_in()
-
-    def note_extra(self, reason: str) -> None:
-        """Note that the service gets more from its Raft than raft.api promises. With a stand-in, end the test."""
-        if not self.extra:
-            self.extra = reason
-            if self.uses_stand_in:
-                self.fail_later(LabFailure("the service needs its own Raft", reason))
 
     def note_hang(self, operation: OpenOperation, since: float) -> None:
         """Keep the operation that fails the test, because it has not returned since the servers had to answer (s)."""
@@ -310,13 +298,13 @@ class ClerkUser(Generic[OperationType]):
         self.number = number
         self.ends: dict[int, str] = {}  # the name of the clerk's end to each server, if they are one group
         self.call: OperationType | None = None  # the operation that has not returned yet
-        self.own_ends: list[ClerkEnd] = []  # those whose Calls are recorded
+        self.own_ends: list[Any] = []  # the ClerkEnds whose Calls are recorded
         self.last_requests: deque[Request] = deque(maxlen=KEPT_REQUESTS)  # on these ends, without retries
         self._begun = 0  # operations in other threads than the main one
         self._thread: threading.Thread | None = None  # of the last `scenario.begin`
         cfg._clerk_users.append(self)
 
-    def adopt(self, ends: Iterable[ClerkEnd]) -> None:
+    def adopt(self, ends: Iterable[Any]) -> None:
         """Record the Calls on these ends of the clerk from now on."""
         for end in ends:
             end.client = self

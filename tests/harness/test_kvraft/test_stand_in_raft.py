@@ -15,7 +15,7 @@ from labrun.trials.trial_run import LabTest
 from labrun.trials.world_run import failure_of
 from labwatch import journal as j
 from support.changes import changed
-from support.walks import PLAIN_SERVICE, walk_of
+from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, walk_of
 from tools.traps.finding import target_for
 
 STAND_IN = HOME / "kvraft/_harness/scenarios/stand_in_raft.py"

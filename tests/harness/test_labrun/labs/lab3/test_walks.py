@@ -19,7 +19,7 @@ from labrun.trials.world_run import failure_of, no_output
 from labwatch import journal as j
 from support.changes import INHERITED, PLAIN, changed
 from support.paths import SOLUTIONS, STYLES
-from support.walks import PLAIN_SERVICE, edited, run_walk, walk_of
+from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, edited, run_walk, walk_of
 from tools.dense_scenarios import findings_of
 from tools.traps.finding import target_for
 

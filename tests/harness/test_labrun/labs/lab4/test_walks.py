@@ -11,7 +11,7 @@ from labrun import HOME
 from labrun.hunt.activity import Activity
 from labrun.hunt.steps import Step
 from support.paths import SOLUTIONS
-from support.walks import PLAIN_SHARDS, edited, run_walk
+from test_labrun.labs.lab3.written_walks import PLAIN_SHARDS, edited, run_walk
 from tools.traps.finding import target_for
 
 AT_GROUP_0 = 'cfg.walk.move("a", 0)', 'cfg.walk.begin(1, "Append", "a", "x")', "cfg.walk.settle()"
