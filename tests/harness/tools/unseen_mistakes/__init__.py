@@ -1,10 +1,13 @@
 """Mistakes in services that were written without sight of the hunts, and a tool that counts how many a hunt finds.
 
+They are in tests/harness/staff/solutions/unseen_mistakes/:
+
     designs/NAME/               a correct solution. If it has a raft.py, the service runs on that Raft
     mistakes/NAME/mistake.diff  the design's name, a description, and the edit
     mistakes/NAME/proof.py      a scenario that fails with the edit, and passes without it
 
-The designs and the mistakes are model-written. Each mistake passes the lab's tests with seed 1.
+The designs and the mistakes are model-written. Each mistake passes the lab's tests with seed 1. The names
+that begin with a or b are the first set, after which the walks were generalised; c and d are the second set.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ import subprocess
 from pathlib import Path
 from typing import NamedTuple
 
-HERE = Path(__file__).parent
+FOLDER = Path(__file__).parents[2] / "staff/solutions/unseen_mistakes"
 
 
 class Mistake(NamedTuple):
@@ -38,7 +41,7 @@ class Mistake(NamedTuple):
         return solution
 
 
-def mistakes_in(folder: Path = HERE) -> list[Mistake]:
+def mistakes_in(folder: Path = FOLDER) -> list[Mistake]:
     return [Mistake(diff.parent) for diff in sorted(folder.glob("mistakes/*/mistake.diff"))]
 
 

@@ -16,7 +16,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from . import HERE, Mistake, mistakes_in, options_for
+from . import FOLDER, Mistake, mistakes_in, options_for
 
 
 def hunt(mistake: Mistake, options: argparse.Namespace) -> tuple[bool, str]:
@@ -36,7 +36,7 @@ def main() -> None:
     parser.add_argument("--hunt", default="120", help="the length of each hunt, as for pytest (default: 120)")
     parser.add_argument("--seed", type=int, default=1, help="the seed of the hunts (default: 1)")
     parser.add_argument("--python", default=sys.executable, help="hunt with the lab that this interpreter has")
-    parser.add_argument("--folder", type=Path, default=HERE, help="another folder with designs/ and mistakes/")
+    parser.add_argument("--folder", type=Path, default=FOLDER, help="another folder with designs/ and mistakes/")
     parser.add_argument("--screens", type=Path, metavar="FOLDER", help="save the output of each hunt in FOLDER")
     parser.add_argument("-n", type=int, default=1, help="number of hunts at once (default: 1)")
     options = parser.parse_args()

@@ -11,7 +11,7 @@ from support.changes import changed
 from support.paths import SOLUTIONS, copy_sources
 from tools.traps.finding import target_for
 
-PLAIN_SERVICE = SOLUTIONS.parents[1] / "tools/unseen_mistakes/designs/plain_kv"
+PLAIN_SERVICE = SOLUTIONS / "unseen_mistakes/designs/plain_kv"
 PLAIN_SHARDS = SOLUTIONS / "plain_shards/shardkv"
 
 
