@@ -225,6 +225,9 @@ class Walk:
         """End all faults but one server of each group that is down or cut off. Each client must then read each key."""
         self._end_faults(keeps_minorities=True)
         self._await_answers()
+        self._let_all_clients_read()
+
+    def _let_all_clients_read(self) -> None:
         for key in self._keys():
             for client in self.clients.values():
                 self._begin(client, "read", key)

@@ -58,6 +58,25 @@ class ShardWalk(Walk):
         self.join(g)
         self._mck.Move(key2shard(key), self._groups[g].gid)
 
+    def retire(self, g: int) -> None:
+        """Let a group get the keys, hand them over and shut down. Then restart the others, and let each client read.
+
+        A new client knows only the newest owners. So its reads prove that the keys have arrived there.
+        """
+        self.settle()
+        others = [other for other in range(len(self._groups)) if other != g]
+        self.join(*others)
+        for key in KEYS[1:]:
+            self.move(key, g)
+        self._let_all_clients_read()
+        self._read_each_key(self._steering.new_client())
+        self.leave(g)
+        self._read_each_key(self._steering.new_client())
+        self.crash(*self._groups[g]._numbers)
+        for other in others:
+            self.restart(*self._groups[other]._numbers)
+        self._let_all_clients_read()
+
     def _time_to_catch_up(self) -> float:
         return TRANSFER_TIME * sum(operation.kind != "Query" for operation in self._mck.history)
 

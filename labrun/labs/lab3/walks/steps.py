@@ -30,7 +30,8 @@ COMMIT_TIMES = (0, 0, 0.005, 0.02, 0.05)  # s
 FAULTS = (5, 15, 40)  # in a walk. Many faults meet more often, but some mistakes need progress in between
 CLIENTS = (2, 2, 4, 4, 4, 8, 8, 16)
 EQUAL_SHARE = 0.1  # of the walks write only two values, one of which is empty
-LONG_VALUE_SHARE = 0.1  # of the walks write some long values
+ODD_SHARE = 0.2  # of the walks add one of ODD_ENDINGS to some values
+ODD_ENDINGS = ('"x" * 2000', r'" =,;:|/\\\t\n\0\u00e9"')  # as expressions
 MAX_LONG_FAULT = 1.5  # s, which outlasts the timeouts of most handlers
 LONG_SHARE = 0.2  # of the faults
 CLOSE_SHARE = 0.5  # of the operations begin just after another step
@@ -145,8 +146,8 @@ class WalkSteps:
         if self._style_of_values < EQUAL_SHARE:
             return literals(self._rng.choice(["", "x"]))
         value = literals(next(self._values))
-        is_long = self._style_of_values < EQUAL_SHARE + LONG_VALUE_SHARE and self._rng.random() < 0.1
-        return f'{value} + "x" * 2000' if is_long else value
+        is_odd = self._style_of_values < EQUAL_SHARE + ODD_SHARE and self._rng.random() < 0.2
+        return f"{value} + {self._rng.choice(ODD_ENDINGS)}" if is_odd else value
 
     # --- faults ---
 

@@ -31,6 +31,7 @@ GAPS = (0.08, 0.25, 0.5)  # s between two changes, on average. Most services ask
 LATE_SHARE = 0.25  # of the walks delay messages until a later move
 LATE_GAP = 0.4  # s between their changes
 LATE_TRANSFERS = 2  # in such a walk. More would disturb each other
+RETIRING_SHARE = 0.1  # of the walks end with a group that has left and is shut down
 INVOLVED_SHARE = 0.7  # of the faults begin around a change, and as many hit one of its groups
 TRANSFER_TIME = 0.15  # s after a change in which most services move its shards
 NOTICE = 0.05  # s. A fault that begins so long before a change may still last during its transfer
@@ -179,6 +180,11 @@ class ShardSteps(WalkSteps):
 
     def _disturb_queries(self, time: float) -> None:
         self._disturb(time, self._some_servers(self._group(time)), "cfg.controller.numbers")
+
+    def _ending(self) -> Iterator[Step]:
+        yield from super()._ending()
+        if self._rng.random() < RETIRING_SHARE:
+            yield walk_step("retire", self._rng.choice(GROUPS))
 
     def _last_fault(self) -> Iterator[Step]:
         """Also move a shard to the group of the server that is cut off, or away from it."""
