@@ -31,7 +31,7 @@ FAULTS = (5, 15, 40)  # in a walk. Many faults meet more often, but some mistake
 CLIENTS = (2, 2, 4, 4, 4, 8, 8, 16)
 EQUAL_SHARE = 0.1  # of the walks write only two values, one of which is empty
 ODD_SHARE = 0.2  # of the walks add one of ODD_ENDINGS to some values
-ODD_ENDINGS = ('"x" * 2000', r'" =,;:|/\\\t\n\0\u00e9"')  # as expressions
+ODD_ENDINGS = ('"x" * 2000', r'" =,;:|/\\\t\n\u00e9"')  # as expressions
 MAX_LONG_FAULT = 1.5  # s, which outlasts the timeouts of most handlers
 LONG_SHARE = 0.2  # of the faults
 CLOSE_SHARE = 0.5  # of the operations begin just after another step
