@@ -22,3 +22,4 @@ class ClerkCall:
     sent: float
     ended: float = math.inf  # infinite if the Call had not returned when the test ended
     reply: bytes | None = None  # encoded; None if the Call returned False
+    is_echo: bool = False  # whether the harness has repeated the request, and not the clerk

@@ -93,11 +93,6 @@ class Target:
             self._learnings[name] = execute(self, Scenario.of_fixed(self.part, name), LEARNING_SEED)
         return self._learnings[name]
 
-    @property
-    def extra(self) -> str:
-        """Why the walks so far have needed the solution's own base, or ""."""
-        return self.solutions.extras.get(self.part, "")
-
     def possible(self, patterns: Iterable[Pattern]) -> list[Pattern]:
         """Return the patterns whose situations can occur in the solutions' design."""
         return [pattern for pattern in patterns if pattern.needs not in self.profile.lacks]
@@ -174,6 +169,7 @@ def execute(
     else:
         outcome = trial.outcome()
     outcome.seconds = time.monotonic() - began
+    outcome.extra = trial.extra or ""
     if trial.stalls:
         outcome.unreached_stalls = trial.stalls.unreached
         if activity is not None:

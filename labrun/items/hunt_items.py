@@ -238,7 +238,7 @@ class CheckHunt(HuntRunner):
 
     def _unchecked(self) -> list[str]:
         """A check shows no lines of its hunts, so the note on walks joins the things that were not checked."""
-        notes = [self._note_on_own_raft()] if self.target.extra else []
+        notes = [self._note_on_own_raft()] if self.hunt.extra else []
         return [*super()._unchecked(), *notes]
 
     def broken_reported_rules(self) -> tuple[str, ...]:

@@ -116,7 +116,7 @@ class HuntRunner(ItemRunner):
                     scenarios += f" ({counted(hunt.walks, 'walk')})"
                 speed = f"{scenarios} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
                 self.print_line(f"  {speed}; {hunt.cpu:.1f} s of CPU time")
-            if self.target.extra:
+            if self.hunt.extra:
                 self.print_line(f"  {self._note_on_own_raft()}")
         if found:
             raise self._explain(found)
@@ -126,7 +126,7 @@ class HuntRunner(ItemRunner):
             self._show_warnings(hunt.warned.outcome)
 
     def _note_on_own_raft(self) -> str:
-        return f"the walks run on your own Raft, and so are slower, because {shown(self.target.extra)}"
+        return f"walks run on your own Raft, and so are slower, because {shown(self.hunt.extra)}"
 
     def _explain(self, found: Found) -> HuntFailure:
         """Record and examine the failing scenario, as far as the hunt's time allows. Return the hunt's failure."""

@@ -82,6 +82,7 @@ class OwnRaftControl:
         self._group = group
         self._steering = steering
         self._sets_clocks = bool(group._clocks)
+        self._abstaining: int | None = None  # a server that gets no requests
         self._commit_time = 0.0
         self._pause: Pause = None
         self._pause_is_over = threading.Event()  # a new one for each pause
@@ -98,6 +99,8 @@ class OwnRaftControl:
 
     def lets_pass(self, message: Message) -> bool:
         if not message.is_reply:
+            if message.receiver == self._abstaining:
+                return False
             return not (self._pause == "replication" and message.sender == self._paused_leader)
         if self._commit_time:
             time.sleep(self._commit_time * self._group._cluster.rng.uniform(0, 2))
@@ -106,16 +109,20 @@ class OwnRaftControl:
         return True
 
     def begin(self) -> None:
-        """Get a first leader, and try whether a follower can depose it at once.
+        """Get a first leader, and try whether one follower can depose it at once with the other's vote.
 
-        If not, the voters may protect their leader's lease, which a clock that jumps would break.
+        If not, the followers may protect their leader's lease, which a clock that jumps would break.
         """
         everyone = self._group.All()
         self.adapt(everyone)
         self._group._cluster.sleep(ELECTION_TIME)  # for the first heartbeats
         leader = self._group.Leader()
-        if self._sets_clocks:
-            self._sets_clocks = leader is not None and self._wins_at_once((leader + 1) % self._group.n)
+        if leader is None:
+            self._sets_clocks = False
+        elif self._sets_clocks:
+            self._abstaining = self._group._numbers[leader]  # it could give up its own lease, and vote
+            self._sets_clocks = self._wins_at_once((leader + 1) % self._group.n)
+            self._abstaining = None
         self.adapt(everyone)
 
     def elect(self, server: int, majority: Collection[int]) -> None:

@@ -38,7 +38,7 @@ def find_extra(solutions: Solutions, part: str) -> str:
     assert isinstance(walks, ServiceWalks)
     scenario = Scenario(target.part, SERVERS, tuple(walks.steps_class.calm_walk(walks.limits)))
 
-    own, _ = _run(target, scenario, extra="the probe")
+    own, own_failure = _run(target, scenario, extra="the probe")
     if own.trial is None or own.journal is None:
         return ""  # the servers cannot start, and the other scenarios say why
     if extra := own.trial.extra or next(_extras_on_apply_channel(own.journal.events), ""):
@@ -48,7 +48,9 @@ def find_extra(solutions: Solutions, part: str) -> str:
     stand_in, failure = _run(target, scenario, extra="")
     if stand_in.extra:
         return stand_in.extra
-    return "the service fails a calm scenario without that Raft" if failure else ""
+    if failure and own_failure:  # the other scenarios will find this mistake
+        return "a mistake in simple elections and restarts hides whether the service needs that Raft"
+    return "the service survives simple elections and restarts only with that Raft" if failure else ""
 
 
 def _run(target: Target, scenario: Scenario, extra: str) -> tuple[ScenarioRun, Exception | None]:

@@ -79,6 +79,21 @@ def test_repeated_get_counts_only_if_the_clerk_would_accept_its_reply(reply, mes
     assert run_walk(target, *lines).message == message
 
 
+@pytest.mark.parametrize("seed", range(4))
+def test_second_echo_judges_gets_too(seed, tmp_path):
+    """The server keeps the results of Gets, but not in its snapshot."""
+    keeps_results = {
+        "        self.data = {}\n": "        self.data = {}\n        self.results = {}\n",
+        """self.data.get(args.Key, "")\n""": """self.results.get(args.client_id, "")\n""",
+        """                        self.last_seq[op""": """                        self.results[op.client_id] = self.data.get(op.key, "")\n                        self.last_seq[op""",
+    }
+    target = edited("3B", tmp_path / "kv", keeps_results)
+    target.solutions.extras["3B"] = ""
+    lines = *APPEND, 'cfg.walk.begin(0, "Get", "a")', "cfg.walk.echo()", "cfg.sleep(0.1)", "cfg.walk.restart(0, 1, 2)"
+    outcome = run_walk(target, *lines, "cfg.sleep(0.1)", "cfg.walk.echo()", maxraftstate=1, seed=seed)
+    assert outcome.message == NOT_LINEARIZABLE
+
+
 # --- the sweep of stalls ---
 
 READS_IN_TWO_STEPS = {
@@ -109,7 +124,7 @@ def test_sweep_stalls_each_line_of_the_service_and_finds_the_wrong_one(tmp_path)
 def test_sweep_leaves_out_the_lines_of_the_own_raft(tmp_path):
     target = edited("3A", tmp_path / "kv", {"self.rf.Start(op)": "self.rf.Start(op)\n        self.rf.log"}, raft=PLAIN)  # fmt: skip
     cases = target.cases_of(Scenario.of_fixed("3A", "stalled_line"))
-    assert target.extra
+    assert target.solutions.extras["3A"]
     assert {case.fixed_arguments[0].partition(".")[0] for case in cases} == {"KVServer", "Clerk"}
 
 
@@ -161,9 +176,10 @@ SKIPS_OTHER_MESSAGES = {"else:\n                    op = msg": "elif msg.Command
         (WITH_EMPTY_ENTRIES, SKIPS_OTHER_MESSAGES, "the Raft adds entries of its own to the log"),
         (WITH_NOTICES, SKIPS_OTHER_MESSAGES, "the Raft puts messages on applyCh that are neither commands nor snapshots"),
         (WITH_SNAPSHOT_AT_START, {}, ""),
-        (WITH_SNAPSHOT_AT_START, {"self.restore(persister.ReadSnapshot())": "pass"}, "the service fails a calm scenario without that Raft"),
+        (WITH_SNAPSHOT_AT_START, {"self.restore(persister.ReadSnapshot())": "pass"}, "the service survives simple elections and restarts only with that Raft"),
+        ("    pass", {"self.restore(persister.ReadSnapshot())": "pass"}, "a mistake in simple elections and restarts hides whether the service needs that Raft"),
     ],
-    ids=["none", "skeleton's field", "field", "message", "empty entry", "notice", "unused snapshot", "needed snapshot"],
+    ids=["none", "skeleton's field", "field", "message", "empty entry", "notice", "unused snapshot", "needed snapshot", "mistake"],
 )  # fmt: skip
 def test_probe_finds_the_extras_of_a_raft(methods, service, extra, tmp_path):
     target = edited("3B", tmp_path / "kv", service, raft=raft_with(methods))
@@ -173,15 +189,14 @@ def test_probe_finds_the_extras_of_a_raft(methods, service, extra, tmp_path):
 def test_walk_that_meets_a_rare_extra_runs_again_on_the_own_raft(tmp_path):
     rare = {"ok = self.submit(": 'args.Value == "rare" and self.rf.currentTerm\n        ok = self.submit('}
     target = edited("3A", tmp_path / "kv", rare)
-    for value, uses_stand_in in (("usual", True), ("rare", False)):
-        run = target.new_run(walk_of("3A", f'cfg.walk.begin(0, "Put", "a", "{value}")'), 1, None)
-        assert failure_of(run, LabTest()) is None
-        assert run.uses_stand_in == uses_stand_in
+    for value, extra in (("rare", "the service uses `rf.currentTerm`"), ("usual", "")):
+        outcome = run_walk(target, f'cfg.walk.begin(0, "Put", "a", "{value}")')
+        assert (outcome.message, outcome.extra) == ("", extra)
 
 
-def election_time(raft: Path, tmp_path: Path) -> float:
+def election_time(raft: str, tmp_path: Path) -> float:
     """Return the seconds that a walk on a Raft needs to let each server lead."""
-    target = edited("3A", tmp_path / "kv", {}, raft=raft.read_text())
+    target = edited("3A", tmp_path / "kv", {}, raft=raft)
     lines = [
         f"cfg.walk.elect({server}) or cfg.sleep(0.01) or 1 / (cfg.Leader() == {server})" for server in (0, 1, 2, 0)
     ]
@@ -191,16 +206,17 @@ def election_time(raft: Path, tmp_path: Path) -> float:
     assert not run.rules.findings
     notes = [e for e in run.journal.events if isinstance(e, j.Noted)]
     first = next(e.time for e in notes if e.text.startswith("elect "))
-    return next(e.time for e in notes if e.text == "hold no further messages") - first
+    return max(e.time for e in notes if e.text.startswith("elect ")) - first
 
 
 @pytest.mark.parametrize("style", ["conditions", "events", "pool", "ticker", "timers"])
 def test_own_raft_elects_a_leader_at_once(style, tmp_path):
-    assert election_time(STYLES / f"{style}.py", tmp_path) < 0.25
+    assert election_time((STYLES / f"{style}.py").read_text(), tmp_path) < 0.25
 
 
-def test_clocks_do_not_jump_if_voters_protect_their_leader(tmp_path):
-    assert election_time(SOLUTIONS / "right/leases.py", tmp_path) > 1
+@pytest.mark.parametrize("edits", [{}, {"self.role == base.LEADER or time": "self.role != base.LEADER and time"}], ids=["all", "followers"])  # fmt: skip
+def test_clocks_do_not_jump_if_voters_protect_their_leader(edits, tmp_path):
+    assert election_time(changed((SOLUTIONS / "right/leases.py").read_text(), edits), tmp_path) > 0.8
 
 
 # --- correct services ---
@@ -275,7 +291,7 @@ def test_hunt_says_in_one_line_that_it_needs_the_own_raft(lab):
     lab.solution(ONLY_WALKS, "conftest.py")
     result = lab.run_as_given("-m3A", "--service=mykv", "--hunt=3x", "--seed=1")
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["  the walks run on your own Raft, * because the Raft adds `CommandTerm` *"])
+    result.stdout.fnmatch_lines(["  walks run on your own Raft, * because the Raft adds `CommandTerm` *"])
 
 
 @pytest.mark.parametrize("way", [[], ["--sim", "--isolate"], ["--race"]], ids=["real", "isolated", "race"])
