@@ -126,7 +126,9 @@ class HuntRunner(ItemRunner):
             self._show_warnings(hunt.warned.outcome)
 
     def _note_on_own_raft(self) -> str:
-        return f"walks run on your own Raft, and so are slower, because {shown(self.hunt.extra)}"
+        if self.target.solutions.extras.get(self.node.part):  # the probe has found it
+            return f"walks run on your own Raft, and so are slower, because {shown(self.hunt.extra)}"
+        return f"some walks ran again on your own Raft, because {shown(self.hunt.extra)}"
 
     def _explain(self, found: Found) -> HuntFailure:
         """Record and examine the failing scenario, as far as the hunt's time allows. Return the hunt's failure."""

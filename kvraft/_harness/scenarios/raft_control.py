@@ -35,7 +35,7 @@ class RaftControl(Protocol):
     """Servers are indices in the group."""
 
     def begin(self) -> None:
-        """Prepare a group whose servers have just been started."""
+        """Prepare a group whose followers have heard from their first leader."""
 
     def set_commit_time(self, seconds: float) -> None: ...
 
@@ -56,7 +56,7 @@ class StandInControl:
         self._group = group
 
     def begin(self) -> None:
-        self._group.wake()
+        pass
 
     def set_commit_time(self, seconds: float) -> None:
         self._group.round_time = seconds
@@ -109,13 +109,10 @@ class OwnRaftControl:
         return True
 
     def begin(self) -> None:
-        """Get a first leader, and try whether one follower can depose it at once with the other's vote.
+        """Try whether one follower can depose the first leader at once with the other's vote.
 
         If not, the followers may protect their leader's lease, which a clock that jumps would break.
         """
-        everyone = self._group.All()
-        self.adapt(everyone)
-        self._group._cluster.sleep(ELECTION_TIME)  # for the first heartbeats
         leader = self._group.Leader()
         if leader is None:
             self._sets_clocks = False
@@ -123,7 +120,7 @@ class OwnRaftControl:
             self._abstaining = self._group._numbers[leader]  # it could give up its own lease, and vote
             self._sets_clocks = self._wins_at_once((leader + 1) % self._group.n)
             self._abstaining = None
-        self.adapt(everyone)
+        self.adapt(self._group.All())
 
     def elect(self, server: int, majority: Collection[int]) -> None:
         if server not in majority or server == self._group.Leader():

@@ -28,6 +28,7 @@ from raft._harness.scenarios.delays import Message
 __tracebackhide__ = True
 
 KEYS = ("a", "ab", "b")  # in part 4B, the first two are in one shard
+FIRST_HEARTBEAT = 0.25  # s after an election. A leader may send it only at its next tick
 SHORT_PATIENCE = 3.0  # s in which most services answer after the faults
 MAX_ECHO_TIME = 1.0  # s for the replies
 LATEST_SILENCE = 30.0  # s since the test began. A later minute of silence might exceed the test's time limit
@@ -69,6 +70,10 @@ class Walk:
         for _ in range(clients):
             client = self._steering.new_client()
             self.clients[client.number] = client
+        for g, control in enumerate(self._controls):
+            control.adapt(self._majority(g))
+        if not self._cfg._trial.uses_stand_in:
+            self._cfg.sleep(FIRST_HEARTBEAT)
         for control in self._controls:
             control.begin()
 

@@ -214,7 +214,15 @@ def test_own_raft_elects_a_leader_at_once(style, tmp_path):
     assert election_time((STYLES / f"{style}.py").read_text(), tmp_path) < 0.25
 
 
-@pytest.mark.parametrize("edits", [{}, {"self.role == base.LEADER or time": "self.role != base.LEADER and time"}], ids=["all", "followers"])  # fmt: skip
+@pytest.mark.parametrize(
+    "edits",
+    [
+        {},
+        {"self.role == base.LEADER or time": "self.role != base.LEADER and time"},
+        {"            super().broadcast()\n": "            self.heartbeatDue = time.monotonic() + 0.1\n            if self.heardOf[self.me] < time.monotonic() - 0.05:\n                super().broadcast()\n"},
+    ],
+    ids=["all servers", "only followers", "after a late first heartbeat"],
+)  # fmt: skip
 def test_clocks_do_not_jump_if_voters_protect_their_leader(edits, tmp_path):
     assert election_time(changed((SOLUTIONS / "right/leases.py").read_text(), edits), tmp_path) > 0.8
 
