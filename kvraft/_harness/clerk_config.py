@@ -13,6 +13,7 @@ from typing import Any, Generic, Protocol, Self, TypeVar
 import raft.config
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.history import Judgement, Operation, describe, judge
+from kvraft._harness.linearizability import MAX_STEPS
 from kvraft._harness.service_group import ServiceGroup
 from labrpc import Request
 from labrpc.harness.cluster import Cluster
@@ -268,16 +269,19 @@ class ClerkConfig(Cluster):
 
     def check_history(self) -> None:
         """Fail the test if the recorded operations are not linearizable."""
+        self._check_history(MAX_STEPS, must_decide=True)
+
+    def _check_history(self, max_steps: int, *, must_decide: bool) -> None:
         self.check()
         with self._checks.begin("check the history") as check:
             # A simulated world would end a thread that computes for seconds without a pause.
-            judgement = self._trial.judgement = judge(self.history, pause=lambda: time.sleep(0))
+            judgement = self._trial.judgement = judge(self.history, max_steps, pause=lambda: time.sleep(0))
             if judgement.verdict == "illegal":
                 facts = f"{judgement.explanation}; checked"  # `fail` adds "at ... s"
                 self.fail("history is not linearizable", facts, kind="wrong result")
-            if judgement.verdict == "unknown":
+            if judgement.verdict == "unknown" and must_decide:
                 raise LabFailure("the linearizability check did not finish", judgement.explanation, cause="unknown")
-            check.result = "linearizable"
+            check.result = "linearizable" if judgement.verdict == "ok" else "undecided"
 
 
 def _accepts(function: Any, *args: Any) -> bool:

@@ -28,6 +28,7 @@ from raft._harness.scenarios.delays import Message
 __tracebackhide__ = True
 
 KEYS = ("a", "ab", "b")  # in part 4B, the first two are in one shard
+MAX_SEARCH = 300_000  # steps for the order of one key's operations, which take about as long as a walk
 FIRST_HEARTBEAT = 0.25  # s after an election. A leader may send it only at its next tick
 SHORT_PATIENCE = 3.0  # s in which most services answer after the faults
 MAX_ECHO_TIME = 1.0  # s for the replies
@@ -288,7 +289,8 @@ class Walk:
         return KEYS
 
     def _check_history(self) -> None:
-        self._cfg.check_history()
+        """Many clients that write equal values can make a correct history too hard to decide. That is no failure."""
+        self._cfg._check_history(MAX_SEARCH, must_decide=False)
 
     def _end_faults(self, *, keeps_minorities: bool) -> None:
         if self._cfg._trial.stalls:

@@ -119,7 +119,7 @@ def test_operations_of_an_uncounted_client_are_not_in_the_history(cfg, client):
 
 
 def test_history_that_cannot_be_decided_fails(cfg, monkeypatch):
-    monkeypatch.setattr("kvraft._harness.clerk_config.judge", lambda history, pause: Judgement("unknown"))
+    monkeypatch.setattr("kvraft._harness.clerk_config.judge", lambda history, steps, pause: Judgement("unknown"))
     with raises("the linearizability check did not finish") as failure:
         cfg.check_history()
     assert failure.value.cause == "unknown"

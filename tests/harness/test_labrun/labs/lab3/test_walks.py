@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 
+from labrun import HOME, pinned_files
 from labrun.command_line.options import Amount
 from labrun.hunt.activity import Activity
 from labrun.hunt.execute import Target, execute
@@ -248,6 +249,15 @@ def test_clocks_do_not_jump_if_voters_protect_their_leader(edits, tmp_path):
 def test_correct_service_passes_walks_and_the_sweep_of_stalls(part, service):
     target = target_for(part, service)
     assert findings_of(target, 1, 10, fixed=["stalled_line", "stalled_line_with_snapshots"]) == []
+
+
+def test_history_that_is_too_hard_to_decide_is_no_failure(monkeypatch):
+    file = HOME / "kvraft/_harness/scenarios/walk.py"
+    impatient = changed(file.read_text(), {"MAX_SEARCH = 300_000": "MAX_SEARCH = 1"})
+    monkeypatch.setitem(pinned_files.PINNED, str(file), impatient.encode())
+    run = target_for("3A", PLAIN_SERVICE).new_run(walk_of("3A", *APPEND, *APPEND), 1, None)
+    assert failure_of(run, LabTest()) is None
+    assert run.trial.judgement.verdict == "unknown"
 
 
 # --- hunts ---
