@@ -15,7 +15,7 @@ WATCHES_TERM = False  # a handler also gives up when the term changes
 ONE_CONDITION = False  # handlers wait on one condition, not on a queue for each index
 READS_IN_HANDLER = False  # the handler reads the state after the commit, and ignores the applier's result
 FULL = 1.0  # the share of maxraftstate at which a server makes a snapshot
-CLERK_TIMEOUT = None  # s after which a clerk abandons a Call
+CLERK_TIMEOUT = None  # s after which a clerk, or a group that pushes a shard, abandons a Call
 PAUSE = 0.1  # s that a clerk sleeps after it has tried all servers
 
 OK = "OK"
@@ -152,7 +152,7 @@ def call(end, method, args):
     return reply if end.Call(method, args, reply) else Reply()
 
 
-def call_as_clerk(end, method, args):
+def call_with_timeout(end, method, args):
     if CLERK_TIMEOUT is None:
         return call(end, method, args)
     replies = queue.Queue()
@@ -174,7 +174,7 @@ class Group:
         """Call the servers in turn until one answers OK, and return all replies. Pause if none does."""
         replies = []
         for _ in self.ends:
-            replies.append(call_as_clerk(self.ends[self.leader], method, args))
+            replies.append(call_with_timeout(self.ends[self.leader], method, args))
             if replies[-1].Err == OK:
                 return replies
             self.leader = (self.leader + 1) % len(self.ends)

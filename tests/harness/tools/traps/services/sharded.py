@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 import labgob
 from shardkv.api import Config, MakeCtrlerClerk, NShards, key2shard
 
-from .replica import OK, ErrWrongLeader, Group, Replica, Reply, call, go
+from .replica import OK, ErrWrongLeader, Group, Replica, Reply, call, call_with_timeout, go
 
 PUSHES = False  # the old owner sends a shard and deletes it; a fetched shard is never deleted (no challenge 1)
 ONE_TABLE = False  # a group has one duplicate table, not one for each shard
@@ -223,13 +223,14 @@ class ShardKV(Replica):
 
     def move_shard(self, transfer, names):
         method = "ShardKV.Push" if PUSHES else "ShardKV.Fetch"
+        send = call_with_timeout if PUSHES else call  # a cut-off leader may never answer a Push
         for name in itertools.cycle(names):
             with self.mu:
                 if not self.leads() or transfer not in self.open_transfers():
                     self.busy.discard(transfer)
                     return
                 args = self.pack(*transfer) if PUSHES else Transfer("Fetch", *transfer)
-            reply = call(self.make_end(name), method, args)
+            reply = send(self.make_end(name), method, args)
             if reply.Err == OK:
                 self.submit(Transfer("Delete", *transfer) if PUSHES else reply.Value)
             elif name == names[-1]:
