@@ -106,7 +106,11 @@ class Walk:
             self._begin(self.clients[client], method, *args)
 
     def _begin(self, client: ClerkUser[Any], method: str, *args: Any) -> None:
+        previous = client._thread
+
         def operate() -> None:
+            if previous is not None:
+                previous.join()  # tells the race detector that the clerk's operations are ordered
             getattr(client, method)(*args)
             self._busy.remove(client)
 

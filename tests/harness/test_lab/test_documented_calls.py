@@ -119,6 +119,37 @@ def TestClients(make_config):
         cfg.duties.check_clerks()
         cfg.finish_clients()
         cfg.check_sizes()
+
+
+def TestWalk(make_config):
+    with make_config(3, maxraftstate=1000, controls_raft=True) as cfg:
+        cfg.walk.start(2)
+        cfg.walk.set_commit_time(0.02)
+        cfg.walk.pause_replication(0)
+        cfg.walk.begin(0, "Put", "a", "x")
+        cfg.walk.pause_commits(0)
+        cfg.walk.elect(2)
+        cfg.walk.resume(0)
+        cfg.delays.disturb("replies", [cfg.walk.leader(0)], cfg.walk.clerks, during=0.1, until=0.3)
+        cfg.walk.begin(1, "Get", "a")
+        cfg.walk.delay_applying(1, 0.1)
+        cfg.walk.cut_off(cfg.walk.former_leader(0))
+        cfg.walk.reconnect(0)
+        cfg.walk.restart(1)
+        cfg.walk.crash(0, 1)
+        cfg.walk.restart_crashed(0)
+        cfg.walk.check_majority()
+        cfg.walk.settle()
+        cfg.walk.keep_silent(0.1)
+        cfg.walk.write_each_key()
+        cfg.walk.echo()
+        cfg.walk.read_at_each_leader()
+        cfg.walk.finish()
+
+
+def TestChangingLeaders(make_config):
+    with make_config(3, controls_raft=True) as cfg:
+        cfg.walk.keep_changing()
 """
 
 LAB_4 = """
@@ -176,6 +207,17 @@ def TestMovingShards(make_config):
         with shards.splitting(shards.watch_requests()[0]) as (senders, receivers, successor):
             assert successor in receivers != senders
         shards.finish_and_check()
+
+
+def TestWalk(make_config):
+    with make_config(3, controls_raft=True) as cfg:
+        cfg.walk.start(2, groups=[0, 2])
+        cfg.walk.begin(min(cfg.walk.clients), "Put", "a", "x")
+        cfg.walk.join(1)
+        cfg.walk.leave(0)
+        cfg.walk.move("a", 2)
+        cfg.walk.retire(1)
+        cfg.walk.finish()
 """
 
 VIRTUAL_WAYS = ["--sim --inspect", "--race"]
