@@ -3,7 +3,7 @@
 A *transition* has the changes of one critical section. The manual calls one that breaks an invariant a *wrong step*.
 
     confirmation       trusts a field if it has a usual name (`named_fields`), and if the messages agree with it
-                       (`agreement`, `log_indices`)
+                       (`agreement`, `log_indices`, `log_doubts`)
     instances          each incarnation of a server, with its messages and the history of these fields
     the other modules  an invariant is a function that yields the wrong steps of one Instance
 

@@ -10,6 +10,7 @@ from labrpc.harness.wording import joined
 from labrun.labs.lab2.invariants import agreement
 from labrun.labs.lab2.invariants.agreement import Comparison, Tracks, agrees
 from labrun.labs.lab2.invariants.instances import Instance
+from labrun.labs.lab2.invariants.log_doubts import doubt_about
 from labrun.labs.lab2.invariants.log_indices import log_tracks
 from labrun.labs.lab2.invariants.named_fields import RecordedFields
 from labrun.labs.lab2.model.cluster import RaftCall
@@ -42,6 +43,7 @@ class Verdict(NamedTuple):
 
     agrees: bool | None  # None if the messages do not tell
     tracks: Tracks  # the field's history, in the form that the invariants need
+    doubt: str = ""  # why the messages do not tell, with the remedy, if the design is the reason
 
 
 class Reading:
@@ -58,6 +60,7 @@ class Reading:
         self._assumed = assumed or {}
         self._fields = RecordedFields(state)
         self._disagreeing: list[Name] = []  # the variables whose candidates all clearly disagree with the messages
+        self._doubts: dict[Name, str] = {}  # for the variables without a field: `Verdict.doubt` of a candidate
 
         self._candidates = {name: self._fields.named(name) for name in USUAL_NAMES}
         for name, field in self._assumed.items():
@@ -111,6 +114,7 @@ class Reading:
         Return these tracks, or {} if no candidate agrees.
         """
         outcomes = set()
+        doubt = ""
         for field in self._candidates[name]:
             verdict = compare(field)
             if verdict.agrees:
@@ -119,7 +123,10 @@ class Reading:
                     setattr(instance, name, track)
                 return verdict.tracks
             outcomes.add(verdict.agrees)
+            doubt = doubt or verdict.doubt
 
+        if doubt:
+            self._doubts[name] = doubt
         # If the messages do not tell for some candidate (None), it may be right, and the report does not complain.
         if outcomes == {False}:
             self._disagreeing.append(name)
@@ -184,6 +191,8 @@ class Reading:
             return Verdict(None, {})
         if not tracks:
             return Verdict(False, {})
+        if doubt := doubt_about(tracks):
+            return Verdict(None, {}, doubt)
         return Verdict(agrees(tracks, agreement.OF_LOG), tracks)
 
     def _fit_as_term(self, field: Variable) -> int:
@@ -322,6 +331,13 @@ class Reading:
                 f"{_not_checked(['log'])} after a snapshot, {NO_NAME} for the snapshot's last index; "
                 f"use {BEST_NAMES['base']}"
             )
+        elif self._has_lost_the_log():
+            yield (
+                f"{_not_checked(['log'])} after a snapshot, because the messages do not confirm where your log begins, "
+                "perhaps after another mistake; the lab expects no items before the snapshot's last index"
+            )
+        for name, doubt in self._doubts.items():
+            yield f"{_not_checked([name])}, because {doubt}"
 
         for name in self._disagreeing:
             best_candidate = self._candidates[name][0]

@@ -17,6 +17,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.variables.log_layout import find_log
 from labrun.labs.lab2.variables.names import is_name_of_index
+from labwatch import journal as j
 from labwatch.findings.state_index import concerns
 from labwatch.findings.track import Edit, Track
 from labwatch.source.code import Variable
@@ -273,8 +274,12 @@ def _formula_for_trimmed_logs(
     """
     moves: dict[IndexFormula, int] = {}
     for formula in _possible_formulas(growths[0].log, offsets):
-        if _constant_shift(formula, growths) is not None:
-            moves[formula] = sum(_count_moves(formula, instance, log) for instance, log in containers.items())
+        shift = _constant_shift(formula, growths)
+        if shift is None:
+            continue
+        found = {instance: _moves(formula, instance, log) for instance, log in containers.items()}
+        if not any(found.values()) or _are_real_moves(found, formula, shift, containers):
+            moves[formula] = sum(map(len, found.values()))
     if not moves:
         return None
     fewest_moves = min(moves.values())
@@ -289,7 +294,7 @@ def _formula_for_trimmed_logs(
     # The requests say nothing about trimmed logs, but correct trimming keeps the last index.
     if fewest_moves == 0:
         for formula in best_formulas:
-            if all(_trimming_keeps_last_index(formula, instance, log) for instance, log in containers.items()):
+            if all(_survives_trimming(formula, instance, log) for instance, log in containers.items()):
                 return formula
 
     # No formula fits the trimming. If the trial has failed, the trimming itself may be the mistake.
@@ -312,11 +317,11 @@ def _possible_formulas(log: Value, offsets: Sequence[Variable]) -> Iterator[Inde
             yield IndexFormula(index_part=part)
 
 
-def _count_moves(formula: IndexFormula, instance: Instance, container: Track[Any]) -> int:
-    """Count the transitions after which a log still has its last entry, but the formula gives it another index."""
+def _moves(formula: IndexFormula, instance: Instance, container: Track[Any]) -> list[Change]:
+    """Return the ends of the transitions after which the formula gives a log's last entry another index."""
     offset = formula.offset_track(instance)
     transitions = {edit.transition for edit in (*container.edits, *offset.edits)}
-    moves = 0
+    moves = []
     for transition in transitions:
         first_change = transition.changes[0]
         last_change = transition.changes[-1]
@@ -334,20 +339,59 @@ def _count_moves(formula: IndexFormula, instance: Instance, container: Track[Any
         old_last_entry = old_items[-1]
         has_kept_its_index = 0 <= added < len(new_items) and new_items[-1 - added] == old_last_entry
         if not has_kept_its_index and old_last_entry in new_items:
-            moves += 1
+            moves.append(last_change)
     return moves
 
 
-def _trimming_keeps_last_index(formula: IndexFormula, instance: Instance, container: Track[Any]) -> bool:
-    """Whether the formula's result stays the same whenever a server trims its log for its own snapshot."""
+def _are_real_moves(
+    moves: dict[Instance, list[Change]], formula: IndexFormula, shift: int, containers: dict[Instance, Track[Any]]
+) -> bool:
+    """Whether the servers themselves count as a formula does, after it has given their entries other indices.
+
+    Otherwise the formula is wrong: a correct list may begin before the snapshot's index (`log-with-an-overlap`). If no
+    server has said anything since, only a failure of the trial makes a mistake likely.
+    """
+    agreements = []
+    for instance, changes in moves.items():
+        offset = formula.offset_track(instance)
+        moved_offsets = [offset.after(change) for change in changes]
+        for event, stated_index in _stated_last_indices(instance, containers[instance]):
+            if offset.at(event) in moved_offsets:
+                last_index = formula.last_index(containers[instance].at(event), offset.at(event))
+                agreements.append(last_index == stated_index - shift)
+    if agreements:
+        return sum(agreements) > len(agreements) / 2  # a log may have grown between a statement and its event
+    return any(instance.state.failure for instance in moves)
+
+
+def _stated_last_indices(instance: Instance, container: Track[Any]) -> Iterator[tuple[j.Event, int]]:
+    """Yield the last index that a server has shown by an answer of Start, or by appending a request's entries."""
+    for took in instance.commands:
+        if took.index is not None:
+            yield took, took.index
+    for growth in _growths(instance, container):
+        yield instance.event_after(growth.change), growth.call.last
+
+
+def _survives_trimming(formula: IndexFormula, instance: Instance, container: Track[Any]) -> bool:
+    """Whether the formula's result stays the same whenever a server trims its log for its own snapshot.
+
+    An entry's own index needs no such proof, unless the entry is a placeholder that has lost its index.
+    """
     offset = formula.offset_track(instance)
     for edit in container.edits:
         if _length(edit.after) >= _length(edit.before):
             continue
-        if instance.requests_in(edit.transition):
+        if instance.requests_in(edit.transition) or _is_in_cond_install(edit.change):
             continue  # a leader's entries or snapshot may change the last index
         old_last_index = formula.last_index(edit.before, offset.before(edit.transition.changes[0]))
         new_last_index = formula.last_index(edit.after, offset.after(edit.transition.changes[-1]))
+        if formula.index_part is not None and new_last_index not in (-1, 0):
+            continue
         if old_last_index != new_last_index:
             return False
     return True
+
+
+def _is_in_cond_install(change: Change) -> bool:
+    return any(line.function == "CondInstallSnapshot" for line in change.origin.stack)

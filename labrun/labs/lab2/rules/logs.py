@@ -23,6 +23,7 @@ OTHER_ENTRY = (
     f"{LOG_RULES} for the rest of the trial, because a leader has sent another entry at an index than its Start had "
     "accepted there; --inspect looks for the step that led to this"
 )
+PLACEHOLDER = f"{LOG_RULES}, because a request has a placeholder among its entries; send only entries from Start"
 
 
 class Logs:
@@ -83,6 +84,10 @@ class Logs:
                 continue  # most entries are sent several times, and decoding them takes time
             decoded = fields.decode(encoded)
             if decoded.term is None:
+                return
+            if decoded.term <= 0 < index and decoded.command is None:  # some Rafts mark a heartbeat in this way
+                self._findings.skip_logs(PLACEHOLDER)
+                self.trusts_indices = False
                 return
             entry = Entry(decoded.term, decoded.command, e, encoded.copy())
             if known is None:

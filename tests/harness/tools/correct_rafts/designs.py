@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from .variation import Variation
 
 POLLS = """
@@ -200,6 +202,19 @@ REPLICATION = [
                     return
             """
         },
+    ),
+    # A follower removes the placeholder before it looks at the entries.
+    Variation(
+        "heartbeat-placeholder",
+        imports="import copy",
+        methods="""
+            def marked(self, args):
+                request = copy.copy(args)
+                request.Entries = args.Entries or [Entry(-1, None)]
+                return request
+        """,
+        first={"AppendEntries": "args.Entries = [entry for entry in args.Entries if entry.Term != -1]"},
+        finish=lambda source: re.sub(r'("Raft.(?:AppendEntries|Replicate)"), args', r"\1, self.marked(args)", source),
     ),
     # To handle a request later is the same as if the network had delayed a copy of it.
     Variation(

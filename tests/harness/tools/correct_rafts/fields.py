@@ -181,6 +181,49 @@ STRUCTURES = [
             """
         },
     ),
+    # The items beyond the end are never read, sent or saved.
+    Variation(
+        "log-with-its-end",
+        "structure of the log",
+        methods="""
+            def last_index(self):
+                return self.end
+
+            def entries_from(self, index):
+                return self.log[index - self.base : self.end + 1 - self.base]
+
+            def put_entries(self, index, entries):
+                self.log[index - self.base : index - self.base + len(entries)] = entries
+                self.end = index + len(entries) - 1
+        """,
+        last={"reset_log": "self.end = base + len(entries)"},
+    ),
+    # The list keeps up to three entries that the server's own snapshot has, too.
+    Variation(
+        "log-with-an-overlap",
+        "structure of the log",
+        methods="""
+            def last_index(self):
+                return self.origin + len(self.log) - 1
+
+            def entry(self, index):
+                return self.log[index - self.origin]
+
+            def entries_from(self, index):
+                return self.log[index - self.origin :]
+
+            def put_entries(self, index, entries):
+                self.log[index - self.origin :] = entries
+
+            def compact(self, index):
+                origin = max(self.origin, index - 3)
+                self.log = self.entries_from(origin)
+                self.origin = origin
+                self.base = index
+        """,
+        last={"reset_log": "self.origin = base"},
+        edits={"self.reset_log(index, self.term_at(index), self.entries_from(index + 1))": "self.compact(index)"},
+    ),
     Variation("role-numbers", "roles", edits={ROLES: "range(3)"}),
     Variation("role-enum", "roles", imports="import enum", edits={ROLES: f'enum.Enum("Role", [{ROLES}])'}),
     Variation(
