@@ -58,6 +58,7 @@ from raft._harness.scenarios.crashes import Crashes
 from raft._harness.scenarios.delays import Delays
 from raft._harness.scenarios.duties import Duties
 from raft._harness.scenarios.random_commands import RandomCommands
+from raft._harness.scenarios.snapshot_arrival import FollowerState, SnapshotArrival
 from raft._harness.scenarios.steering import RaftSteering
 from raft._harness.services import Services, equal
 from raft._harness.without_kill import RaftWithoutKill
@@ -263,6 +264,7 @@ class Config(shared.Config, RaftGroup):
         self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
         self._services.pause = self.delays.pause_service
         self._services.own_intervals = self.delays.snapshot_intervals
+        self._services.own_indices = self.delays.snapshot_indices
         self._channels: list[ApplyCh] = []
         self._duties = Duties(self, self._services, self.one)
         self._random_commands = RandomCommands(self, self._trial.seed)
@@ -335,6 +337,12 @@ class Config(shared.Config, RaftGroup):
     def scenario(self) -> RaftSteering:
         """The waits that steer the servers into the situation of a fixed scenario."""
         return RaftSteering(self, self.delays, self._services, self._duties)
+
+    def snapshot_arrival(
+        self, has: str, snapshot: int, committed: int, last: int, service: str = "idle"
+    ) -> SnapshotArrival:
+        """Return a context in which a leader's snapshot is on its way to a follower with this state."""
+        return SnapshotArrival(self, self.scenario, self.delays, FollowerState(has, snapshot, committed, last, service))
 
 
 class Trial(OldTrialMethods, shared.Trial):

@@ -90,7 +90,7 @@ class Target:
         """Return the outcome of `sweep.learn`, which runs once."""
         name = sweep.learn.__name__
         if name not in self._learnings:
-            self._learnings[name] = execute(self, Scenario.of_fixed(self.part, name), LEARNING_SEED)
+            self._learnings[name] = execute(self, sweep.learning_scenario(self.part), LEARNING_SEED)
         return self._learnings[name]
 
     def possible(self, patterns: Iterable[Pattern]) -> list[Pattern]:

@@ -41,6 +41,9 @@ class FixedScenarioRun(ScenarioRun):
     def outcome(self) -> Outcome:
         outcome = Outcome(self.scenario, self.seed, waited_for_calls=False, learned=self._result or ())
         outcome.has_missed_a_state = self._config is None or bool(self._config.scenario.missed)
+        if self.stalls is not None:
+            outcome.learned = outcome.learned or sorted(self.stalls.holdable)
+            outcome.has_missed_a_state |= self.stalls.has_held_in_vain
         if hasattr(self._config, "duties"):
             outcome.warnings = self._config.duties.warnings
         return outcome

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from labrun.hunt.plan import FixedScenario, Sweep
-from labrun.trials.stalls import StallLine
+from labrun.trials.stalls import NO_LINE, StallLine
 
 
 def stall_sweep(function: FixedScenario, *, learn: Callable[[Any], Sequence[object]]) -> Sweep:
@@ -20,6 +20,20 @@ def stall_sweep(function: FixedScenario, *, learn: Callable[[Any], Sequence[obje
     """
     unchecked = "not checked: a stall at each line, because no thread of yours took a lock or made a Call"
     return Sweep((function,), learn, _cases_of, unchecked)
+
+
+def sweep_of_holds(function: FixedScenario) -> Sweep:
+    """Return the sweep of a scenario that passes its further argument `line` to `cfg.stalls.holding`.
+
+    A first run holds no thread, and shows which lines the scenario can hold.
+    """
+    unchecked = "not checked: some stalls, because their scenario has not reached a line at which a thread can stall"
+    return Sweep((function,), function, _cases_of_holds, unchecked, learn_arguments=(NO_LINE,))
+
+
+def _cases_of_holds(function: FixedScenario, lines: Sequence[StallLine]) -> Iterator[tuple[str, ...]]:
+    for line in lines:
+        yield (str(line),)
 
 
 def _cases_of(function: FixedScenario, lines: Sequence[StallLine]) -> Iterator[tuple[str, ...]]:

@@ -231,7 +231,7 @@ class HuntRunner(ItemRunner):
     def _doubt_about(self, outcomes: Sequence[Outcome]) -> str:
         """Return why the cases of a stored scenario have not tested what they once did, or "" if they have."""
         if not outcomes:
-            return "it disturbs the messages of a transfer, and no group called another"
+            return "the messages or lines that it disturbs did not occur"
         files = self.target.solutions.modules()
         for outcome in outcomes:
             for line in outcome.unreached_stalls:

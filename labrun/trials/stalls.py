@@ -8,8 +8,11 @@ A thread can stall where its line takes a lock, puts a message, saves or makes a
 a stall with the lock held would stop the whole server, and nothing could change meanwhile. The test's own thread never
 stalls, because the scenario's pauses would grow.
 
-Stalls add up: an event loop with a backlog, or an applier for which Kill waits, may stall once for each item. So no
-thread is stalled during the end of each CYCLE. Computing takes no virtual time, so a backlog clears then, unless
+`before` stalls random threads for random times. `holding` needs no luck: it stalls all threads of one server until the
+scenario has done what they are to miss.
+
+Random stalls add up: an event loop with a backlog, or an applier for which Kill waits, may stall once for each item.
+So no thread is stalled during the end of each CYCLE. Computing takes no virtual time, so a backlog clears then, unless
 the service is slow, too.
 
 A line is named by its function and its text, so a saved test still finds it after an edit has moved it. Looking at a
@@ -21,9 +24,10 @@ from __future__ import annotations
 import contextlib
 import inspect
 import linecache
+import re
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -37,6 +41,7 @@ from labsim import World
 from labsim.scheduler.core import SECOND
 from labsim.scheduler.primitives import Lock, is_held_by
 from labwatch import Journal
+from labwatch.journal import Stalled
 
 __tracebackhide__ = True
 
@@ -44,6 +49,9 @@ STALLED_SHARE = 0.5  # of the threads at a chosen line. The others overtake them
 CYCLE = 4 * SECOND  # well below the 10 s after which the harness fails a call
 PAUSE = SECOND // 2  # at the end of a cycle
 MAX_STALL = 1.9  # s. After 2 s, a report would take the wait for a sleep of the solution's own
+MAX_HOLD = 3 * SECOND  # enough for an election. The scenario may wait for the very thread that it holds
+HOLD_POLL = SECOND // 100  # a report would take one long wait for a sleep of the solution's own
+NO_LINE = "no line"  # for `holding`, which then only notes the lines that it could hold
 
 _ON_THE_WAY = frozenset(
     {
@@ -69,6 +77,14 @@ class StallLine(NamedTuple):
     def of(cls, frame: FrameType) -> StallLine:
         texts = _texts_of(frame.f_code, frame.f_lineno) or [""]
         return cls(frame.f_code.co_qualname, texts[-1], texts.count(texts[-1]))
+
+    @classmethod
+    def from_text(cls, text: str) -> StallLine:
+        """The inverse of `str`. Raises ValueError for another text."""
+        match = re.fullmatch(r"`(?P<code>.*)`( \(number (?P<nth>\d+)\))? in (?P<function>\S+)", text)
+        if match is None:
+            raise ValueError(f"{text!r} names no line; write it like '`with self.mu:` (number 2) in Raft.Start'")
+        return cls(match["function"], match["code"], int(match["nth"] or 1))
 
     def exists_in(self, files: Iterable[Path]) -> bool:
         """Return whether one of the files has this line, whether or not a thread reaches it."""
@@ -101,6 +117,11 @@ class _Stall:
     rng: Random  # one for each line, so that shrinking can remove a stall without changing the others
 
 
+class _Hold(NamedTuple):
+    server: int
+    line: StallLine | None
+
+
 class Stalls:
     """The stalls of one trial. `is_solution` tells from the path of a file whether its lines can stall.
 
@@ -115,8 +136,11 @@ class Stalls:
         seed: str,
         out: Callable[[str], None],
     ) -> None:
+        self.has_stalled = False
         self.visits: Counter[StallLine] = Counter()  # by threads without a lock, since `watch`
         self.unreached: list[StallLine] = []  # the chosen lines that no thread had reached at a `stop`
+        self.holdable: set[StallLine] = set()  # the lines that the server's threads have reached within `holding`
+        self.has_held_in_vain = False
         self.note: Callable[[str], None] = lambda line: None  # adds a line to the trial's log
         self._world = world
         self._scheduler = world.scheduler
@@ -125,19 +149,18 @@ class Stalls:
         self._seed = seed
         self._out = out
         self._stalls: dict[StallLine, _Stall] = {}
-        self._until = 0  # ns, when the last stalled thread continues
+        self._hold: _Hold | None = None
+        self._held_threads = 0
+        self._held_until = 0  # ns
+        self._until = 0  # ns, when the last random stall ends
         self._files: dict[str, bool] = {}  # by path: whether it is the solution's
         self._lines: dict[tuple[int, int], StallLine] = {}  # by the id of the code, and the instruction
         self._taken: dict[int, list[Lock]] = {}  # by thread: the locks that it may hold
 
     @property
-    def has_stalled(self) -> bool:
-        return self._until > 0
-
-    @property
     def is_stalling(self) -> bool:
         """Whether a thread is stalled at this moment."""
-        return self._until > self._scheduler.now()
+        return self._held_threads > 0 or self._until > self._scheduler.now()
 
     def before(self, function: str, code: str, seconds: float, *, nth: int = 1) -> None:
         """From now on, let half of the threads that reach a line without a lock wait there, for up to `seconds`."""
@@ -147,13 +170,32 @@ class Stalls:
         self._stalls[line] = _Stall(seconds, Random(f"{self._seed}:stall {function} {nth}"))
         self.watch()
 
+    @contextlib.contextmanager
+    def holding(self, server: int, line: str) -> Iterator[None]:
+        """Within this context, stall each thread of a server that reaches a line without a lock, until `stop`."""
+        chosen = None if line == NO_LINE else StallLine.from_text(line)
+        self.note(f"threads of {server} stall before {line}")
+        self._hold = _Hold(server, chosen)
+        self._held_until = self._scheduler.now() + MAX_HOLD
+        self.watch()
+        try:
+            yield
+        finally:
+            self._hold = None
+        if chosen and chosen not in self.holdable:
+            self.has_held_in_vain = True
+            self._note_unreached(chosen)
+
     def stop(self) -> None:
-        """Stall no further thread, and wait until the stalled ones have continued."""
+        """Stall no further thread, release the held ones, and wait until all have continued."""
         for line in self._stalls:
             if not self.visits[line]:
-                self.unreached.append(line)
-                self._out(f"  nothing has stalled before {line}: no thread has reached such a line without a lock")
-        had_stalls, self._stalls = bool(self._stalls), {}
+                self._note_unreached(line)
+        had_stalls = bool(self._stalls or self._held_threads)
+        self._stalls = {}
+        self._held_until = 0
+        while self._held_threads:
+            self._scheduler.sleep(HOLD_POLL)
         if (left := self._until - self._scheduler.now()) > 0:
             self._scheduler.sleep(left)
         if had_stalls:
@@ -168,6 +210,10 @@ class Stalls:
         """Return the lines that threads have reached without a lock since `watch`."""
         return sorted(self.visits)
 
+    def _note_unreached(self, line: StallLine) -> None:
+        self.unreached.append(line)
+        self._out(f"  nothing has stalled before {line}: no thread has reached such a line without a lock")
+
     def _visit(self, lock: Lock | None = None) -> None:
         """Count the line of a thread that is about to take a lock or to make a Call, and perhaps stall it."""
         thread = self._scheduler.current
@@ -181,6 +227,8 @@ class Stalls:
             return
         line = self._line_of(frame)
         self.visits[line] += 1
+        if self._hold:
+            self._hold_if_chosen(self._hold, frame, line)
         stall = self._stalls.get(line)
         if stall and stall.rng.random() < STALLED_SHARE:
             self._wait(frame, min(stall.seconds, MAX_STALL) * stall.rng.random())
@@ -218,11 +266,36 @@ class Stalls:
         duration = min(int(seconds * SECOND), CYCLE - PAUSE - now % CYCLE)
         if duration <= 0:
             return
-        if self._journal is not None:
-            self._journal.stalled(server_at(frame), duration / SECOND, f"{frame.f_code.co_filename}:{frame.f_lineno}")
-            drop_copies(frame)
+        self._record(frame, duration)
         self._until = max(self._until, now + duration)
         self._scheduler.sleep(duration)
+
+    def _hold_if_chosen(self, hold: _Hold, frame: FrameType, line: StallLine) -> None:
+        server = server_at(frame)
+        drop_copies(frame)
+        if server not in (hold.server, None):  # a Raft without a field `me` does not show its number
+            return
+        self.holdable.add(line)
+        began = self._scheduler.now()
+        if line != hold.line or began >= self._held_until:
+            return
+        event = self._record(frame, self._held_until - began)
+        self._held_threads += 1
+        while self._scheduler.now() < self._held_until:
+            self._scheduler.sleep(HOLD_POLL)
+        self._held_threads -= 1
+        if event is not None:
+            event.seconds = (self._scheduler.now() - began) // 1000 / 1e6  # never after the thread's next step
+
+    def _record(self, frame: FrameType, duration: int) -> Stalled | None:
+        """Note that the current thread stalls for `duration` ns."""
+        self.has_stalled = True
+        if self._journal is None:
+            return None
+        where = f"{frame.f_code.co_filename}:{frame.f_lineno}"
+        event = self._journal.stalled(server_at(frame), duration / SECOND, where)
+        drop_copies(frame)
+        return event
 
 
 def _is_lock_helper(code: CodeType) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import io
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -52,6 +52,7 @@ class Services:
         # Called after each message with the server and the index that its service expects, to slow the service down.
         self.pause: Callable[[int, int], None] = lambda server, index: None
         self.own_intervals: Mapping[int, int] = {}  # by server: an interval in place of `snapshot_interval`
+        self.own_indices: Mapping[int, Collection[int]] = {}  # by server: indices in place of any interval
         self._snapshot_interval = snapshot_interval
         self._fail = fail
         self._note = note
@@ -116,6 +117,8 @@ class Services:
                 self._fail(error, "")
 
     def _is_snapshot_due(self, i: int, index: int, usual_interval: int) -> bool:
+        if i in self.own_indices:
+            return index in self.own_indices[i]
         if i in self.own_intervals:
             return index % self.own_intervals[i] == 0
         return (index + 1) % usual_interval == 0

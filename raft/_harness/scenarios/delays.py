@@ -41,6 +41,7 @@ SLOW_SERVICE = 0.05  # s for each message
 LOSS_TIME = 0.025  # s until a Call with a lost message returns
 ORDER_GAP = 0.001  # s between messages that arrive in their order
 MAX_SERVICE_HOLD = 0.8  # s; after a second, labwatch warns of a snapshot that is not applied
+MAX_CONDITION_WAIT = 7.0  # s before that. A Raft may block with its service, and the harness fails a call after 10 s
 
 
 class Message(NamedTuple):
@@ -84,6 +85,13 @@ class _Hold:
         return _is_of(message.request, self.method) and message.has(self.containing)
 
 
+class _ServiceHold(NamedTuple):
+    """The arguments of `hold_service`."""
+
+    at_index: int
+    until: Callable[[], object]
+
+
 @dataclass(eq=False)
 class _Held:
     """A message or a service that waits for its release."""
@@ -103,6 +111,7 @@ class Delays:
 
     def __init__(self, net: labrpc.Network, routes: Routes, note: Callable[..., None], seed: str = "") -> None:
         self.snapshot_intervals: dict[int, int] = {}  # by server, from `snapshot_every`
+        self.snapshot_indices: dict[int, Collection[int]] = {}  # by server, from `snapshot_at`
         self._net = net
         self._routes = routes
         self._note = note
@@ -112,7 +121,7 @@ class Delays:
         self._filter: Callable[[Message], bool] | None = None
         self._slow: frozenset[int] = frozenset()
         self._mu = threading.Lock()  # guards the next three
-        self._service_holds: dict[int, int] = {}  # by server: the index
+        self._service_holds: dict[int, _ServiceHold] = {}  # by server
         self._holds: list[_Hold] = []
         self._held: list[_Held] = []
 
@@ -203,14 +212,18 @@ class Delays:
             if held.request and held.sender in senders and held.receiver in receivers
         ]
 
-    def hold_service(self, server: int, index: int) -> None:
+    def hold_service(self, server: int, index: int, *, until: Callable[[], object] = lambda: True) -> None:
         """Stop a server's service when it has received the entry at `index`, before it applies that entry (lab 2).
 
-        The service continues at `release` or `lose`, or after 0.8 s.
+        The service continues at `release` or `lose`, or 0.8 s after the condition `until` holds.
         """
         self._note(f"hold the service of {server} at index {index}", "hold")
         with self._mu:
-            self._service_holds[server] = index
+            self._service_holds[server] = _ServiceHold(index, until)
+
+    def holds_service(self, server: int) -> bool:
+        """Whether a server's service has been held since the last `release` or `lose`."""
+        return any(held.request is None and held.sender == server for held in self._held)
 
     @property
     def has_held(self) -> bool:
@@ -265,17 +278,31 @@ class Delays:
             raise ValueError(f"snapshot_every: the interval must be at least 1, not {interval}")
         self._note(f"services {sorted(servers)} make snapshots at multiples of {interval}")
         self.snapshot_intervals.update(dict.fromkeys(servers, interval))
+        for server in servers:
+            self.snapshot_indices.pop(server, None)
+
+    def snapshot_at(self, servers: Collection[int], indices: Collection[int]) -> None:
+        """From now on, the services of these servers make snapshots only at these indices (part 2D)."""
+        self._note(f"services {sorted(servers)} make snapshots at {sorted(indices)}")
+        self.snapshot_indices.update(dict.fromkeys(servers, indices))
 
     def pause_service(self, server: int, index: int = 0) -> None:
         """Pause a slow or held service. The service calls this after each message, with the index that it expects."""
         if server in self._slow:
             time.sleep(SLOW_SERVICE)
-        if self._service_holds.get(server) == index:
-            with self._mu:
-                if self._service_holds.pop(server, None) is None:
-                    return
-                self._held.append(held := _Held(server))
-            held.gate.wait(1000 * MAX_SERVICE_HOLD)
+        hold = self._service_holds.get(server)
+        if hold is None or hold.at_index != index:
+            return
+        with self._mu:
+            if self._service_holds.pop(server, None) is None:
+                return
+            self._held.append(held := _Held(server))
+        for _ in range(round(MAX_CONDITION_WAIT / POLL)):
+            if hold.until():
+                break
+            if held.gate.wait(1000 * POLL):
+                return
+        held.gate.wait(1000 * MAX_SERVICE_HOLD)
 
     def close(self) -> None:
         """End all delays, for clean-up."""

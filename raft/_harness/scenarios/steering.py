@@ -312,3 +312,20 @@ class RaftSteering(Steering):
     def commit(self, servers: Sequence[int], *commands: Any) -> None:
         """Give commands to the first of these servers, and wait until all of them have applied the last one."""
         self.wait_until_applied(servers, self.start(servers[0], *commands))
+
+    def depose_by_reply(self, leader: int, follower: int, *, containing: str) -> None:
+        """Cut a leader off until it has a successor. Then deliver only its requests to a follower that contain a text.
+
+        These include the held requests. The rules judge whether the leader steps down.
+        """
+        others = [server for server in self._groups[0]._numbers if server != leader]
+        self._delays.drop_requests([leader], others)
+        self._delays.drop_requests(others, [leader])
+        self.wait_for_leader(others)
+        self._delays.hold_requests([leader], [follower], containing=containing)
+
+        def has_stepped_down() -> bool:
+            self._delays.release([leader])
+            return not self.leads(leader)
+
+        self.wait_until("the old leader steps down", has_stepped_down)

@@ -8,9 +8,18 @@ A part also has the fixed scenarios of the earlier parts, because new code can b
 
 from __future__ import annotations
 
+from labrun.hunt.plan import FixedScenario, Sweep
 from labrun.labs.lab2.hunt import profile
 from labrun.labs.lab2.hunt.boundaries import BOUNDARIES
-from labrun.labs.lab2.hunt.fixed import elections, outages, persistence, replication, snapshots
+from labrun.labs.lab2.hunt.fixed import (
+    elections,
+    outages,
+    persistence,
+    replication,
+    snapshot_arrivals,
+    snapshots,
+    stalls,
+)
 from labrun.labs.lab2.hunt.patterns import forgotten_vote, pattern_of, patterns_of
 from labrun.labs.lab2.hunt.plan import COMMANDS, CRASHES, FAULTS, RaftPlan
 from labrun.labs.lab2.hunt.ungraded_patterns import DIFFERENT_SNAPSHOTS, LONG_LOGS
@@ -18,6 +27,12 @@ from labrun.labs.lab2.hunt.ungraded_patterns import DIFFERENT_SNAPSHOTS, LONG_LO
 _HARM_OF = {"older term": pattern_of(forgotten_vote)}
 _UP_TO_2B = replication.SCENARIOS + elections.SCENARIOS
 _UP_TO_2C = persistence.SCENARIOS + _UP_TO_2B
+_SWEEPS_OF_2D = [snapshot_arrivals.SWEEP, *stalls.OF_FOLLOWERS, *stalls.OF_LEADERS]
+
+
+def _functions_of(sweeps: list[Sweep]) -> list[FixedScenario]:
+    return [function for sweep in sweeps for function in sweep.functions]
+
 
 PLANS = {
     plan.part: plan
@@ -31,7 +46,8 @@ PLANS = {
             max_burst=4,
             max_commands=25,
             probe_steps=profile.WITH_A_COMMAND,
-            fixed=[*_UP_TO_2B, outages.long_outage_with_entries],
+            fixed=[*_UP_TO_2B, outages.long_outage_with_entries, *_functions_of(stalls.OF_LEADERS)],
+            sweeps=stalls.OF_LEADERS,
             patterns=patterns_of("2B"),
             ungraded=LONG_LOGS,
         ),
@@ -41,7 +57,8 @@ PLANS = {
             max_burst=4,
             max_commands=25,
             probe_steps=profile.WITH_A_COMMAND,
-            fixed=[*_UP_TO_2C, outages.long_outage_with_entries],
+            fixed=[*_UP_TO_2C, outages.long_outage_with_entries, *_functions_of(stalls.OF_LEADERS)],
+            sweeps=stalls.OF_LEADERS,
             patterns=patterns_of("2C"),
             ungraded=LONG_LOGS,
             harm_of=_HARM_OF,
@@ -53,7 +70,13 @@ PLANS = {
             max_burst=12,  # the services make a snapshot after every ten commands
             max_commands=45,
             probe_steps=profile.WITH_A_SNAPSHOT,
-            fixed=[*snapshots.SCENARIOS, *_UP_TO_2C, outages.long_outage_with_a_snapshot],
+            fixed=[
+                *snapshots.SCENARIOS,
+                *_UP_TO_2C,
+                outages.long_outage_with_a_snapshot,
+                *_functions_of(_SWEEPS_OF_2D),
+            ],
+            sweeps=_SWEEPS_OF_2D,
             patterns=patterns_of("2D"),
             boundaries=BOUNDARIES,
             ungraded=DIFFERENT_SNAPSHOTS + LONG_LOGS,

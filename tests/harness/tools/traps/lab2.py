@@ -414,7 +414,7 @@ PLANTED = [
         "2D",
         "Snapshots that overtake entries",
         "handler-puts-snapshot",
-        "snapshot_overtakes_service",
+        "snapshot_arrives",
         {},
         methods=APPLIES_BATCHES,
         last={"install": "self.spawn(self.applyCh.put, self.next_message())"},
@@ -423,19 +423,17 @@ PLANTED = [
         "2D",
         "Snapshots that overtake entries",
         "snapshot-rolls-back",
-        "late_snapshot",
+        "snapshot_arrives",
         {"if index <= self.commitIndex:": "if index < self.base:"},
         last={"install": "self.lastApplied = 0\nself.can_apply.notify()"},
         missing="ignore a snapshot that is older",
     ),
-    plant(
-        "2D", "Old requests", "reads-discarded-entry", "late_discarded_entry", {"args.PrevLogIndex < self.base or ": ""}
-    ),
+    plant("2D", "Old requests", "reads-discarded-entry", "snapshot_arrives", {"args.PrevLogIndex < self.base or ": ""}),
     plant(
         "2D",
         "Old requests",
         "installs-older-snapshot",
-        "late_snapshot",
+        "snapshot_arrives",
         {
             "if index <= self.commitIndex:": "if index == self.base:",
             "has_entry = index": "has_entry = self.base <= index",
@@ -445,7 +443,7 @@ PLANTED = [
         "2D",
         "Old requests",
         "takes-late-snapshot-of-service",
-        "snapshot_overtakes_service",
+        "snapshot_arrives",
         {"if index > self.base:": "if True:"},
     ),
     plant(
@@ -476,7 +474,7 @@ PLANTED = [
         "2D",
         "Discarding too much",
         "install-keeps-conflict",
-        "snapshot_of_a_conflict",
+        "snapshot_arrives",
         {" and self.term_at(index) == term": ""},
     ),
     plant(

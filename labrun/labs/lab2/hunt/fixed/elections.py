@@ -108,11 +108,15 @@ def persistent_old_leader(make_config: Callable[..., Config]) -> None:
 
 
 def silent_peer(make_config: Callable[..., Config]) -> None:
-    """Two servers need a leader while their Calls to the third take 7 s."""
+    """Two servers need a second election while their Calls to the third take 7 s."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         silent, *others = scenario.wait_for_leader()
         cfg.delays.hold_requests(others, [silent])
-        cfg.delays.drop_requests([silent], others)
+        cfg.delays.drop_requests([silent, *others], others)
+        for server in others:  # its first election fails, as after a split vote
+            scenario.wait_until_held([server], [silent])
+        cfg.sleep(0.01)
+        cfg.delays.delay_requests(others, others, 0.001)  # they are no longer dropped
         if not scenario.happens(lambda: any(map(scenario.leads, others)), 5):
             cfg.fail("expected one leader, got none", f"servers {others} reach each other", kind="no election")
 

@@ -228,6 +228,28 @@ def busy_services(make_config: Callable[..., Config]) -> None:
         cfg.duties.check_applied()
 
 
+def paused_services(make_config: Callable[..., Config]) -> None:
+    """The services pause while 140 commands are committed one by one."""
+    with make_config(2) as cfg, cfg.scenario as scenario:
+        leader, follower = scenario.wait_for_leader()
+        cfg.delays.hold_service(leader, 1)
+        cfg.delays.hold_service(follower, 1)
+        for command in range(140):
+            scenario.start(leader, command)
+            cfg.sleep(0.005)
+        cfg.duties.check_applied()
+
+
+def newer_term_for_entries(make_config: Callable[..., Config]) -> None:
+    """A leader learns of a newer term only from the replies to its entries."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, _ = scenario.wait_for_leader()
+        cfg.delays.hold_requests([leader], [follower], containing="apple")
+        scenario.start(leader, "apple")
+        scenario.wait_until_held([leader], [follower])
+        scenario.depose_by_reply(leader, follower, containing="apple")
+
+
 def steady_commands(make_config: Callable[..., Config]) -> None:
     """Commands keep arriving, so the leader's log has grown whenever a reply arrives."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -270,6 +292,8 @@ SCENARIOS = [
     refused_candidates,
     reply_of_an_earlier_term,
     busy_services,
+    paused_services,
+    newer_term_for_entries,
     steady_commands,
     commits_again,
 ]

@@ -5,63 +5,6 @@ from collections.abc import Callable
 from raft.config import Config
 
 
-def late_snapshot(make_config: Callable[..., Config]) -> None:
-    """A snapshot arrives after its follower has applied later entries."""
-    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
-        leader, follower, other = scenario.wait_for_leader()
-        for meanwhile in (range(100, 102), range(200, 211)):  # the second time, these lead to a newer snapshot
-            cfg.crash1(follower)
-            scenario.commit([leader, other], *range(9))
-            cfg.delays.hold_requests([leader], [follower], "InstallSnapshot")
-            scenario.restart(follower)
-            scenario.wait_until_held([leader], [follower])
-            cfg.delays.stop_holding()
-            scenario.commit([leader, follower, other], *meanwhile)
-            scenario.deliver([leader])
-            cfg.one(300, 3, True)
-        scenario.restart(leader, follower, other)
-        cfg.one(301, 3, True)
-
-
-def late_discarded_entry(make_config: Callable[..., Config]) -> None:
-    """A request arrives after its follower has discarded the request's entry."""
-    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
-        leader, follower, other = scenario.wait_for_leader()
-        for _ in range(2):
-            scenario.commit([leader, follower, other], 1)
-            cfg.delays.hold_requests([leader], [follower], containing="apple")
-            scenario.start(leader, "apple")
-            scenario.wait_until_held([leader], [follower])
-            cfg.delays.stop_holding()
-            scenario.commit([leader, follower, other], *range(100, 111))
-            scenario.deliver([leader])
-        cfg.one(2, 3, True)
-
-
-def snapshot_overtakes_service(make_config: Callable[..., Config]) -> None:
-    """The leader's snapshot arrives while entries wait for a service, which then makes an older snapshot."""
-    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
-        leader, follower, other = scenario.wait_for_leader()
-        cfg.delays.snapshot_every([follower], 2)
-        cfg.delays.hold_service(follower, 2)
-        cfg.delays.hold_replies([follower, other], [leader])  # so that five entries are committed at once
-        scenario.start(leader, 1, 2, 3, 4, "apple")
-        scenario.happens(lambda: cfg.delays.count_held([other], [leader]), 0.1)
-        cfg.delays.stop_holding()
-        cfg.delays.release([follower, other], "AppendEntries")
-        scenario.wait_until_applied([follower], 1)
-
-        cfg.delays.drop_requests([leader], [follower], "AppendEntries", containing="banana")
-        scenario.commit([leader], "banana", 7, 8, 9, 10)
-        scenario.wait_until_received([follower], "banana")
-        scenario.wait_for_replies([follower], leader)
-        scenario.wait_until("the service still waits", lambda: cfg.nCommitted(2)[0] < 3, 0)
-        scenario.heal()
-        cfg.duties.check_applied()
-        scenario.restart(follower)
-        cfg.one(11, 3, True)
-
-
 def snapshot_of_a_prefix(make_config: Callable[..., Config]) -> None:
     """A snapshot reaches a follower that has acknowledged later entries."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
@@ -82,18 +25,6 @@ def snapshot_of_a_prefix(make_config: Callable[..., Config]) -> None:
         cfg.crash1(leader)
         cfg.delays.stop_holding()
         cfg.one("cherry", 2, True)
-
-
-def snapshot_of_a_conflict(make_config: Callable[..., Config]) -> None:
-    """A snapshot reaches a deposed leader whose wrong entries go on beyond it."""
-    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
-        old_leader, *others = scenario.wait_for_leader()
-        cfg.disconnect(old_leader)
-        scenario.start(old_leader, *range(100, 112))
-        scenario.commit(scenario.wait_for_leader(others), *range(200, 209))
-        cfg.connect(old_leader)
-        scenario.wait_until_applied([old_leader], 9)
-        cfg.duties.check_leader(old_leader, 1)
 
 
 def conflict_after_snapshot(make_config: Callable[..., Config]) -> None:
@@ -179,6 +110,19 @@ def crash_in_a_snapshot(make_config: Callable[..., Config]) -> None:
         cfg.one(11, 3, True)
 
 
+def newer_term_for_a_snapshot(make_config: Callable[..., Config]) -> None:
+    """A leader learns of a newer term only from the replies to its snapshot."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.crash1(follower)
+        scenario.commit([leader, other], "apple", *range(2, 10))
+        cfg.sleep(0.2)  # the requests with entries have failed
+        cfg.delays.hold_requests([leader], [follower], containing="apple")
+        scenario.restart(follower)
+        scenario.wait_until_held([leader], [follower])
+        scenario.depose_by_reply(leader, follower, containing="apple")
+
+
 def backlog(make_config: Callable[..., Config]) -> None:
     """Slow services fall about 300 commands behind, and must catch up."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
@@ -194,15 +138,12 @@ def backlog(make_config: Callable[..., Config]) -> None:
 
 
 SCENARIOS = [
-    late_snapshot,
-    late_discarded_entry,
-    snapshot_overtakes_service,
     snapshot_of_a_prefix,
-    snapshot_of_a_conflict,
     conflict_after_snapshot,
     election_after_snapshot,
     passed_on_snapshot,
     follower_with_newer_snapshot,
     crash_in_a_snapshot,
+    newer_term_for_a_snapshot,
     backlog,
 ]
