@@ -201,13 +201,13 @@ def test_isolated_service_gets_a_cause_that_names_the_operation(lab: Lab) -> Non
 
 @pytest.mark.slow
 def test_hunt_finds_a_broken_service(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("labrun.hunt.search.MAX_SHRINK_RUNS", 10)
+    monkeypatch.setattr("labrun.hunt.search.MAX_SHRINK_WORK", 0)
     service = SERVICES / "starts_without_its_snapshot.py"
     target = Target(solutions(service=service), "3B")
     found = Hunt(target, 1, Amount(scenarios=20)).run()
     assert found is not None
     assert found.outcome.message.startswith("history is not linearizable")
-    assert found.outcome.lines[-1] == "cfg.finish_clients()"
+    assert found.outcome.lines[-1].startswith("cfg.walk.")
 
 
 RACY = """

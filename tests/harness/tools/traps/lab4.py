@@ -398,7 +398,7 @@ PLANTED = [
         "4B",
         "Groups that wait for each other",
         "calls-other-group-with-lock",
-        {"reply = send(self.make_end": "    reply = send(self.make_end"},
+        {"reply = call_with_timeout(self.make_end": "    reply = call_with_timeout(self.make_end"},
         MIXED,
         found_by="crossing_transfers",
     ),

@@ -15,7 +15,7 @@ WATCHES_TERM = False  # a handler also gives up when the term changes
 ONE_CONDITION = False  # handlers wait on one condition, not on a queue for each index
 READS_IN_HANDLER = False  # the handler reads the state after the commit, and ignores the applier's result
 FULL = 1.0  # the share of maxraftstate at which a server makes a snapshot
-CLERK_TIMEOUT = None  # s after which a clerk, or a group that pushes a shard, abandons a Call
+CLERK_TIMEOUT = None  # s after which a clerk abandons a Call
 PAUSE = 0.1  # s that a clerk sleeps after it has tried all servers
 
 OK = "OK"
@@ -152,13 +152,13 @@ def call(end, method, args):
     return reply if end.Call(method, args, reply) else Reply()
 
 
-def call_with_timeout(end, method, args):
-    if CLERK_TIMEOUT is None:
+def call_with_timeout(end, method, args, timeout=CLERK_TIMEOUT):
+    if timeout is None:
         return call(end, method, args)
     replies = queue.Queue()
     go(lambda: replies.put(call(end, method, args)))
     try:
-        return replies.get(timeout=CLERK_TIMEOUT)
+        return replies.get(timeout=timeout)
     except queue.Empty:
         return Reply(ErrTimeout)
 

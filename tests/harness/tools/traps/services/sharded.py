@@ -8,9 +8,10 @@ from dataclasses import dataclass, field
 import labgob
 from shardkv.api import Config, MakeCtrlerClerk, NShards, key2shard
 
-from .replica import OK, ErrWrongLeader, Group, Replica, Reply, call, call_with_timeout, go
+from .replica import CLERK_TIMEOUT, OK, ErrWrongLeader, Group, Replica, Reply, call, call_with_timeout, go
 
 PUSHES = False  # the old owner sends a shard and deletes it; a fetched shard is never deleted (no challenge 1)
+PUSH_TIMEOUT = 3.0  # s; long enough for the scenarios that hold a Push during an election
 ONE_TABLE = False  # a group has one duplicate table, not one for each shard
 CHECKS_EARLY = False  # the handler checks the key's owner, too
 OVERLAPS = False  # a leader begins further attempts at a transfer while the earlier ones wait for their replies
@@ -223,14 +224,14 @@ class ShardKV(Replica):
 
     def move_shard(self, transfer, names):
         method = "ShardKV.Push" if PUSHES else "ShardKV.Fetch"
-        send = call_with_timeout if PUSHES else call  # a cut-off leader may never answer a Push
+        timeout = PUSH_TIMEOUT if PUSHES and CLERK_TIMEOUT else None  # then a cut-off leader never answers
         for name in itertools.cycle(names):
             with self.mu:
                 if not self.leads() or transfer not in self.open_transfers():
                     self.busy.discard(transfer)
                     return
                 args = self.pack(*transfer) if PUSHES else Transfer("Fetch", *transfer)
-            reply = send(self.make_end(name), method, args)
+            reply = call_with_timeout(self.make_end(name), method, args, timeout)
             if reply.Err == OK:
                 self.submit(Transfer("Delete", *transfer) if PUSHES else reply.Value)
             elif name == names[-1]:
