@@ -60,6 +60,21 @@ def TestCrashes(make_config):
     assert not scenario.missed
 
 
+def TestArrival(make_config):
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        with cfg.snapshot_arrival("the leader's entries", 2, 8, 13, "busy") as arrival:
+            arrival.deliver_earlier_request()
+            arrival.wait_for_service()
+            arrival.deliver_snapshot()
+            arrival.deliver_late_entries()
+        scenario.heal()
+        cfg.delays.snapshot_at([arrival.follower], [20])
+        cfg.delays.hold_requests([arrival.leader], [arrival.follower], containing="apple")
+        scenario.start(arrival.leader, "apple")
+        scenario.depose_by_reply(arrival.leader, arrival.follower, containing="apple")
+    assert IN_REAL_TIME or not scenario.missed
+
+
 def TestServices(make_config):
     with make_config(3, snapshot=True) as cfg:
         cfg.delays.snapshot_every([2], 3)
@@ -76,6 +91,9 @@ def TestStalls(make_config):
     with make_config(3) as cfg:
         cfg.stalls.before("Raft.AppendEntries", "with self.mu:", 0.2)
         cfg.one(1, 3, True)
+        cfg.stalls.stop()
+        with cfg.stalls.holding(0, "`with self.mu:` in Raft.ticker"):
+            cfg.sleep(0.1)
         cfg.stalls.stop()
 """
 

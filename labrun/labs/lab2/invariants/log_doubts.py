@@ -27,7 +27,9 @@ def doubt_about(logs: Logs) -> str:
     for field in _lowered_by_requests(list(logs)):
         if _marks_the_end(field, logs):
             name = ".".join(map(as_written, field))
-            return f"your log seems to keep items beyond the position in your field {name}; delete them after a conflict"
+            return (
+                f"your log seems to keep items beyond the position in your field {name}; delete them after a conflict"
+            )
     return ""
 
 

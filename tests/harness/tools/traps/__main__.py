@@ -21,11 +21,11 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from . import finding, lab2, lab3, lab4, reports
+from . import finding, lab2, lab2_independent, lab3, lab4, reports
 from .known_misses import KNOWN_MISSES
 
-PLANTED = {planted.name: planted for lab in (lab2, lab3, lab4) for planted in lab.PLANTED}
-HARMLESS = [harmless for lab in (lab2, lab3, lab4) for harmless in lab.HARMLESS]
+PLANTED = {planted.name: planted for lab in (lab2, lab2_independent, lab3, lab4) for planted in lab.PLANTED}
+HARMLESS = [harmless for lab in (lab2, lab2_independent, lab3, lab4) for harmless in lab.HARMLESS]
 
 
 class Measured(NamedTuple):

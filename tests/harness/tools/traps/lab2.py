@@ -550,6 +550,103 @@ PLANTED = [
             "commit_up_to": "if self.lastApplied >= self.base:\n    self.lastApplied = max(self.lastApplied, self.commitIndex - 200)"
         },
     ),
+    plant(
+        "2A",
+        "Waiting for one peer",
+        "next-election-waits-for-calls",
+        "silent_peer",
+        {"self.ask_for_vote, peer": "self.ask_and_count, peer"},
+        first={
+            "start_election": "self.unanswered = len(self.others)",
+            "time_out": "if self.role == CANDIDATE and self.unanswered > 0:\n    return",
+        },
+        methods="""
+            def ask_and_count(self, peer, args):
+                self.ask_for_vote(peer, args)
+                with self.mu:
+                    self.unanswered -= self.currentTerm == args.Term
+        """,
+    ),
+    plant(
+        "2B",
+        "Terms in replies",
+        "entries-ignore-term",
+        "newer_term_for_entries",
+        {},
+        first={"still_leads": 'if getattr(args, "Entries", None) and reply.Term > self.currentTerm:\n    return False'},
+    ),
+    plant(
+        "2D",
+        "Terms in replies",
+        "snapshot-ignores-term",
+        "newer_term_for_a_snapshot",
+        {"if self.still_leads(peer, args, reply):": "if self.role == LEADER and self.currentTerm == reply.Term:"},
+    ),
+    plant(
+        "2B",
+        "Late replies",
+        "discards-only-slow-replies",
+        "stalled_leader",
+        {
+            "return self.role == LEADER and self.currentTerm == args.Term": "return self.role == LEADER",
+            '"Raft.AppendEntries", args, reply):': '"Raft.AppendEntries", args, reply) or time.monotonic() > limit:',
+        },
+        first={"send_entries": "limit = time.monotonic() + 0.1"},
+    ),
+    plant(
+        "2B",
+        "",
+        "start-in-two-sections",
+        "stalled_deposed_leader",
+        {"self.currentTerm, False\n": "self.currentTerm, False\n        with self.mu:\n"},
+    ),
+    plant(
+        "2D",
+        "",
+        "snapshot-in-two-sections",
+        "stalled_with_entries",
+        {
+            "            if index > self.base:\n": "            is_new = index > self.base\n        with self.mu:\n            if is_new:\n"
+        },
+    ),
+    plant(
+        "2D",
+        "Snapshots that overtake entries",
+        "entries-follow-a-pending-snapshot",
+        "stalled_with_a_snapshot",
+        {
+            "self.install(args.LastIncludedIndex, args.LastIncludedTerm, args.Data)": "self.offer(args)",
+            "if index <= self.commitIndex:": "if index <= self.lastApplied:",
+        },
+        methods="""
+            def offer(self, args):
+                if args.LastIncludedIndex > self.commitIndex:
+                    message = ApplyMsg(False, None, 0, True, args.Data, args.LastIncludedTerm, args.LastIncludedIndex)
+                    self.spawn(self.applyCh.put, message)
+
+            def CondInstallSnapshot(self, term, index, snapshot):
+                with self.mu:
+                    if index <= self.lastApplied:
+                        return False
+                    self.install(index, term, snapshot)
+                    self.lastApplied = index
+                    return True
+        """,
+    ),
+    plant(
+        "2B",
+        "Applying",
+        "fills-a-queue-with-the-lock",
+        "paused_services",
+        {
+            "self.applyCh.put(message)": "self.applyCh.put(message)\n            with self.mu:\n                self.tokens.get()"
+        },
+        imports="import queue",
+        first={
+            "__init__": "self.tokens = queue.Queue(100)",
+            "commit_up_to": "for _ in range(self.commitIndex, index):\n    self.tokens.put(1)",
+        },
+    ),
 ]
 
 HARMLESS = [Harmless("2C", "Saving without a change", "it only costs CPU time")]

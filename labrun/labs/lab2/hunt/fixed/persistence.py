@@ -41,6 +41,53 @@ def crash_in_a_new_term(make_config: Callable[..., Config]) -> None:
         cfg.one(1, 3, True)
 
 
+def crash_in_an_election(make_config: Callable[..., Config]) -> None:
+    """A voter crashes at its first Save as a candidate, and then a rival's request of the old term arrives."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        voter, winner, rival = scenario.wait_for_leader()
+        cfg.delays.drop_requests([voter, winner], [rival])
+        cfg.delays.drop_requests([voter, rival], [winner])
+        cfg.delays.hold_requests([rival], [voter])
+        scenario.wait_until("the winner leads", lambda: scenario.leads(winner))
+        scenario.wait_for_term([rival], scenario.term(winner))
+        scenario.wait_until_held([rival], [voter])
+
+        cfg.delays.drop_requests([winner], [voter])
+        scenario.crash_after_save(voter)
+        scenario.restart(voter)
+        scenario.deliver([rival])
+        scenario.heal()
+        cfg.one(1, 3, True)
+
+
+def vote_in_a_known_term(make_config: Callable[..., Config]) -> None:
+    """A server learns a term from a candidate that it refuses, votes for another one, and restarts."""
+    with make_config(5) as cfg, cfg.scenario as scenario:
+        voter, outdated, first, second, other = scenario.wait_for_leader()
+        candidates = [outdated, first, second]
+        cfg.delays.drop_requests([voter], [outdated])
+        cfg.delays.drop_requests([*candidates, other], [voter, *candidates, other])
+        cfg.delays.hold_requests(candidates, [voter])
+        scenario.start(voter, "apple")
+        scenario.wait_until_received([first, second], "apple")
+        cfg.delays.drop_requests([voter], candidates)
+
+        asking: set[int] = set()
+
+        def have_asked() -> bool:
+            for candidate in candidates:
+                if candidate not in asking and cfg.delays.count_held([candidate], [voter]):
+                    asking.add(candidate)
+                    cfg.delays.drop_requests([candidate], [voter])  # those of later terms
+            return len(asking) == len(candidates)
+
+        scenario.wait_until("three candidates ask for a vote", have_asked)
+        scenario.deliver([outdated])
+        scenario.deliver([first])
+        scenario.restart(voter)
+        scenario.deliver([second])
+
+
 def crash_in_an_append(make_config: Callable[..., Config]) -> None:
     """A follower crashes at its first Save for an entry, and then meets a candidate that lacks this entry."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -183,6 +230,8 @@ def long_way_back(make_config: Callable[..., Config]) -> None:
 SCENARIOS = [
     rival_after_restart,
     crash_in_a_new_term,
+    crash_in_an_election,
+    vote_in_a_known_term,
     crash_in_an_append,
     restarted_followers,
     restart_after_a_reply,

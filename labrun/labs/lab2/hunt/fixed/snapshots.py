@@ -123,6 +123,25 @@ def newer_term_for_a_snapshot(make_config: Callable[..., Config]) -> None:
         scenario.depose_by_reply(leader, follower, containing="apple")
 
 
+def late_replies_after_a_snapshot(make_config: Callable[..., Config]) -> None:
+    """A follower's success and refusal arrive after the leader has discarded their entries."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        old_leader, leader, follower = scenario.wait_for_leader()
+        cfg.crash1(follower)
+        scenario.commit([old_leader, leader], "apple")
+        scenario.elect(leader)
+        cfg.delays.hold_replies([follower], [leader])
+        scenario.restart(follower)
+        scenario.wait_until_held([follower], [leader])
+        cfg.delays.stop_holding()
+        cfg.delays.hold_replies([follower], [leader], containing="apple")
+        scenario.wait_until_received([follower], "apple")
+        cfg.delays.stop_holding()
+        scenario.commit([leader, follower], *range(2, 12))
+        scenario.deliver([follower])
+        cfg.one(12, 3, True)
+
+
 def backlog(make_config: Callable[..., Config]) -> None:
     """Slow services fall about 300 commands behind, and must catch up."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
@@ -145,5 +164,6 @@ SCENARIOS = [
     follower_with_newer_snapshot,
     crash_in_a_snapshot,
     newer_term_for_a_snapshot,
+    late_replies_after_a_snapshot,
     backlog,
 ]

@@ -1,0 +1,98 @@
+"""Tests of the sweeps of lab 2: the arrivals of a snapshot, and the stalls at each line."""
+
+import itertools
+
+import pytest
+
+from labrun.hunt.execute import execute
+from labrun.hunt.steps import Scenario
+from labrun.labs.lab2.hunt.fixed.snapshot_arrivals import ARRIVALS
+from labrun.trials.stalls import StallLine
+from raft._harness.scenarios.snapshot_arrival import SNAPSHOT
+from support.paths import SOLUTIONS
+from tools.correct_rafts.generator import named
+from tools.correct_rafts.variation import Variation, write_raft
+from tools.traps import finding, lab2
+from tools.traps.__main__ import PLANTED
+
+SWEEPS = [
+    "snapshot_arrives",
+    "stalled_leader",
+    "stalled_deposed_leader",
+    "stalled_with_entries",
+    "stalled_with_a_snapshot",
+]
+REPORTS_ITS_STATE = Variation(
+    "reports-its-state",
+    first={"install": 'assert index != 10, f"state {self.base} {self.commitIndex} {self.last_index()} ends"'},
+)
+
+
+def test_table_has_each_order_of_the_indices():
+    def order(indices):
+        return tuple((index > SNAPSHOT) - (index < SNAPSHOT) for index in indices)
+
+    possible = set(itertools.combinations_with_replacement((-1, 0, 1), 3))  # snapshot <= committed <= last
+    assert {order(row[1:4]) for row in ARRIVALS} == possible
+
+
+@pytest.mark.parametrize("design", [[], named(["pipelining"]), [lab2.ONLY_WITH_HEARTBEATS]], ids=str)
+def test_snapshot_finds_the_follower_in_the_state_of_its_row(design, tmp_path):
+    target = finding.target_for("2D", write_raft(tmp_path, [*design, REPORTS_ITS_STATE]))
+    cases = target.plan.sweeps[0].cases_of(None, [True])
+    for has, own, committed, last, service in cases:
+        if (has, own) != ("another snapshot", "10"):  # there, the first copy raises the error
+            outcome = execute(target, Scenario.of_fixed("2D", SWEEPS[0], has, own, committed, last, service), 1)
+            assert f"state {own} {committed} {last} ends" in outcome.message
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "snapshot-put-under-lock",
+        "discards-only-slow-replies",
+        "start-in-two-sections",
+        "snapshot-in-two-sections",
+        "entries-follow-a-pending-snapshot",
+        "fills-a-queue-with-the-lock",
+        "snapshot-ignores-term",
+        "entries-ignore-term",
+        "next-election-waits-for-calls",
+    ],
+)
+def test_mistake_is_found_with_each_seed(name, tmp_path):
+    planted = PLANTED[name]
+    target = finding.target_for(planted.part, next(iter(planted.designs.values()))(tmp_path))
+    for seed in (1, 2):
+        assert finding.run(target, planted.found_by, seed).finding
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("raft", sorted((SOLUTIONS / "unusual_logs").glob("*.py"), reverse=True), ids=lambda f: f.stem)
+def test_unusual_log_passes_the_sweeps(raft):
+    target = finding.target_for("2D", raft)
+    assert [finding.run(target, sweep, 1).finding for sweep in SWEEPS] == [""] * len(SWEEPS)
+
+
+@pytest.mark.parametrize("name", ["snapshot-put-under-lock", "start-in-two-sections"])
+def test_printed_case_fails_like_its_scenario(name, lab, tmp_path):
+    planted = PLANTED[name]
+    raft = next(iter(planted.designs.values()))(tmp_path)
+    target = finding.target_for(planted.part, raft)
+    sighting = finding.look(target, planted.found_by, 1)
+    lab.solution(target.plan.as_test(sighting.scenario, [], f"seed={sighting.seed}"), "test_scenario.py")
+    result = lab.run_as_given("test_scenario.py", f"--raft={raft}")
+    result.assert_outcomes(failed=1)
+    assert sighting.result.finding in result.stdout.str()
+
+
+def test_stored_name_of_a_replaced_scenario_runs_the_sweep(tmp_path):
+    target = finding.target_for("2D", PLANTED["snapshot-rolls-back"].designs["at-once"](tmp_path))
+    assert any(execute(target, case, 1).kind for case in target.cases_of(Scenario.of_fixed("2D", "late_snapshot")))
+
+
+def test_hold_at_a_line_that_is_gone_misses_its_situation(tmp_path):
+    line = StallLine("Raft.gone", "with self.locks['` in a']:", 2)
+    target = finding.target_for("2B", write_raft(tmp_path, []))
+    outcome = execute(target, Scenario.of_fixed("2B", "stalled_leader", str(line)), 1)
+    assert (outcome.has_missed_a_state, outcome.unreached_stalls) == (True, [line])

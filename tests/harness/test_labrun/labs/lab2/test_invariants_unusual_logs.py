@@ -1,0 +1,68 @@
+"""A log that the lab cannot read gets a note instead of a wrong step, and a wrong log is still found."""
+
+import pytest
+
+from labrun.hunt.execute import execute
+from labrun.hunt.steps import Scenario
+from support.paths import SOLUTIONS
+from tools.correct_rafts.generator import named
+from tools.correct_rafts.variation import Variation, write_raft
+from tools.traps import finding
+
+CACHED_END = {"RequestVoteArgs(term, self.me, self.last_index(),": "RequestVoteArgs(term, self.me, self.end,"}
+CONFLICT = ("snapshot_arrives", "entries of an older term", "2", "5", "13", "idle")
+
+
+def symptoms_of(folder, variations, *scenario):
+    target = finding.target_for("2D", write_raft(folder, variations))
+    return execute(target, Scenario.of_fixed("2D", *scenario), 1, depth="steps").symptoms
+
+
+@pytest.mark.parametrize(
+    ("design", "scenario", "remedy"),
+    [
+        ("log-with-its-end", "longer_but_older_log", "delete them after a conflict"),
+        ("log-with-an-overlap", "election_after_snapshot", "no items before the snapshot's last index"),
+        ("heartbeat-placeholder", "late_entry", "send an empty list"),
+    ],
+)
+def test_correct_design_gets_only_a_remedy(design, scenario, remedy, tmp_path):
+    (note,) = symptoms_of(tmp_path, named([design]), scenario)
+    assert note.startswith("not checked")
+    assert note.endswith(remedy)
+
+
+@pytest.mark.parametrize(
+    "mistake",
+    [
+        Variation(
+            "last-index-misses-a-snapshot",
+            edits=CACHED_END,
+            last={"__init__": "self.end = self.last_index()", "put_entries": "self.end = self.last_index()"},
+        ),
+        Variation("current-term-as-last-term", edits={"self.term_at(self.last_index()))\n": "term)\n"}),
+    ],
+    ids=str,
+)
+def test_wrong_description_of_the_log_is_still_found(mistake, tmp_path):
+    assert any("proved: wrong last entry" in symptom for symptom in symptoms_of(tmp_path, [mistake], *CONFLICT))
+
+
+def test_snapshot_that_keeps_an_item_too_many_is_still_found(tmp_path):
+    edits = {"self.term_at(index), self.entries_from(index + 1))": "self.term_at(index), self.entries_from(index))"}
+    symptoms = symptoms_of(tmp_path, [Variation("keeps-one-more", edits=edits)], "passed_on_snapshot")
+    assert any("proved: snapshot moves entries" in symptom for symptom in symptoms)
+
+
+def test_entries_with_their_own_index_are_checked_after_a_snapshot(tmp_path):
+    source = (SOLUTIONS / "trap_designs/outbox.py").read_text()
+    assert source.count("self.entries_after(index) if") == 1
+    raft = tmp_path / "myraft.py"
+    raft.write_text(
+        source.replace("self.entries_after(index) if", "self.entries_after(index)[:-1] if").replace(
+            "snap_index", "floor"
+        )
+    )
+    case = Scenario.of_fixed("2D", "snapshot_arrives", "the leader's entries", "2", "8", "13", "idle")
+    symptoms = execute(finding.target_for("2D", raft), case, 1, depth="steps").symptoms
+    assert any("proved: removes an entry" in symptom for symptom in symptoms)
