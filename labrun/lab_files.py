@@ -6,6 +6,7 @@ Handouts, sandboxes, the lab's version and the checks of a solution all derive t
 from __future__ import annotations
 
 import functools
+import importlib.util
 from pathlib import Path
 
 from labrun.catalog import LABS, PIECES
@@ -86,3 +87,9 @@ def harness_files() -> list[Path]:
 def has_references() -> bool:
     """Whether this copy of the lab has the reference solutions. A handout has the student's files in their place."""
     return (HOME / "labgrade").is_dir() and all((HOME / file).is_file() for file in SOLUTIONS)
+
+
+def install_command(target: str = ".") -> str:
+    """Return the command that installs a folder in this environment. An environment that uv has made has no pip."""
+    installer = "python -m pip" if importlib.util.find_spec("pip") else "uv pip"
+    return f"{installer} install -e {target}"

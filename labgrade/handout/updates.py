@@ -26,6 +26,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.scratch import replace_file
 from labgrade.handout.lab_copy import TEMPLATES
 from labrpc.harness.wording import listed
+from labrun.lab_files import install_command
 from labrun.version import lab_version
 
 
@@ -86,7 +87,7 @@ def merge(new: Path, old: Path, manifest: str, stored: dict[str, Any], protected
     changes = {"updated": updated, "removed": removed, "changed by the student, so the new version is in": kept}
     lines = [f"{what}: {listed(names)}" for what, names in changes.items() if names]
     if "pyproject.toml" in updated:
-        lines.append("install it again, in its folder: python -m pip install -e .")
+        lines.append(f"install it again, in its folder: {install_command()}")
     change = f"still lab {version}" if version == lab_version() else f"from lab {version} to {lab_version()}"
     return [f"{old}: {change}", *(lines or ["nothing has changed"])]
 

@@ -46,6 +46,7 @@ from labgrade.submissions.safe_copy import make_folder
 from labgrade.submissions.stored_form import from_fields
 from labgrade.submissions.submission import take
 from labgrade.worker.run_folder import RunFolder, Stage
+from labrun.lab_files import install_command
 from labrun.trial_id import Key
 from labrun.version import lab_version
 
@@ -106,7 +107,8 @@ class Cluster:
         try:
             import distributed
         except ImportError:
-            raise self._error('it needs Dask. In the folder of the lab, run: pip install -e ".[cluster]"') from None
+            command = install_command('".[cluster]"')
+            raise self._error(f"it needs Dask. In the folder of the lab, run: {command}") from None
         if not os.path.isfile(address) and not re.search(r"://|:\d+$", address):
             raise self._error("there is no such scheduler file, and an address looks like tcp://host:8786")
         for logger in ("distributed", "distributed.client"):  # Dask gives the second one a level of its own

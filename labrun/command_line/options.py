@@ -216,6 +216,8 @@ def add_options(config: pytest.Config, parser: pytest.Parser) -> None:
             (everyday if name in EVERYDAY_OPTIONS else others).addoption(name, dest=_dest(name), **attributes)
             pytest_internals.add_option_alias(config, parser, name.strip("-").replace("-", "_"), _dest(name))
     config.stash[TAKEN_NAMES] = [name for name in OPTIONS if name in taken]
+    if pytest_internals.is_integer_setting(config, "trials") and not pytest_internals.has_ini_setting(parser, "trials"):
+        parser.addini("trials", TRIALS_HELP, type="int")
     pieces = [(p.setting, f"default for {p.option}, relative to the ini file", "") for p in PIECES if p.setting]
     for ini, about, default in (*pieces, ("trials", TRIALS_HELP, "1")):
         if not pytest_internals.has_ini_setting(parser, ini):

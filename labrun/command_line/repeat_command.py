@@ -36,7 +36,7 @@ def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId) ->
     words += timeout_words(config, is_virtual=settings.sim)
     if trial.is_scenario and trial.trial:  # its marker has the first seed, so --seed cannot choose a later trial
         return shell.join([*words, "--trials", str(trial.trial + 1)])
-    has_trials = config.getini("trials") not in ("", "1") or "--trials" in " ".join(config.getini("addopts"))
+    has_trials = config.getini("trials") not in ("", "1", 1) or "--trials" in " ".join(config.getini("addopts"))
     if has_trials and not settings.hunt:
         words += ["--trials", "1"]
     words += ["--seed", str(settings.seeds.of(trial.trial))]

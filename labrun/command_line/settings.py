@@ -291,7 +291,7 @@ def _count_trials(config: pytest.Config, seeds: Seeds, *, plans_own_trials: bool
     if not plans_own_trials:
         trials = get_option(config, "--trials")
         if not trials:
-            trials = parse_count(config.getini("trials") or "1")
+            trials = parse_count(str(config.getini("trials")) or "1")
     if seeds.only is not None:
         trials = max(map(len, seeds.only.values()))
     return trials

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tomllib
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -9,12 +10,14 @@ import pytest
 
 from labrpc.harness.wording import listed
 from labrun.catalog import PIECES
+from labrun.catalog.description import Lab, Piece
+from labrun.command_line.chosen_solutions import is_chosen
 from labrun.command_line.options import OPTIONS, get_option
 from labrun.command_line.seeds import unrepeated_seeds
-from labrun.command_line.settings import FIXTURE
+from labrun.command_line.settings import FIXTURE, get_settings
 from labrun.items.identities import Selection
 from labrun.items.selected_trials import list_seeds
-from labrun.lab_files import HOME, TESTS, TOOLS
+from labrun.lab_files import HOME, TESTS, TOOLS, has_references, install_command
 from labrun.solution.lab_of_tests import notes_on_file
 from labrun.trial_id import function_in
 
@@ -30,6 +33,7 @@ def notes_on_run(config: pytest.Config, selection: Selection) -> list[str]:
             if file.is_file():  # the user may have renamed it meanwhile
                 notes += notes_on_file(file)
     labs = selection.labs(config)
+    notes += [_note_for_reference(config, lab) for lab in labs]
     for piece in PIECES:
         if labs and get_option(config, piece.option) and not any(piece in lab.pieces for lab in labs):
             notes.append(f"the {piece.name} that {piece.option} names was not used, because no selected test runs one")
@@ -42,7 +46,38 @@ def _note_for_other_folder(config: pytest.Config) -> str | None:
     copies = [folder for folder in (root, root / TOOLS) if (folder / "labrun" / "plugin.py").is_file()]
     if not copies or copies[0].samefile(HOME):
         return None
-    return f"this environment has the lab of another folder, {HOME}. To use this one, run: python -m pip install -e ."
+    return f"this environment has the lab of another folder, {HOME}. To use this one, run: {install_command()}"
+
+
+def _note_for_reference(config: pytest.Config, lab: Lab) -> str | None:
+    """A line for a run that has fallen back on the reference solution, although the user seems to have her own."""
+    piece = lab.subject
+    if piece not in PIECES or not has_references() or is_chosen(config, piece):
+        return None
+    own = _ignored_setting(config, piece) or _solution_in(config.invocation_params.dir, piece)
+    if own is None or piece in get_settings(config).solutions.of(lab).own:
+        return None
+    note = f"this run has tested the REFERENCE {piece.name}, and not {own}. To test yours, add {piece.option} {own}"
+    if config.inipath and _ignored_setting(config, piece):
+        note += f" (pytest reads {config.inipath.name}, and ignores pyproject.toml)"
+    return note
+
+
+def _ignored_setting(config: pytest.Config, piece: Piece) -> str | None:
+    """Return the solution that pyproject.toml names. Another configuration file takes the place of all its settings."""
+    try:
+        table = tomllib.loads((config.rootpath / "pyproject.toml").read_text("utf-8"))["tool"]["pytest"]
+        return str(table.get("ini_options", table)[piece.setting])
+    except (OSError, ValueError, LookupError):
+        return None
+
+
+def _solution_in(folder: Path, piece: Piece) -> str | None:
+    """Return the file or folder of a solution that lies where the instructions put it, apart from the lab's own."""
+    for name in piece.usual_files:
+        if name != piece.main_file and (folder / name).is_file() and folder / name != HOME / piece.main_file:
+            return name if piece.is_one_file else str(Path(name).parent)
+    return None
 
 
 def _note_for_other_tests(config: pytest.Config, tests: Sequence[str]) -> str | None:

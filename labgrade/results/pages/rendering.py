@@ -12,6 +12,7 @@ from labgrade.base.errors import GradingError
 from labgrade.results.grades import Grade, TestGrade, could_not_be_graded, hunt_summary
 from labgrade.results.texts import Message, first_failure
 from labrpc.harness.wording import counted, shown_seeds
+from labrun.lab_files import install_command
 from labwatch import picture
 
 if TYPE_CHECKING:
@@ -33,7 +34,7 @@ def load_templates() -> Environment:
         from jinja2 import Environment, FileSystemLoader, StrictUndefined
         from markupsafe import Markup
     except ImportError:
-        raise GradingError("the pages need Jinja2. In the folder of the lab, run: pip install -e .") from None
+        raise GradingError(f"the pages need Jinja2. In the folder of the lab, run: {install_command()}") from None
     environment = Environment(
         loader=FileSystemLoader(FOLDER),
         autoescape=True,

@@ -79,7 +79,7 @@ def test_missing_jinja2_is_reported_before_any_trial(course: SmallCourse, monkey
     rendering.load_templates.cache_clear()
     course.write("in/ada.py", PASSES)
     printed = course.run("grade", "in/ada.py", "--out", "out", status=2)
-    assert printed == "labgrade: the pages need Jinja2. In the folder of the lab, run: pip install -e .\n"
+    assert printed == "labgrade: the pages need Jinja2. In the folder of the lab, run: python -m pip install -e .\n"
     assert not Path("out").exists()
 
 

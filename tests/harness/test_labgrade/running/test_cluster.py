@@ -102,7 +102,7 @@ def test_missing_dask_is_reported_with_the_command_of_the_manual(
     (tmp_path / "ann.py").write_text(GOOD)
     assert main(["grade", f"{tmp_path}/ann.py", *HOW, "--out", f"{tmp_path}/out", "--cluster", "any"]) == 2
     command = capsys.readouterr().err.strip().partition("In the folder of the lab, run: ")[2]
-    assert command.startswith("pip install ")
+    assert command.startswith("python -m pip install ")
     assert f"\n{command} " in (REPOSITORY / "docs/platforms.md").read_text()
 
 

@@ -1,8 +1,11 @@
 """A run says which servers its tests got, and which copy of the lab it used."""
 
+import sys
+
 import pytest
 
 from conftest import REPOSITORY
+from labrun.lab_files import install_command
 
 ELECTS = """
 import pytest
@@ -27,3 +30,34 @@ def test_run_says_that_the_service_was_not_used(lab, statement):
 def test_run_in_a_second_copy_names_the_installed_lab(lab):
     lab.solution("", "labtools/labrun/plugin.py")
     lab.run_quick("--sim").stdout.fnmatch_lines(["lab: this environment has the lab of another folder, * -e ."])
+
+
+@pytest.mark.parametrize(
+    ("files", "options", "own"),
+    [
+        ({"myraft.py": ""}, [], "myraft.py"),
+        ({"pyproject.toml": '[tool.pytest.ini_options]\nraft = "mine.py"', "pytest.ini": "[pytest]"}, [], "mine.py"),
+        ({"myraft.py": ""}, ["--raft=raft.raft"], None),
+        ({}, [], None),
+    ],
+    ids=["usual name", "hidden setting", "chosen", "no solution"],
+)
+def test_student_is_told_that_the_reference_was_tested(lab, files, options, own):
+    for name, text in files.items():
+        (lab.pytester.path / name).write_text(text)
+    result = lab.run_as_given("-m2A", "-kInitial", "--sim", *options)
+    result.assert_outcomes(passed=1)
+    output = result.stdout.str()
+    assert f"REFERENCE Raft, and not {own}" in output if own else "REFERENCE" not in output
+
+
+@pytest.mark.skipif(pytest.version_tuple < (9,), reason="[tool.pytest] needs pytest 9")
+@pytest.mark.parametrize("trials", ["2", '"2"'])
+def test_settings_may_have_native_types(lab, trials):
+    lab.pytester.makepyprojecttoml(f'[tool.pytest]\ntrials = {trials}\nraft = "raft.raft"\naddopts = ["--sim"]')
+    lab.run_as_given("-m2A", "-kInitial").assert_outcomes(passed=2)
+
+
+def test_environment_without_pip_is_told_to_use_uv(monkeypatch):
+    monkeypatch.setitem(sys.modules, "pip", None)
+    assert install_command() == "uv pip install -e ."
