@@ -59,6 +59,7 @@ def gather_evidence(run: TrialRun, error: BaseException | None, warnings: Iterab
         standstills=[(begin - journal.origin, end - journal.origin) for begin, end in watched.standstills],
         has_stalls=watched.has_stalls,
         needs_stalls=watched.needs_stalls,
+        needless_stalls=watched.needless_stalls,
         trusts_base=run.solutions.trusts_base or run.uses_stand_in,
         references=references,
         harness=run.trial,

@@ -125,7 +125,7 @@ def _rank_at(distance: int, highlight: Highlight) -> int:
         return 2 + abs(distance) // 2
     if highlight.role == "input" and highlight.fact:  # a fact of another finding needs no context
         return 2 + 3 * abs(distance)
-    if highlight.role == "helper":
+    if highlight.role in ("helper", "value"):
         return 1 + 3 * abs(distance)
     if (
         highlight.role == "line" and distance > 0 and highlight.fact and highlight.fact.has_code

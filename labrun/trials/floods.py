@@ -8,13 +8,15 @@ follower waits for its service or for a stalled thread, so repetitions do not co
 
 Between groups, a server may retry at once while the other group elects a leader or learns a configuration. So a flood
 counts there only if it lasts for a whole PERIOD.
+
+Many threads that each pause can send as much as one that does not. The message tells the two apart.
 """
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict, deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Hashable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from labrpc import Request
@@ -50,7 +52,7 @@ class _Burst:
 
     first: float
     last: float
-    count: int = 0
+    threads: list[int] = field(default_factory=list)  # the thread of each
 
 
 class FloodWatch:
@@ -64,7 +66,7 @@ class FloodWatch:
         self._stalls = stalls
         self._now = now
         self._thread = thread
-        self._exchanges: Counter[Exchange] = Counter()  # between peers
+        self._exchanges: dict[Exchange, list[int]] = defaultdict(list)  # between peers: the thread of each
         self._since = now()
         self._bursts: dict[Exchange, _Burst] = {}  # between groups
 
@@ -76,42 +78,47 @@ class FloodWatch:
             self._since = self._now()
         groups = self._cfg._numbers_of_groups
         if any(sender in group and receiver in group for group in groups):
-            is_flood = self._count_between_peers((sender, receiver, hash((request.args, reply))))
+            threads = self._count_between_peers((sender, receiver, hash((request.args, reply))))
         elif receiver in groups[0]:
             # The controller's clerk may give each Query a new number. Several threads may ask, each with its pauses.
-            is_flood = self._count_between_groups((sender, receiver, hash((self._thread(), reply))))
+            threads = self._count_between_groups((sender, receiver, hash((self._thread(), reply))))
         else:
-            is_flood = self._count_between_groups((sender, receiver, hash((request.args, reply))))
-        if is_flood:
-            self._fail(request.method.rpartition(".")[2], sender, receiver)
+            threads = self._count_between_groups((sender, receiver, hash((request.args, reply))))
+        if threads:
+            self._fail(request.method.rpartition(".")[2], sender, receiver, threads)
 
-    def _count_between_peers(self, exchange: Exchange) -> bool:
-        """Count an exchange, and return whether it has reached the limit."""
+    def _count_between_peers(self, exchange: Exchange) -> list[int]:
+        """Count an exchange, and return the threads of its repetitions if these have reached the limit."""
         now = self._now()
         if now > self._since + PERIOD:
             self._exchanges.clear()
             self._since = now
-        self._exchanges[exchange] += 1
-        return self._exchanges[exchange] == MAX_REPETITIONS
+        threads = self._exchanges[exchange]
+        threads.append(self._thread())
+        return threads if len(threads) == MAX_REPETITIONS else []
 
-    def _count_between_groups(self, exchange: Exchange) -> bool:
-        """Count an exchange, and return whether it has gone on for a whole PERIOD, and has reached the limit."""
+    def _count_between_groups(self, exchange: Exchange) -> list[int]:
+        """Like `_count_between_peers`, but the repetitions must also have gone on for a whole PERIOD."""
         now = self._now()
         burst = self._bursts.get(exchange)
         if burst is None or now > burst.last + MIN_PAUSE:
             burst = self._bursts[exchange] = _Burst(first=now, last=now)
         if now > burst.first + PERIOD:
             del self._bursts[exchange]
-            return burst.count >= MAX_REPETITIONS
+            return burst.threads if len(burst.threads) >= MAX_REPETITIONS else []
         burst.last = now
-        burst.count += 1
-        return False
+        burst.threads.append(self._thread())
+        return []
 
-    def _fail(self, method: str, sender: int, receiver: int) -> None:
+    def _fail(self, method: str, sender: int, receiver: int, threads: list[int]) -> None:
+        from labwatch.findings.busy_senders import count_piled_up  # not above: passing trials do without findings
+
         cfg = self._cfg
         if cfg._trial.failure is not None or cfg.checkFinished():
             return
         message = f"server {sender} repeats the same {method} without a pause"
+        if piled_up := count_piled_up(threads):
+            message = f"{piled_up} threads of server {sender} repeat the same {method}"
         facts = f"server {receiver} gave the same reply {MAX_REPETITIONS} times within {PERIOD:g} s, most recently"
         try:
             cfg.fail(message, facts, kind="flood", cause="duty", servers=[sender, receiver])

@@ -27,7 +27,7 @@ import linecache
 import re
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -136,7 +136,8 @@ class Stalls:
         seed: str,
         out: Callable[[str], None],
     ) -> None:
-        self.has_stalled = False
+        self.places: set[str] = set()  # each "PATH:LINE" at which a thread has stalled
+        self.ignored: Container[str] = ()  # the places at which no thread is to stall
         self.visits: Counter[StallLine] = Counter()  # by threads without a lock, since `watch`
         self.unreached: list[StallLine] = []  # the chosen lines that no thread had reached at a `stop`
         self.holdable: set[StallLine] = set()  # the lines that the server's threads have reached within `holding`
@@ -156,6 +157,10 @@ class Stalls:
         self._files: dict[str, bool] = {}  # by path: whether it is the solution's
         self._lines: dict[tuple[int, int], StallLine] = {}  # by the id of the code, and the instruction
         self._taken: dict[int, list[Lock]] = {}  # by thread: the locks that it may hold
+
+    @property
+    def has_stalled(self) -> bool:
+        return bool(self.places)
 
     @property
     def is_stalling(self) -> bool:
@@ -227,6 +232,8 @@ class Stalls:
             return
         line = self._line_of(frame)
         self.visits[line] += 1
+        if self.ignored and _place_of(frame) in self.ignored:
+            return
         if self._hold:
             self._hold_if_chosen(self._hold, frame, line)
         stall = self._stalls.get(line)
@@ -289,13 +296,16 @@ class Stalls:
 
     def _record(self, frame: FrameType, duration: int) -> Stalled | None:
         """Note that the current thread stalls for `duration` ns."""
-        self.has_stalled = True
+        self.places.add(_place_of(frame))
         if self._journal is None:
             return None
-        where = f"{frame.f_code.co_filename}:{frame.f_lineno}"
-        event = self._journal.stalled(server_at(frame), duration / SECOND, where)
+        event = self._journal.stalled(server_at(frame), duration / SECOND, _place_of(frame))
         drop_copies(frame)
         return event
+
+
+def _place_of(frame: FrameType) -> str:
+    return f"{frame.f_code.co_filename}:{frame.f_lineno}"
 
 
 def _is_lock_helper(code: CodeType) -> bool:

@@ -68,6 +68,7 @@ class Findings:
     standstills: Sequence[tuple[float, float]] = ()  # see labrun.watchers.standstills
     has_stalls: bool = False  # whether a thread has stalled (labrun.trials.stalls)
     needs_stalls: bool | None = None  # see VirtualTimeRun.try_without_stalls
+    needless_stalls: tuple[str, ...] = ()  # the same
     overload: str = ""  # why a busy machine has spoilt the trial (labrun.trials.busy_machine)
 
 

@@ -56,7 +56,8 @@ def call_with_lock_held(trial: AnyModel) -> Iterator[Finding]:
             facts=list(_facts_of(_longest(at_line))) if at_line else (),
             servers=[call.server],
             lines=[call.line],
-            is_linked=None if is_awaited and trial.evidence.failure != "wrong result" else False,
+            is_linked=None if is_awaited else False,
+            only_delays=True,
         )
 
 

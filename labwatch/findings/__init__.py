@@ -3,7 +3,8 @@
     model     examined_model    the trial's calls and servers, its evidence, and its recording (state_index)
     detect    finding           detector(model) yields Findings; see labwatch.detectors, and a lab's own folder
     locate    locate            a Finding's events and variables -> recorded changes, each with its line
-    present   present           leave out consequences, and choose the facts and the likely causes
+    present   links             decide which findings may explain the failure, and their order
+              present           leave out consequences, and choose the facts and the likely causes
               highlights        choose the lines that the report shows
               wording           put a cause into words
 

@@ -14,6 +14,7 @@ from labwatch.state.recording import Decision, Origin, Owner
 
 MAX_GROUPS = 2  # of RPCs
 MAX_RPCS_OF_THREAD = 2  # a thread that sends more counts as sending in a loop
+MIN_PILE = 10  # threads that send in a loop; fewer may be one for each peer
 
 
 class Rpc(NamedTuple):
@@ -38,6 +39,12 @@ def busiest_senders(state: StateIndex[Any], requests: Iterable[j.Sent]) -> Itera
         yield from (fact for fact in facts if fact)
 
 
+def count_piled_up(threads: Iterable[int]) -> int:
+    """Given the thread of each RPC, return how many threads send in a loop; 0 unless these have piled up."""
+    looping = sum(rpcs > MAX_RPCS_OF_THREAD for rpcs in Counter(threads).values())
+    return looping if looping >= MIN_PILE else 0
+
+
 def _describe_group(state: StateIndex[Any], group: Sequence[Rpc]) -> Iterator[Fact]:
     """Describe RPCs of one server and method, which one line has sent in threads that one line has started."""
     first, last = group[0], group[-1]
@@ -48,11 +55,13 @@ def _describe_group(state: StateIndex[Any], group: Sequence[Rpc]) -> Iterator[Fa
     rpcs_by_thread = Counter(rpc.origin.ident for rpc in group)
     busiest_thread, most_rpcs = rpcs_by_thread.most_common(1)[0]
     start = state.start_of(last.origin)
-    if start is None or most_rpcs > MAX_RPCS_OF_THREAD:
+    has_loops = most_rpcs > MAX_RPCS_OF_THREAD
+    if start and (not has_loops or count_piled_up(rpcs_by_thread.elements())):
+        yield Fact.at(start, owner, f"had started {len(rpcs_by_thread)} threads for {method}")
+    if start is None or has_loops:
         rpcs_of_thread = [rpc for rpc in group if rpc.origin.ident == busiest_thread]
         decision = _decision_to_send_again(state, owner, rpcs_of_thread[-1].origin)
     else:  # each RPC has its own thread
-        yield Fact.at(start, owner, f"had started {len(rpcs_by_thread)} threads for {method}")
         decision = _decision_to_start(state, owner, start)
     if decision:
         yield state.decided(decision)

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import functools
 import math
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
 
 from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
@@ -18,6 +18,22 @@ from labwatch.messages import sent_fields
 from labwatch.source import Source
 from labwatch.source.code import Code, Variable
 from labwatch.trial_model import Call, CallModel, CallType, Server, ServerType, TrialModel
+
+
+class Moment(NamedTuple):
+    """When and where something has gone wrong."""
+
+    time: float  # s
+    server: int
+
+
+class Scene(NamedTuple):
+    """When and where a trial has failed, as far as that is known. A test may notice a wrong result much later."""
+
+    time: float = math.inf  # s; nothing that begins later can be the cause
+    is_wrong_result: bool = False  # or a broken rule; a delay alone causes neither
+    bystanders: frozenset[int] = frozenset()  # the servers that had no part in the failed operation
+    wrong_answers: Sequence[Moment] = ()  # to the operations that contradict each other
 
 
 class ExaminedModel(TrialModel[CallType, ServerType]):
@@ -61,6 +77,14 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
         return False
 
     # --- what depends on the protocol ---
+
+    @functools.cached_property
+    def scene(self) -> Scene:
+        error = self.evidence.error
+        if error and error.is_broken_rule:
+            times = [each.events[-1].time for each in self.evidence.of_rules if each.certainty == "proved"]
+            return Scene(max(times, default=math.inf), is_wrong_result=True)
+        return Scene(is_wrong_result=self.evidence.failure == "wrong result")
 
     def unchecked_steps(self) -> list[str]:
         """Lines that say what the inspections cannot judge in this trial, and why."""

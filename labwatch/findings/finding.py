@@ -87,6 +87,7 @@ class Finding:
     group: range | None = None  # its servers, if the trial has several groups
     has_effect: bool = False  # of a wrong step: whether the run went on in a way that lets it explain later trouble
     is_linked: bool | None = None  # to the failure, if its detector knows; see labwatch.findings.links
+    only_delays: bool = False  # whether its only possible effect is that servers are slow
     explains: tuple[str | Family, ...] = ()  # what follows from it, besides the CONSEQUENCES of its family
     events: Sequence[Event] = ()  # the first and the last one contradict each other; those in between are context
     servers: Sequence[int] = ()  # the main one first

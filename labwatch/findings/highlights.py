@@ -35,17 +35,19 @@ NEVER_RAN = "never ran"
 
 MAX_FUNCTIONS = 2  # besides a helper. More excerpts leave no room for the statements around their lines
 MAX_HELPER = 4  # statements. A function of this size seldom decides anything by itself
+OPERATORS = (ast.Compare, ast.BoolOp, ast.BinOp, ast.UnaryOp, ast.IfExp)
 
 
 class Highlight(NamedTuple):
     """A line to show. It stands for itself, for its whole function, or is only an input of another highlight.
 
-    The line of a helper needs little context, because its caller has decided.
+    The line of a helper needs little context, because its caller has decided. A "value" is the line that has computed
+    the value which decided in the first excerpt; it gets its room before a second excerpt does.
     """
 
     line: Line
     fact: Fact | None = None  # what happened in this line
-    role: Literal["line", "function", "input", "helper"] = "line"
+    role: Literal["line", "function", "input", "helper", "value"] = "line"
     note: str = ""  # what is true of this line in the whole trial
     caller: Line | None = None  # of a setter, if that caller has no excerpt
 
@@ -84,7 +86,8 @@ def find_highlights(findings: Sequence[Finding], facts: Sequence[Fact], trial: A
     inputs: list[Highlight] = []
     for highlight in highlights:
         inputs += _inputs_of(highlight.line, trial)
-    return *highlights, *inputs
+    of_first = [each for each in highlights if _function_of(each.line, trial) == _function_of(first.line, trial)]
+    return *highlights, *_deciding_values(of_first, trial), *inputs
 
 
 def _rank(fact: Fact) -> tuple[bool, ...]:
@@ -243,14 +246,14 @@ def _comparisons_in_helpers(line: Line, trial: AnyModel) -> Iterator[Highlight]:
         return
     for helper in sorted(code.helpers(line)):
         returns = [result for result in code.returns(helper) if result.file == line.file]
-        if any(_has_comparison(result, trial) for result in returns):
+        if any(_has_node(result, (ast.Compare,), trial) for result in returns):
             for result in reversed(returns):
                 yield Highlight(result)
 
 
-def _has_comparison(line: Line, trial: AnyModel) -> bool:
+def _has_node(line: Line, kinds: tuple[type[ast.AST], ...], trial: AnyModel) -> bool:
     statement = trial.evidence.source.statement(line)
-    return statement is not None and any(isinstance(node, ast.Compare) for node in ast.walk(statement))
+    return statement is not None and any(isinstance(node, kinds) for node in ast.walk(statement))
 
 
 def _missing_assignments(condition: Line, recorded: Sequence[Highlight], trial: AnyModel) -> Iterator[Highlight]:
@@ -293,6 +296,23 @@ def _of_one_pass(highlights: Sequence[Highlight], trial: AnyModel) -> list[Highl
         if highlight not in of_one_pass:
             of_one_pass.append(highlight)
     return of_one_pass
+
+
+def _deciding_values(highlights: Sequence[Highlight], trial: AnyModel) -> Iterator[Highlight]:
+    """Yield the lines that compute the local variables in a function's main line and in the conditions behind it.
+
+    A line that only copies a value says no more than the value in the note does.
+    Screen: vote-with-a-local-variable.
+    """
+    main, *others = highlights
+    if main.role != "line":
+        return
+    conditions = [each for each in others if each.role == "line" and each.fact and each.fact.has_code]
+    for highlight in (main, *conditions):
+        for assignment in trial.code.local_sources(highlight.line).values():
+            is_in_function = _function_of(assignment, trial) == _function_of(main.line, trial)
+            if is_in_function and assignment.number < highlight.line.number and _has_node(assignment, OPERATORS, trial):
+                yield Highlight(assignment, role="value")
 
 
 def _inputs_of(line: Line, trial: AnyModel) -> Iterator[Highlight]:

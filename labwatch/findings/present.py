@@ -11,8 +11,8 @@ from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time, own_facts
 from labwatch.findings.finding import EXCEPTION, Detector, Family, Finding
-from labwatch.findings.highlights import Highlight, find_highlights
-from labwatch.findings.links import are_linked
+from labwatch.findings.highlights import find_highlights
+from labwatch.findings.links import in_order_of_evidence, link_of
 from labwatch.findings.locate import functions_of, locate
 from labwatch.findings.stalls import STALLED, explain_by_stall, list_stalled_lines
 from labwatch.findings.wording import has_happened, quote, word, word_briefly
@@ -22,30 +22,36 @@ UNRELATED = "perhaps unrelated"  # the preamble of a finding without a link to t
 REMARK = "remark"  # the preamble of a slip
 
 MAX_CAUSES = 3  # the slips follow them
+MAX_UNLINKED = 4  # findings of one detector, after which the search for a linked one ends
 
 Model = TypeVar("Model", bound=AnyModel)
 
 
 def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
-    linked = []
-    unrelated = []
-    for finding in without_consequences(trial, [each for each in detectors if each.family is not Family.SLIP]):
-        if finding.is_linked is False:
-            unrelated.append(finding.after(UNRELATED))
-        else:
-            linked.append(finding)
-    linked = _with_stalls(linked, trial)
+    findings = list(without_consequences(trial, [each for each in detectors if each.family is not Family.SLIP]))
+    exceptions = [finding for finding in findings if _is_exception(finding)]
+    others = [finding for finding in findings if not _is_exception(finding)]
+    linked = [*exceptions, *in_order_of_evidence(others)]
+    stalls = _linked_stalls(linked, trial)
+    linked = [*stalls, *linked]
+    unrelated = [] if stalls else list(_run(Detector(list_stalled_lines, "stalled lines", Family.HINT), trial))
+    for finding in others:
+        if finding.is_linked is False and finding.observation:
+            unrelated.append(replace(finding, question="").after(UNRELATED))
     slips = _find_slips(trial, detectors)
 
     try:
         explanation = _facts_and_code(linked, trial)
-        if not explanation.highlights:
-            explanation = replace(explanation, highlights=_highlights_of_slip(slips, trial))
     except Exception as e:
         explanation = Explanation(facts=(no_facts(e),))
 
-    with_sentence = [finding for finding in (*linked, *unrelated) if finding.observation]
+    with_sentence = [finding for finding in linked if finding.observation]
+    if with_sentence:
+        with_sentence += unrelated
+    else:
+        for finding in unrelated[:MAX_CAUSES]:
+            explanation = explanation.with_last_fact(": ".join([*finding.preamble, finding.observation]))
     causes = []
     for finding in (*with_sentence[:MAX_CAUSES], *slips):
         try:
@@ -59,7 +65,7 @@ def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
 
 
 def without_consequences(trial: Model, detectors: Iterable[Detector[Model]]) -> Iterator[Finding]:
-    """Yield the first finding of each detector, unless it follows from an earlier one that is linked to the failure.
+    """Yield one finding of each detector, unless it follows from an earlier one that is linked to the failure.
 
     A detector does not run if its whole kind or family is explained.
     """
@@ -69,14 +75,13 @@ def without_consequences(trial: Model, detectors: Iterable[Detector[Model]]) -> 
         if detector.kind in explained or detector.family in explained:
             continue
         unexplained = (found for found in _run(detector, trial) if found.kind not in explained)
-        finding = next(unexplained, None)
+        finding = _first_with_a_link(unexplained, exception, trial)
         if finding is None:
             continue
         if _is_exception(finding):
             exception = finding
         if finding.family is Family.STAGE and Family.SYMPTOM in explained:
             finding = replace(finding, observation="")  # an earlier cause says more, but the stage's facts may help
-        finding = _with_link(finding, exception, trial)
         yield finding
 
         if finding.is_linked is False:
@@ -87,6 +92,17 @@ def without_consequences(trial: Model, detectors: Iterable[Detector[Model]]) -> 
             explained |= finding.consequences
         else:  # without a recording, the blamed line may never have run, so it hides no other kind of finding
             explained.add(finding.kind)
+
+
+def _first_with_a_link(findings: Iterator[Finding], exception: Finding | None, trial: AnyModel) -> Finding | None:
+    """Return a detector's first finding that may explain the failure, or else its first one, with `is_linked`."""
+    first = None
+    for found in islice(findings, MAX_UNLINKED):
+        finding = replace(found, is_linked=link_of(found, exception, trial))
+        if finding.is_linked is not False:
+            return finding
+        first = first or finding
+    return first
 
 
 def _run(detector: Detector[Model], trial: Model) -> Iterator[Finding]:
@@ -119,23 +135,9 @@ def _is_exception(finding: Finding) -> bool:
     return finding.kind == EXCEPTION and finding.quoted is not None
 
 
-def _with_link(finding: Finding, exception: Finding | None, trial: AnyModel) -> Finding:
-    """Return a finding that says whether it is linked to the failure, as far as that can be known."""
-    if trial.state and not has_happened(finding, trial):
-        return replace(finding, is_linked=False)  # the recording proves that the blamed line has never run
-    if exception is None:
-        return finding  # after other failures, the detectors look only at the last phase or at the wrong result anyway
-    if finding.is_linked is not None or finding.family is Family.CONTEXT:
-        return finding  # its detector has decided, or it is a circumstance of the whole run
-    return replace(finding, is_linked=are_linked(finding, exception, trial))
-
-
-def _with_stalls(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
-    """Put a suspect stall before the findings. Without one, a list of the stalled lines follows them."""
-    suspects = list(_run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial))
-    if suspects:
-        return [*suspects, *findings]
-    return [*findings, *_run(Detector(list_stalled_lines, "stalled lines", Family.HINT), trial)]
+def _linked_stalls(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
+    """Return the stall that has led to the failure or to one of the findings, if there is one."""
+    return list(_run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial))
 
 
 def _find_slips(trial: Model, detectors: Sequence[Detector[Model]]) -> list[Finding]:
@@ -194,11 +196,6 @@ def _findings_with_excerpts(findings: Sequence[Finding]) -> list[Finding]:
     if not causes:  # a finding without a sentence may still have a line, such as an endless loop
         causes = [finding for finding in findings if finding.quoted and finding.kind != EXCEPTION]
     return exceptions + causes[:1]
-
-
-def _highlights_of_slip(slips: Sequence[Finding], trial: AnyModel) -> tuple[Highlight, ...]:
-    """Return the highlights of the first slip, for a report without other code. Screen: slip-without-a-recording."""
-    return find_highlights(slips[:1], (), trial)
 
 
 def _code_of(fact: Fact, trial: AnyModel) -> str:

@@ -2,9 +2,11 @@
 
 A trial may have hundreds of stalls, and most are harmless: the thread had not looked at anything yet, nothing changed
 meanwhile, or the thread looked again. A stall is suspect only if the thread had read a field before it, that field
-changed meanwhile, and the thread did not test it afterwards. Of the suspect stalls, the report blames the one that is
-closest to the failure: the thread continued just before a wrong step or the failure, or else was stalled during one.
-Without a suspect stall, the report only lists the stalled lines.
+changed meanwhile, and the thread did not test it afterwards.
+
+A report blames a suspect stall only if it is linked to the failure: something went wrong on the thread's server right
+after the stall or during it. It never blames a line without whose stalls a hidden run has failed in the same way, or a
+stall that has only delayed a request, as a slow network can. Otherwise it only lists the stalled lines.
 """
 
 from __future__ import annotations
@@ -14,12 +16,12 @@ import functools
 from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from labrpc.harness.stacks.source_files import head_of, name_of
 from labrpc.harness.wording import joined, listed
 from labwatch import journal as j
-from labwatch.findings.examined_model import AnyModel
+from labwatch.findings.examined_model import AnyModel, Moment
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, HINT, Finding
 from labwatch.findings.state_index import MAX_TRANSITION_TIME, StateIndex
@@ -34,13 +36,6 @@ MAX_EFFECT_TIME = 0.005  # s from the end of a stall to an effect that another t
 MAX_SERVICE_TIME = 0.1  # s that a slow service takes to reject a message
 
 
-class Moment(NamedTuple):
-    """When and where something has gone wrong."""
-
-    time: float  # s
-    server: int
-
-
 def explain_by_stall(trial: AnyModel, findings: Sequence[Finding]) -> Iterator[Finding]:
     """Yield the first cause of a failure that needs a stall, given the trial's other findings.
 
@@ -51,19 +46,20 @@ def explain_by_stall(trial: AnyModel, findings: Sequence[Finding]) -> Iterator[F
     if state is None or not trial.evidence.has_stalls or needs_stalls is False:
         return
     findings = [*findings, *trial.evidence.of_rules]
-    moments = [*_moment_of_background_failure(state), *_moments_of(findings)]
+    moments = [*_moment_of_background_failure(state), *_moments_of(findings), *trial.scene.wrong_answers]
 
-    suspects = []
-    for stall in _stalls_in(state):
+    linked = []
+    for stall in _needed_stalls(trial, state):
         if not all(_may_have_caused(stall, finding) for finding in findings if finding.certainty == "proved"):
             continue
-        # --check does not try a scenario without its many stalls. Then a stall needs the strongest link to the failure.
-        if needs_stalls is None and not stall.ends_just_before(moments):
+        if stall.only_delays_a_request(findings):
             continue
-        if stall.outdated_fields:
-            suspects.append(stall)
-    if suspects:
-        yield _closest_to_failure(suspects, moments).as_finding()
+        # --check does not try a scenario without its many stalls. Then a stall needs the strongest link to the failure.
+        is_linked = stall.ends_just_before(moments) or (needs_stalls and stall.contains(moments))
+        if is_linked and stall.outdated_fields:
+            linked.append(stall)
+    if linked:  # of equally strong links, the first one wins, because later trouble may follow from it
+        yield min(linked, key=lambda stall: (not stall.ends_just_before(moments), stall.begin)).as_finding()
 
 
 def _may_have_caused(stall: _Stall, proved: Finding) -> bool:
@@ -73,16 +69,6 @@ def _may_have_caused(stall: _Stall, proved: Finding) -> bool:
     return proved.period is None or stall.begin <= proved.period[1]
 
 
-def _closest_to_failure(stalls: Sequence[_Stall], moments: Sequence[Moment]) -> _Stall:
-    """Choose the stall to blame. Of the linked stalls, the first one wins, because later trouble may follow from it."""
-    linked = [stall for stall in stalls if stall.ends_just_before(moments)]
-    if not linked:
-        linked = [stall for stall in stalls if stall.contains(moments)]
-    if linked:
-        return min(linked, key=lambda stall: stall.begin)
-    return max(stalls, key=lambda stall: stall.begin)  # the nearest one to the end of the trial
-
-
 def list_stalled_lines(trial: AnyModel) -> Iterator[Finding]:
     """Name the lines at which threads have stalled, if the failure needs its stalls. It accuses none of them.
 
@@ -90,7 +76,8 @@ def list_stalled_lines(trial: AnyModel) -> Iterator[Finding]:
     """
     if not trial.evidence.needs_stalls or trial.state is None:
         return
-    lines = list(dict.fromkeys(str(stall.line) for stall in _stalls_in(trial.state)))
+    stalls = [stall for stall in _needed_stalls(trial, trial.state) if not stall.only_delays_a_request(())]
+    lines = list(dict.fromkeys(str(stall.line) for stall in stalls))
     if lines:
         yield Finding(
             f"this mistake shows only if threads wait, as a busy machine can make them; "
@@ -123,8 +110,8 @@ def _moments_of(findings: Iterable[Finding]) -> Iterator[Moment]:
             yield Moment(fact.time, fact.owner.server)
 
 
-def _stalls_in(state: StateIndex[Any]) -> Iterator[_Stall]:
-    """Yield the recorded stalls that began before the failure."""
+def _needed_stalls(trial: AnyModel, state: StateIndex[Any]) -> Iterator[_Stall]:
+    """Yield the recorded stalls that began before the failure, unless the failure is known not to need their line."""
     decisions: dict[int, list[Decision]] = defaultdict(list)  # by thread
     for decision in state.recording.decisions:
         if decision.line.file not in state.references:  # a reference solution checks its own fields
@@ -132,10 +119,10 @@ def _stalls_in(state: StateIndex[Any]) -> Iterator[_Stall]:
 
     for number, origin in state.recording.origins.items():
         event = state.events.get(number)
-        if not isinstance(event, j.Stalled) or event.time >= state.end:
+        if not isinstance(event, j.Stalled) or event.time >= min(state.end, trial.scene.time):
             continue
         places = [f"{line.file}:{line.number}" for line in origin.stack]
-        if event.where in places:
+        if event.where in places and event.where not in trial.evidence.needless_stalls:
             # The frames inside the stalled line belong to a helper that takes the lock.
             stack = origin.stack[places.index(event.where) :]
             yield _Stall(event, origin._replace(stack=stack), state, decisions)
@@ -163,6 +150,17 @@ class _Stall:
     def contains(self, moments: Sequence[Moment]) -> bool:
         """Whether something has gone wrong on the thread's server during the stall."""
         return self._has_moment(moments, self.begin, self.end)
+
+    def only_delays_a_request(self, findings: Sequence[Finding]) -> bool:
+        """Whether the thread stalled in a Call, and no finding is about that request: shared args may have changed."""
+        if "Call" not in _functions_called_in(self._state.source.statement(self.line)):
+            return False
+        for finding in findings:
+            event = finding.events[-1] if finding.events else None
+            origin = self._state.recording.origins.get(event.number) if isinstance(event, j.Sent) else None
+            if origin and origin.ident == self._origin.ident and self.begin < origin.time <= self.end + MAX_EFFECT_TIME:
+                return False
+        return True
 
     def _has_moment(self, moments: Sequence[Moment], since: float, until: float) -> bool:
         return any(moment.server == self._server and since <= moment.time <= until for moment in moments)
@@ -291,12 +289,15 @@ def _count_conditions(state: StateIndex[Any]) -> Counter[str]:
 
 def _question_about(statement: ast.stmt | None) -> str:
     """Ask about a stalled statement. A thread can check again after it has taken a lock, but not within a call."""
-    parts = head_of(statement) if statement else []
-    for part in parts:
-        for node in ast.walk(part):
-            if isinstance(node, ast.Call) and name_of(node.func).startswith(("put", "Save", "Call")):
-                return "can another thread get ahead of it?"
+    if any(name.startswith(("put", "Save", "Call")) for name in _functions_called_in(statement)):
+        return "can another thread get ahead of it?"
     return "does it check again?"
+
+
+def _functions_called_in(statement: ast.stmt | None) -> list[str]:
+    """Return the names of the functions that a statement calls outside its blocks."""
+    parts = head_of(statement) if statement else []
+    return [name_of(node.func) for part in parts for node in ast.walk(part) if isinstance(node, ast.Call)]
 
 
 def _describe_changes(changes: Sequence[Change]) -> str:

@@ -164,7 +164,8 @@ def snapshot_rolled_back(trial: RaftModel) -> Iterator[Finding]:
         return
     server = trial.servers[rejected.server]
     messages = [e for e in server.messages if e.incarnation == rejected.incarnation and e.number <= rejected.number]
-    for newer, snapshot in itertools.pairwise(messages[-3:]):
+    commands = [place for place, message in enumerate(messages[:-1]) if isinstance(message, j.Applied)]
+    for newer, snapshot in itertools.pairwise(messages[max(commands, default=0) :]):  # since the last good command
         if not (isinstance(snapshot, j.AppliedSnapshot) and type(newer.index) is int and snapshot.index < newer.index):
             continue
         yield Finding(

@@ -6,6 +6,7 @@ request's term.
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -100,12 +101,16 @@ def vote_needs_an_up_to_date_log(server: Instance) -> Iterator[Finding]:
 
 
 def _comparing_functions(server: Instance, vote: Change) -> list[Line]:
-    """Return the functions that the conditions before a vote have called, such as one that compares the logs."""
+    """Return the functions that the conditions before a vote have called, and that may compare the logs."""
     state = server.state
     functions: list[Line] = []
     for decision in state.guards_passed(server.owner, vote.origin, state.position[vote]):
         functions += state.code.computing(decision.line)
-    return functions
+    return [line for line in functions if any(map(_has_comparison, state.source.functions_at(line)))]
+
+
+def _has_comparison(function: ast.FunctionDef) -> bool:
+    return any(isinstance(node, ast.Compare) for node in ast.walk(function))
 
 
 def _claimed_end(server: Instance, request: RaftCall) -> LogEnd | None:

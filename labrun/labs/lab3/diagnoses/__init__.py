@@ -29,8 +29,8 @@ from labrun.labs.lab3.diagnoses.wrong_result import WrongResult, wrong_get
 from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
-from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.finding import DEFECT, WRONG_STEP, Detector, Finding, detects, only_if
+from labwatch.findings.examined_model import AnyModel, Scene
+from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Detector, Finding, detects, only_if
 
 
 class HasWrongResult(Protocol):
@@ -74,13 +74,17 @@ def of_wrong_result(*detectors: Detector[WrongResult]) -> list[Detector[HasWrong
     return [Detector(functools.partial(explain, d), d.kind, d.family, d.explains) for d in detectors]
 
 
-def _has_sound_logs(result: WrongResult) -> bool:
-    is_wrong_result = result.services[0].trial.evidence.failure == "wrong result"
-    return is_wrong_result and all(map(delivers_one_log, result.services))
+@detects(wrong_answers.wrong_answer.kind, SYMPTOM)
+def _wrong_answer_despite_sound_logs(result: WrongResult) -> Iterator[Finding]:
+    """Messages with missing values, of which labgob has complained, would prove nothing."""
+    evidence = result.services[0].trial.evidence
+    if evidence.failure == "wrong result" and all(map(delivers_one_log, result.services)):
+        for finding in wrong_answers.wrong_answer(result):
+            yield replace(finding, is_linked=None if evidence.complaints else True)
 
 
-PROVED_BY_THE_LOG = of_wrong_result(*only_if(_has_sound_logs, wrong_answers.wrong_answer))
-"""A wrong answer that the logs prove. It precedes the findings that may have nothing to do with the failure."""
+PROVED_BY_THE_LOG = of_wrong_result(_wrong_answer_despite_sound_logs)
+"""A wrong answer that the logs prove. It precedes the Raft's mistakes, which would take it for their effect."""
 
 DISTORTIONS: list[Detector[AnyModel]] = [
     circumstances.endless_loop,
@@ -104,6 +108,12 @@ class KeyValueModel(ServiceModel):
     @functools.cached_property
     def wrong_result(self) -> WrongResult | None:
         return wrong_get([self.service])
+
+    @functools.cached_property
+    def scene(self) -> Scene:
+        if self.evidence.failure == "wrong result" and self.wrong_result:
+            return self.wrong_result.scene
+        return super().scene
 
 
 @detects(replicated_state.OUTSIDE_THE_LOG, DEFECT)

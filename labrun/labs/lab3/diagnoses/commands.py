@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
 from itertools import islice
 from typing import Any
@@ -13,7 +14,7 @@ from labwatch.findings.fact import Fact
 from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
 from labwatch.findings.state_index import StateIndex, concerns
 from labwatch.state.recording import Change
-from labwatch.state.values import path_text
+from labwatch.state.values import Key, path_text
 
 BLAMED_ON_RAFT = ("two commands", "different commands")  # the kinds of findings that a changed command causes
 
@@ -48,12 +49,15 @@ def changed_in_log(trial: RaftModel) -> Iterator[Finding]:
     state = trial.state
     if state is None:
         return
-    first: dict[object, Change] = {}  # by line
+    by_line: dict[object, list[Change]] = defaultdict(list)
     for change in state.in_order:
         line = change.origin.line
-        if change.owner.part == "server" and line and not trial.source.has_file(line.file) and _is_sent(change):
-            first.setdefault(line, change)
-    for change in (change for change in first.values() if concerns(change, trial.field("log"))):
+        is_from_outside = change.owner.part == "server" and line and not trial.source.has_file(line.file)
+        if is_from_outside and _is_sent(change) and concerns(change, trial.field("log")):
+            by_line[line].append(change)
+    for changes in by_line.values():
+        spread = next((change for change in changes if trial.evidence.error and _may_have_spread(trial, change)), None)
+        change = spread or changes[0]
         owner, line = change.owner, change.origin.stack[0]
         same = (c for c in state.in_order if c.origin == change.origin and c.owner.part != "server")
         sharing = _sharing(state, change)
@@ -62,12 +66,40 @@ def changed_in_log(trial: RaftModel) -> Iterator[Finding]:
             f"{path_text(change.path)}, so a server that gets this entry later, or restarts, applies another command",
             "is a dict, list or object copied on its way into a command, and out of one?",
             certainty="warning",
+            is_linked=None if spread else False,
             blamed=line,
             facts=[*state.facts([change, *islice(same, 1)]), *sharing],
             lines=[fact.stack[0] for fact in sharing],
             servers=[owner.server],
             times=[change.time],
         )
+
+
+def _may_have_spread(trial: RaftModel, change: Change) -> bool:
+    """Whether a server has applied or sent an entry after a change of it. In doubt, the answer is True."""
+    index = _index_of(trial, change)
+    if index is None:
+        return True
+    server = change.owner.server
+    for message in trial.servers[server].messages:
+        if message.index == index and message.number > change.origin.event:
+            return True
+    for call in trial.calls_of("append"):
+        has_arrived_later = call.sent.server == server and call.sent.number > change.origin.event and call.began
+        if has_arrived_later and (call.previous is None or call.previous < index <= call.last):
+            return True
+    return False
+
+
+def _index_of(trial: RaftModel, change: Change) -> int | None:
+    """Return the index of a changed entry, if the messages have confirmed the indices of a list as the log."""
+    position = next((step.value for step in change.path if isinstance(step, Key)), None)
+    for instance in trial.reading.instances if trial.reading else ():
+        if instance.owner == change.owner and type(position) is int:
+            old, new = instance.log.before(change), instance.log.after(change)
+            if old and new and position < len(new.items) and old.items[position] != new.items[position]:
+                return new.first + position
+    return None
 
 
 def _sharing(state: StateIndex[Any], change: Change) -> list[Fact]:

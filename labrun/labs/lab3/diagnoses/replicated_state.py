@@ -29,7 +29,7 @@ def changed_by_another_thread(service: ServiceIndex, result: WrongResult | None)
         f"at {change.time:.3f} s, {change.origin.stack[-1].function} changed {path_text(change.path)} on server "
         f"{change.owner.server}, although it is not the thread that reads applyCh, so the other servers do not "
         "make this change at the same index",
-        is_linked=suspect is not None,
+        is_linked=None if suspect else False,
         servers=[change.owner.server],
         times=[change.time],
         blamed=change.origin.line,

@@ -15,6 +15,7 @@ from kvraft._harness.contradictions import Contradiction, first_contradiction
 from kvraft._harness.operation import Operation
 from labrun.labs.lab3.diagnoses.execution import Execution
 from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex
+from labwatch.findings.examined_model import Moment, Scene
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
@@ -65,6 +66,15 @@ class WrongResult:
     def period(self) -> list[float]:
         """The times (s) from the write to the read."""
         return [(self.write or self.read).called, self.read.returned]
+
+    @property
+    def scene(self) -> Scene:
+        answers = []
+        for operation in (self.read, self.write):
+            if operation and (answer := self.answer(operation)):
+                _, answered = self.service_of(operation).handling_period(answer)
+                answers.append(Moment(answered, answer.server))
+        return Scene(self.read.returned, is_wrong_result=True, wrong_answers=answers)
 
 
 def wrong_get(services: Sequence[ServiceIndex]) -> WrongResult | None:

@@ -34,12 +34,12 @@ from labwatch.grouped_model import in_each_group
 
 @detects(replicated_state.OUTSIDE_THE_LOG, DEFECT)
 def changed_outside_the_log(trial: ShardedModel) -> list[Finding]:
-    """The earliest change comes first, among those that are linked to the failure."""
+    """The earliest change comes first."""
     findings = []
     for group in trial.of_groups.values():
         for finding in replicated_state.changed_by_another_thread(group.service, trial.wrong_result):
             findings.append(group.with_name(finding))
-    return sorted(findings, key=lambda finding: (not finding.is_linked, finding.times[0]))
+    return sorted(findings, key=lambda finding: finding.times[0])
 
 
 OF_SAVED_DATA: list[Detector[GroupModel]] = [*of_service(service_progress.saved_data_grows), untrimmed_log]

@@ -13,11 +13,12 @@ from labrun.labs.lab2.apply_messages import receipts_in
 from labrun.labs.lab3.diagnoses.copies import effects_of, losses_in
 from labrun.labs.lab3.diagnoses.handling import Handler, lines_of, way_to_call
 from labrun.labs.lab3.diagnoses.trail import removal_steps
-from labrun.labs.lab3.service_model import fields_of, looks_refused
+from labrun.labs.lab3.service_model import REFUSAL, fields_of, looks_refused
 from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel
 from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import MAX_TRANSITION_TIME
+from labwatch.messages import default_of, sent_fields
 from labwatch.source import Line
 from labwatch.trial_model import Call
 from labwatch.views.narrator import fields_of_reply
@@ -41,7 +42,7 @@ def confirmed_without_commit(situation: str, way: ShardWay, group: GroupModel) -
 
     server, method, reply = call.sent.to, call.sent.method_name, fields_of_reply(call)
     observation = f"{situation}; server {server} answered {method} with {reply} at {time_of(call.ended)}"
-    if not is_plain_confirmation(call.ended.reply):
+    if not is_plain_confirmation(call):
         return Finding(
             f"{observation}, its entry at index {took.index} was never committed, and no retry has got further",
             "does the caller repeat a request until it is confirmed, and does the handler confirm only its own entry?",
@@ -77,13 +78,22 @@ def _was_committed(call: Call, group: GroupModel, index: int) -> bool:
     return False
 
 
-def is_plain_confirmation(reply: bytes | None) -> bool:
-    """Whether a reply says "OK", or has a flag such as Success. The lab cannot tell what other replies mean."""
-    for name, value in fields_of(reply).items():
-        text = name if value is True else value
+def is_plain_confirmation(call: Call) -> bool:
+    """Whether a reply says "OK", or has a flag such as Success, and has no other flag or status.
+
+    The lab cannot tell what `Serving=False` means. A zero value is not sent, so only the reply's class shows it.
+    """
+    sent = fields_of(call.ended.reply if call.ended else None)
+    says_ok = False
+    for field in sent_fields(call.sent.request.reply_type):
+        value = sent.get(field.name, default_of(field))
+        text = field.name if value is True else value
+        is_no_error = not value and REFUSAL.search(field.name)  # such as WrongLeader=False
         if isinstance(text, str) and text.lower() in ("ok", "success"):
-            return True
-    return False
+            says_ok = True
+        elif isinstance(value, bool | int | str) and not is_no_error:
+            return False
+    return says_ok
 
 
 def only_copy_deleted(move: Move, write: Operation) -> Finding | None:

@@ -105,14 +105,14 @@ class ShardWay:
         later = (move for move in self.moves if move.old is group and move.number > max(arrivals, default=0))
         return next(later, None)
 
-    def fetched(self, group: GroupModel) -> set[int]:
-        """The numbers of the configurations in the controller's replies to a group."""
-        return self.fetched_by(group.numbers)
+    def fetched(self, group: GroupModel, until: float = math.inf) -> set[int]:
+        """The numbers of the configurations in the controller's replies to a group, up to a time (s)."""
+        return self.fetched_by(group.numbers, until)
 
-    def fetched_by(self, senders: Container[int]) -> set[int]:
-        """The numbers of the configurations in the controller's replies to some servers or clerks."""
-        replies = [call.ended for call in self._calls_to_controller(senders) if call.ended]
-        return {number for _, number, _ in configs_in_replies(replies, self._controller)}
+    def fetched_by(self, senders: Container[int], until: float = math.inf) -> set[int]:
+        """The numbers of the configurations in the controller's replies that have reached some servers or clerks."""
+        replies = [call.ended for call in self._calls_to_controller(senders) if call.ended and call.delivered]
+        return {number for time, number, _ in configs_in_replies(replies, self._controller) if time <= until}
 
     def _calls_to_controller(self, senders: Container[int]) -> list[Call]:
         calls = self._trial.calls.values()

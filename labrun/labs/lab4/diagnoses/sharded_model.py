@@ -6,12 +6,15 @@ import functools
 from collections.abc import Sequence
 from typing import cast
 
+from labrun.labs.lab2.apply_messages import receipts_in
 from labrun.labs.lab3.diagnoses.stages import LONG
 from labrun.labs.lab3.diagnoses.without_messages import has_stand_ins, latest_election
 from labrun.labs.lab3.diagnoses.wrong_result import WrongResult, wrong_get
 from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labrun.labs.lab4.diagnoses.controller import ControllerIndex, configurations_in, wrong_query
+from labrun.labs.lab4.ownership import configs_in_replies, configurations
 from labwatch.findings.evidence import Evidence
+from labwatch.findings.examined_model import Scene
 from labwatch.findings.finding import Finding
 from labwatch.grouped_model import GroupedModel
 from labwatch.groups import in_group
@@ -19,6 +22,7 @@ from labwatch.journal import Sent
 from labwatch.source import Line, Source
 from labwatch.state.recording import Change
 from shardctrler._harness.invariants import Violation, violations
+from shardkv.api import key2shard
 
 
 class GroupModel(ServiceModel):
@@ -56,7 +60,10 @@ class GroupModel(ServiceModel):
 
     @functools.cached_property
     def _configuration_changes(self) -> list[tuple[int, Change]]:
-        """The changes that give a field of the service a configuration, each after its number."""
+        """The changes that give a field of the service a configuration, each after its number.
+
+        If the thread that reads applyCh makes such changes, only these count: another thread keeps what it has fetched.
+        """
         found = []
         for change in self.state.in_order if self.state else ():
             is_of_field = change.path == change.variable  # and not of a command in a list or a dict
@@ -67,7 +74,14 @@ class GroupModel(ServiceModel):
             for path, config in configurations_in(change.path, change.new):
                 if path == change.path:
                     found.append((cast(int, config.fields["Num"]), change))
-        return found
+        readers = {receipt.origin.ident for receipt in receipts_in(self.state.recording)} if self.state else set()
+        applied = [(number, change) for number, change in found if change.origin.ident in readers]
+        return applied or found
+
+    @property
+    def applied_configuration(self) -> int | None:
+        """The highest number that a server has applied by the end of the recording; None if it shows none."""
+        return max((number for number, _ in self._configuration_changes), default=0) or None
 
     def taking_of(self, number: int, server: int | None = None) -> Change | None:
         """Return the first change with which a server, or any, has stored a configuration or a later one."""
@@ -145,3 +159,23 @@ class ShardedModel(GroupedModel[GroupModel]):
         if self.shard_groups:
             return wrong_get([group.service for group in self.shard_groups])
         return None
+
+    @functools.cached_property
+    def scene(self) -> Scene:
+        result = self.wrong_result if self.evidence.failure == "wrong result" else None
+        if result is None:
+            return super().scene
+        if self.violation:
+            return result.scene
+        return result.scene._replace(bystanders=self._bystanders(result))
+
+    def _bystanders(self, result: WrongResult) -> frozenset[int]:
+        """Return the servers of the groups that have neither owned the shard of a wrong Get nor given an answer."""
+        replies = configs_in_replies(self.evidence.events, self.controller.numbers)
+        involved = {self.name_of_group(answer.server) for answer in result.scene.wrong_answers}
+        for _, _, gids in configurations(self.evidence.harness.controller_history, replies):
+            if not gids:
+                return frozenset()  # any group may have owned the shard in this configuration
+            involved.add(f"group {gids[key2shard(result.read.key)]}")
+        others = [group for group in self.shard_groups if group.name not in involved]
+        return frozenset(server for group in others for server in group.numbers)

@@ -36,6 +36,7 @@ from labwatch.views.narrator import fields_of_reply
 from shardkv.api import key2shard
 
 LATELY = 5.0  # s before the failure, in which a group that still tries to move a shard has made a Call
+TIME_TO_APPLY = 2.0  # s in which a group applies a configuration that it has fetched
 
 
 class StoppedShard:
@@ -117,10 +118,35 @@ class StoppedShard:
             if newest[group]:
                 for finding in self._way.wrong_polling(group):
                     yield replace(finding, observation=f"{move}, and {finding.observation}")
-            if newest[group] >= move.number or group.leader is None:
+            if group.leader is None:
                 continue
-            progress = f"has stopped at configuration {newest[group]}" if newest[group] else "has got no configuration"
-            yield self._held_up(group, f"{move}, but {group.name} {progress}")
+            if not newest[group]:
+                yield self._held_up(group, f"{move}, but {group.name} has got no configuration")
+            elif self._has_fetched_in_vain(group, move):
+                yield self._not_applied(group, move)
+            elif newest[group] < move.number:
+                yield self._held_up(group, f"{move}, but {group.name} has fetched none after number {newest[group]}")
+
+    def _has_fetched_in_vain(self, group: GroupModel, move: Move) -> bool:
+        """Whether a group has had time to apply the next configuration on the way to a move, and has not done so."""
+        applied = group.applied_configuration
+        if group.state is None or applied is None or applied >= move.number:
+            return False
+        return applied + 1 in self._way.fetched(group, until=group.state.end - TIME_TO_APPLY)
+
+    def _not_applied(self, group: GroupModel, move: Move) -> Finding:
+        assert group.state is not None
+        number = (group.applied_configuration or 0) + 1
+        observation = f"{move}; {group.name} fetched number {number}, but had not applied it by {group.state.end:.3f} s"
+        if any(self._way.calls_of(group, since=self._trial.end - LATELY)):
+            return self._held_up(group, observation)  # it may rightly wait for the end of a transfer
+        polling = group.service.places.polling()
+        return Finding(
+            observation,
+            "does its leader pass a configuration to Start until it is applied, and what else does it wait for?",
+            places=[*polling, *group.taking_configurations()],
+            lines=polling,
+        )
 
     def _held_up(self, group: GroupModel, observation: str) -> Finding:
         """Show for what a group waits before it takes the next configuration: its own Call, or another group's."""
@@ -206,7 +232,7 @@ class StoppedShard:
                 facts=facts,
             )
         newest = max(self._way.fetched(move.new), default=0)
-        if newest > move.number + 1:
+        if newest > move.number + 1 and move.new.applied_configuration is None:  # a group may fetch ahead
             observation = (
                 f"{move}, and no message took it there, but {move.new.name} has gone on to fetch number {newest}"
             )
@@ -316,7 +342,7 @@ class StoppedShard:
 def _is_confirmed_copy(call: Call, original: Call) -> bool:
     """Whether a Call has the same request as another one, and its sender has got a confirmation."""
     is_copy = (call.sent.method_name, call.sent.request.args) == (original.sent.method_name, original.sent.request.args)
-    return is_copy and call.delivered is not None and is_plain_confirmation(call.delivered.reply)
+    return is_copy and call.delivered is not None and is_plain_confirmation(call)
 
 
 def _was_turned_away(transfer: Transfer) -> bool:

@@ -56,6 +56,15 @@ def test_different_exchanges_count_apart(difference):
     assert not cluster.failures
 
 
+@pytest.mark.parametrize("route", [{}, {"sender": GROUP[0], "receiver": OTHER_GROUP[0]}], ids=["peer", "other group"])
+def test_threads_that_pause_are_not_called_one_loop(route):
+    cluster = Cluster()
+    for number in range(3100):
+        cluster.thread = number % 50
+        cluster.exchange(1, **route)
+    assert str(cluster.failures[0]).startswith("50 threads of server")
+
+
 def test_frequent_heartbeats_are_no_flood():
     cluster = Cluster()
     cluster.exchange(10 * MAX_REPETITIONS, gap=1.1 * PERIOD / MAX_REPETITIONS)

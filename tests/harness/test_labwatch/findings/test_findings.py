@@ -14,7 +14,7 @@ from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.trials.tools import tools_of
 from labwatch import detectors
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_model import PlainModel
+from labwatch.findings.examined_model import PlainModel, Scene
 from labwatch.findings.finding import (
     CONTEXT,
     DEFECT,
@@ -74,6 +74,29 @@ def test_finding_without_a_link_follows_as_a_remark_and_explains_nothing():
     explanation = explain(finds("a", PITFALL, is_linked=False), finds("b", SYMPTOM))
     assert explanation.causes == ("saw b", "perhaps unrelated: saw a")
     assert explanation.mistake.kind == "b"
+
+
+def explain_wrong_result(*found_by):
+    trial = PlainModel(Evidence(FakeTrial().journal, Source([])))
+    trial.scene = Scene(time=2.0, is_wrong_result=True, bystanders=frozenset([2]))
+    return present(trial, found_by)
+
+
+@pytest.mark.parametrize("fields", [{"times": [2.5]}, {"servers": [2]}, {"only_delays": True}], ids=str)
+def test_finding_outside_the_scene_is_never_first(fields):
+    outside, inside = finds("a", PITFALL, **fields), finds("b", SYMPTOM, times=[1.5, 2.5], servers=[1, 2])
+    assert explain_wrong_result(outside, inside).causes == ("saw b", "perhaps unrelated: saw a")
+    alone = explain_wrong_result(outside)
+    assert (alone.causes, alone.facts) == ((), ("perhaps unrelated: saw a",))
+
+
+def test_proved_link_comes_before_a_possible_one():
+    assert explain(finds("a", DEFECT), finds("b", SYMPTOM, is_linked=True)).kinds == ("b", "a")
+
+
+def test_linked_finding_of_a_detector_displaces_its_unlinked_one():
+    findings = [Finding("elsewhere", servers=[2]), Finding("here", servers=[1])]
+    assert explain_wrong_result(Detector(lambda trial: findings, "a", DEFECT)).causes == ("here",)
 
 
 def test_slip_is_a_remark_that_hides_nothing_and_names_no_mistake():
