@@ -19,7 +19,6 @@ that fails is shrunk for as long as it keeps its failure. If none fails, the fir
 
 **A hunt can be repeated.** The seed of the hunt and the solution determine the scenarios and the seeds of their
 worlds. With a number of scenarios (`--hunt 500x`), a hunt gives the same result on each machine with the same version
-of Python. With a number of seconds (`--hunt 60`), it runs more scenarios on a faster machine. Shrinking is limited by
-the number of runs and by time, so a slow machine may print a longer scenario. A hunt starts with the scenario that
-failed in the previous hunt. With `-n`, each process has its own seed.
+of Python. With a number of seconds (`--hunt 60`), a faster machine runs more scenarios, and may print a shorter one. A
+hunt starts with the scenario that failed in the previous hunt. With `-n`, each process has its own seed.
 """

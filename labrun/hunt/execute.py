@@ -165,10 +165,13 @@ def execute(
         may_be_delay = outcome.has_reached_check and cause == outcome.cause_of_delay
         outcome.is_unconfirmed = may_be_delay and not failed_in_background and not wait_for_calls
         if outcome.is_unconfirmed and confirms:
-            return execute(target, scenario, seed, wait_for_calls=True, depth=depth, activity=activity)
+            outcome = execute(target, scenario, seed, wait_for_calls=True, depth=depth, activity=activity)
+            outcome.work += trial.work
+            return outcome
     else:
         outcome = trial.outcome()
     outcome.seconds = time.monotonic() - began
+    outcome.work = trial.work
     outcome.extra = trial.extra or ""
     if trial.stalls:
         outcome.unreached_stalls = trial.stalls.unreached

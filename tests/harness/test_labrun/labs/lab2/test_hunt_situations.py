@@ -253,21 +253,25 @@ def test_forgotten_term_is_shown_by_two_votes(tmp_path: Path, monkeypatch: pytes
 # --- shrinking ---
 
 
-@pytest.mark.parametrize(("amount", "end"), [(Amount(seconds=60), 65), (Amount(scenarios=100), 89)])
-def test_shrinking_ends_in_time(monkeypatch: pytest.MonkeyPatch, amount: Amount, end: int) -> None:
-    """Each run takes a second, and only the scenario that ends after 59 s fails."""
+@pytest.mark.parametrize(("amount", "end"), [(Amount(seconds=60), 65), (Amount(scenarios=100), 59 + 50)])
+def test_shrinking_ends_by_the_clock_only_in_a_hunt_for_a_time(
+    monkeypatch: pytest.MonkeyPatch, amount: Amount, end: int
+) -> None:
+    """Each run takes a second and a fiftieth of the allowed work. Only the scenario that ends after 59 s fails."""
     runs = []
 
     def run(target: Target, scenario: Scenario, seed: int, **options: object) -> Outcome:
         runs.append(scenario)
         long = Scenario("2A", 3, tuple(Step("disconnect", target) for target in range(30)))
-        return Outcome(long, seed, False, kind=("lab", "failed") if len(runs) == 59 else None)
+        return Outcome(
+            long, seed, False, kind=("lab", "failed") if len(runs) == 59 else None, work=search.MAX_SHRINK_WORK // 50
+        )
 
     monkeypatch.setattr(search, "execute", run)
     monkeypatch.setattr(Hunt, "seconds", property(lambda hunt: len(runs)))
     found = Hunt(Target(solutions(SOLUTIONS / "plain/unchanged.py"), "2A"), 1, amount).run()
     assert found is not None
-    assert (len(runs), found.is_out_of_time) == (end, True)
+    assert (len(runs), found.is_out_of_time) == (end, amount.seconds is not None)
 
 
 def test_printed_waits_repeat_the_failure_exactly(lab: Lab) -> None:
