@@ -49,7 +49,7 @@ TAKES_LATE_REPLY = {"replies = queue.Queue()": 'replies = vars(end).setdefault("
 TABLE_TOO_SHORT = LIST_OF_OPERATIONS | {"*self.state.Done,": "*self.state.Done[-19:],"}
 SHARED_ID = {"random.getrandbits(62)": "7"}
 NEW_NUMBER_FOR_EACH_TRY = {
-    "replies.append(call_as": "args.Number = time.monotonic_ns()\n            replies.append(call_as"
+    "replies.append(call_with": "args.Number = time.monotonic_ns()\n            replies.append(call_with"
 }
 WAITS_FOR_EVER = NO_TIMEOUTS | {"(WATCHES_TERM and ": "(False and "}
 STAYS_AFTER_TIMEOUT = {"self.leader = (": "if replies[-1].Err != ErrTimeout:\n                self.leader = ("}
