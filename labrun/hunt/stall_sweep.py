@@ -27,7 +27,9 @@ def sweep_of_holds(function: FixedScenario) -> Sweep:
 
     A first run holds no thread, and shows which lines the scenario can hold.
     """
-    unchecked = "not checked: some stalls, because their scenario has not reached a line at which a thread can stall"
+    unchecked = (
+        f"not checked: a stall at each line in the scenario {function.__name__}, which never reached its situation"
+    )
     return Sweep((function,), function, _cases_of_holds, unchecked, learn_arguments=(NO_LINE,))
 
 

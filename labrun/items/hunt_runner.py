@@ -156,9 +156,13 @@ class HuntRunner(ItemRunner):
         plan = self.target.plan
         if ruled_out := len({pattern.situation for pattern in (*plan.patterns, *plan.boundaries)} - coverage.keys()):
             self.print_line(f"  this design rules out {counted(ruled_out, 'other situation')}")
-        for situation, tries in coverage.items():
-            if tries.count and not tries.is_reached:
-                self.print_line(f"  never reached in {counted(tries.count, 'scenario')}: {situation}")
+        missed = [situation for situation, tries in coverage.items() if tries.count and not tries.is_reached]
+        for situation in missed:
+            sweep = next((cases for cases in self.hunt.cases.values() if situation in cases), [situation])
+            first, *others = (case for case in sweep if case in missed)
+            if situation == first:
+                more = f" (and {counted(len(others), 'similar situation')})" if others else ""
+                self.print_line(f"  never reached in {counted(coverage[first].count, 'scenario')}: {first}{more}")
 
     def _repeat_with_journal(self, outcome: Outcome, window: Window | None) -> None:
         self.execution = self.target.new_run(

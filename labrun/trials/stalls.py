@@ -9,7 +9,7 @@ a stall with the lock held would stop the whole server, and nothing could change
 stalls, because the scenario's pauses would grow.
 
 `before` stalls random threads for random times. `holding` needs no luck: it stalls all threads of one server until the
-scenario has done what they are to miss.
+scenario releases them, for example after an election.
 
 Random stalls add up: an event loop with a backlog, or an applier for which Kill waits, may stall once for each item.
 So no thread is stalled during the end of each CYCLE. Computing takes no virtual time, so a backlog clears then, unless

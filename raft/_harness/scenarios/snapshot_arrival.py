@@ -22,6 +22,9 @@ from raft._harness.scenarios.steering import HANDLING_TIME, RaftSteering
 
 __tracebackhide__ = True
 
+CONTENTS = ("the leader's entries", "entries of an older term", "another snapshot")
+SERVICES = ("idle", "busy", "behind", "installing")
+
 FIRST_SNAPSHOT = 2  # the index at which the follower's service makes a snapshot
 SHARED = 5  # the last index that all servers commit before the follower is cut off
 LATE = 8  # the last index in the late request
@@ -35,15 +38,15 @@ REPLY_TIME = 0.05  # s; without a delay, a leader may flood a follower that wait
 class FollowerState(NamedTuple):
     """The follower when the snapshot arrives. docs/scenarios.md describes the values."""
 
-    has: str  # "the leader's entries", "entries of an older term" or "another snapshot"
+    has: str  # one of CONTENTS
     snapshot: int
     committed: int
     last: int
-    service: str  # "idle", "busy", "behind" or "installing"
+    service: str  # one of SERVICES
 
     @property
     def pause_index(self) -> int | None:
-        """The index that the service expects when it gets the message over which it pauses."""
+        """The index for `hold_service`. A snapshot takes the place of the entry after the last command."""
         last_command = SHARED if self.has == "another snapshot" else self.committed
         indices = {"idle": None, "behind": last_command - WAITING, "busy": last_command, "installing": last_command + 1}
         return indices[self.service]
@@ -64,6 +67,9 @@ class SnapshotArrival:
     """A context in which three requests wait for their delivery. It needs three new servers, and `cfg.scenario`."""
 
     def __init__(self, cluster: Cluster, scenario: RaftSteering, delays: Delays, state: FollowerState) -> None:
+        for value, choices in ((state.has, CONTENTS), (state.service, SERVICES)):
+            if value not in choices:
+                raise ValueError(f"snapshot_arrival: write one of {choices}, not {value!r}")
         self.leader = self.follower = self._other = -1  # until the elections
         self.can_overtake = False  # whether the leader sends a further request while it waits for a reply
         self._cluster = cluster

@@ -116,7 +116,8 @@ def _creations(server: Instance) -> Iterator[Creation]:
         term = after.term(after.last)
         if edit.transition.handling or type(term) is not int:
             continue
-        is_in_start = edit.transition.is_in("Start")
+        # An event loop with a backlog may run Start and a handler in one transition.
+        is_in_start = any(line.function == "Start" for line in edit.change.origin.stack)
         if is_in_start or not _may_be_a_copy(server, after.last, term, edit.change):
             yield Creation(edit.change, term, before, after, is_in_start)
 

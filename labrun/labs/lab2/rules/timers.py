@@ -111,7 +111,7 @@ class Timers:
         if reply.term is None or reply.term > call.term or call.term < timer.newest_term:
             return
         if began.call in self._challenges and reply.term == call.term:
-            self._check_restart(call)
+            self._check_restart(call.sent)
         if reply.votegranted and call.known_kind == "vote" and call.sent.server != began.server:
             timer.last_vote = call, began
         elif call.leader is not None and call.sent.server != began.server:
@@ -127,6 +127,9 @@ class Timers:
         if reply is not None:
             timer.election = timer.reset = None
             if reply.term and reply.term > timer.newest_term:
+                peer = self._timers[call.sent.to]  # its requests for votes may have been lost
+                if peer.election and peer.term == reply.term and self._is_healthy_leader(timer, e):
+                    self._check_restart(peer.election)
                 timer.newest_term = reply.term
             if reply.success:
                 timer.successes[call.sent.to] = e.time
@@ -192,9 +195,8 @@ class Timers:
         followers = sum(time > e.time - STEADY for time in timer.successes.values())
         return timer.last_sent is not None and timer.term == timer.newest_term and followers >= self._cluster.n // 2
 
-    def _check_restart(self, request: RaftCall) -> None:
+    def _check_restart(self, sent: j.Sent) -> None:
         """A server starts as a follower (section 5.2), and so waits for an election timeout."""
-        sent = request.sent
         restart = self._timers[sent.server].restart
         if restart is not None and restart.time <= sent.time < restart.time + MIN_TIMEOUT:
             text = (

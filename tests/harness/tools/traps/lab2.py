@@ -428,7 +428,9 @@ PLANTED = [
         last={"install": "self.lastApplied = 0\nself.can_apply.notify()"},
         missing="ignore a snapshot that is older",
     ),
-    plant("2D", "Old requests", "reads-discarded-entry", "snapshot_arrives", {"args.PrevLogIndex < self.base or ": ""}),
+    plant(
+        "2D", "Old requests", "reads-discarded-entry", "late_discarded_entry", {"args.PrevLogIndex < self.base or ": ""}
+    ),
     plant(
         "2D",
         "Old requests",

@@ -129,6 +129,7 @@ def leads_again(make_config: Callable[..., Config]) -> None:
         cfg.duties.check_leader(leader)
 
         scenario.elect(follower)
+        cfg.sleep(0.05)  # its requests for votes have left
         cfg.delays.drop_requests([leader, other], [follower])
         cfg.delays.hold_requests([follower], [leader, other])
         if not scenario.happens(lambda: cfg.delays.has_held or not scenario.leads(follower), 2):

@@ -8,7 +8,9 @@ from raft.config import Config
 def rival_after_restart(make_config: Callable[..., Config]) -> None:
     """A leader and its voter restart, and then a rival's request of the same term arrives."""
     with make_config(3) as cfg, cfg.scenario as scenario:
-        voter, winner, rival = scenario.wait_for_leader()
+        winner, voter, rival = 0, 1, 2  # a vote for server 0 must not be saved as no vote
+        scenario.elect(voter)
+        scenario.wait_for_replies([winner, rival], voter)
         cfg.delays.drop_requests([voter, winner], [rival])
         cfg.delays.drop_requests([voter], [winner])
         cfg.delays.hold_requests([rival], [voter, winner])
@@ -168,6 +170,28 @@ def figure_8(make_config: Callable[..., Config]) -> None:
         cfg.one("cherry", 2, True)
 
 
+def figure_8_with_a_new_entry(make_config: Callable[..., Config]) -> None:
+    """A majority gets an entry of an older term, while the leader's own entry reaches no follower."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        first_leader, *others = scenario.wait_for_leader()
+        cfg.disconnect(first_leader)
+        scenario.start(first_leader, "apple")
+        second_leader, follower = scenario.wait_for_leader(others)
+        cfg.disconnect(second_leader)
+        scenario.start(second_leader, "banana")
+
+        cfg.delays.hold_replies([follower], [first_leader], containing="apple")
+        scenario.restart(first_leader)
+        scenario.wait_until_held([follower], [first_leader])
+        cfg.delays.drop_requests([first_leader], [follower])
+        scenario.start(first_leader, "cherry")
+        scenario.deliver([follower])
+        cfg.sleep(0.2)
+        cfg.crash1(first_leader)
+        scenario.restart(second_leader)
+        cfg.one("date", 2, True)
+
+
 def late_refusals(make_config: Callable[..., Config]) -> None:
     """A follower's refusals arrive after it has caught up in the same term."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -237,6 +261,7 @@ SCENARIOS = [
     restart_after_a_reply,
     restart_after_a_conflict,
     figure_8,
+    figure_8_with_a_new_entry,
     late_refusals,
     late_success,
     long_way_back,

@@ -48,7 +48,7 @@ def first_snapshot(make_config: Callable[..., Config]) -> Sequence[bool]:
 def snapshot_arrives(
     make_config: Callable[..., Config], has: str, own: str, committed: str, last: str, service: str
 ) -> None:
-    """Snapshot 10 meets {has} (snapshot {own}, committed {committed}, last {last}); the service is {service}."""
+    """Snapshot 10 reaches a follower with {has} (base {own}, commit {committed}, end {last}; service {service})."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
         with cfg.snapshot_arrival(has, int(own), int(committed), int(last), service) as arrival:
             arrival.deliver_earlier_request()

@@ -5,6 +5,21 @@ from collections.abc import Callable
 from raft.config import Config
 
 
+def late_discarded_entry(make_config: Callable[..., Config]) -> None:
+    """A request arrives after its follower has discarded the request's entry."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        for _ in range(2):
+            scenario.commit([leader, follower, other], 1)
+            cfg.delays.hold_requests([leader], [follower], containing="apple")
+            scenario.start(leader, "apple")
+            scenario.wait_until_held([leader], [follower])
+            cfg.delays.stop_holding()
+            scenario.commit([leader, follower, other], *range(100, 111))
+            scenario.deliver([leader])
+        cfg.one(2, 3, True)
+
+
 def snapshot_of_a_prefix(make_config: Callable[..., Config]) -> None:
     """A snapshot reaches a follower that has acknowledged later entries."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
@@ -157,6 +172,7 @@ def backlog(make_config: Callable[..., Config]) -> None:
 
 
 SCENARIOS = [
+    late_discarded_entry,
     snapshot_of_a_prefix,
     conflict_after_snapshot,
     election_after_snapshot,

@@ -23,7 +23,9 @@ def stalled_leader(make_config: Callable[..., Config], line: str) -> None:
             cfg.sleep(0.01)
 
         scenario.heal()
+        cfg.delays.drop_requests([leader], [slow, *others])  # a request deposes it, and so resets its timer
         scenario.wait_for_replies([leader], interim_leader, 2)
+        cfg.delays.stop_holding()
         scenario.elect(leader)
         cfg.delays.drop_requests([leader], [slow, interim_leader, last])
         scenario.start(leader, "banana")
@@ -46,8 +48,10 @@ def stalled_deposed_leader(make_config: Callable[..., Config], line: str) -> Non
         cfg.disconnect(leader)
         new_leader, _ = scenario.wait_for_leader(others)
         scenario.commit([new_leader], "apple")
+        cfg.delays.drop_requests([leader], others)  # a request deposes it, and so resets its timer
         cfg.connect(leader)
         scenario.wait_for_replies([leader], new_leader, 2)
+        cfg.delays.stop_holding()
         cfg.stalls.stop()
         cfg.one("banana", 3, True)
 

@@ -96,3 +96,32 @@ def test_hold_at_a_line_that_is_gone_misses_its_situation(tmp_path):
     target = finding.target_for("2B", write_raft(tmp_path, []))
     outcome = execute(target, Scenario.of_fixed("2B", "stalled_leader", str(line)), 1)
     assert (outcome.has_missed_a_state, outcome.unreached_stalls) == (True, [line])
+
+
+BATCHING_LOOP = Variation(
+    "batching-loop",
+    imports="import queue\nfrom concurrent.futures import Future",
+    top="""
+        def in_loop(method):
+            def post(self, *args):
+                self.inbox.put((method, args, done := Future()))
+                return done.result()
+
+            return post
+    """,
+    first={
+        "__init__": "self.inbox = queue.Queue()",
+        "tick": "while not self.inbox.empty():\n    method, args, done = self.inbox.get()\n    done.set_result(method(self, *args))",
+    },
+    edits={
+        "Lock()": "RLock()",
+        "def Start": "@in_loop\n    def Start",
+        "def AppendEntries": "@in_loop\n    def AppendEntries",
+    },
+)
+
+
+def test_loop_that_runs_start_and_a_handler_in_one_step_is_not_accused(tmp_path):
+    target = finding.target_for("2B", write_raft(tmp_path, [BATCHING_LOOP]))
+    case = Scenario.of_fixed("2B", "stalled_deposed_leader", "`with self.mu:` in Raft.ticker")
+    assert [execute(target, case, seed, depth="steps").symptoms for seed in (1, 2, 3)] == [[], [], []]
