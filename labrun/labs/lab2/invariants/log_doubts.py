@@ -34,20 +34,22 @@ def doubt_about(logs: Logs) -> str:
 
 
 def _sends_placeholders(logs: Logs) -> bool:
-    """Whether followers accept requests whose only entry has no command, and never store one (`heartbeat-placeholder`).
+    """Whether a request has a single entry without a command that no log has (`heartbeat-placeholder`).
 
-    They do store a leader's no-op entry, and an item 0 that a leader sends by mistake.
+    A leader does store its no-op entry, and a follower stores an item 0 that its leader sends by mistake.
     """
-    has_accepted_one = False
+    has_sent_one = False
     for instance, log in logs.items():
-        for exchange in instance.handled:
-            has_accepted_one |= exchange.is_accepted and _has_only_an_empty_entry(exchange.call)
+        for request in instance.sent:
+            own_log = log.at(request.sent)
+            if own_log and request.last > own_log.last and _has_only_an_empty_entry(request):
+                has_sent_one = True
         for edit in log.edits:
             requests = instance.requests_in(edit.transition)
             has_grown = edit.before and edit.after and edit.after.last > edit.before.last
             if has_grown and requests and all(map(_has_only_an_empty_entry, requests)):
                 return False
-    return has_accepted_one
+    return has_sent_one
 
 
 def _has_only_an_empty_entry(request: RaftCall) -> bool:

@@ -120,7 +120,8 @@ def entries_are_saved(server: Instance) -> Iterator[Finding]:
     - as a leader, save an entry only when it commits that entry, or commit an entry that a majority has without it.
     """
     uses: list[UseOfEntry] = []
-    if server.history.has_unexplained_successes:
+    has_further_fields = any(exchange.call.reply.own for exchange in server.handled if exchange.call.entries)
+    if server.history.has_unexplained_successes or (has_further_fields and not server.history.put):
         # The replies have fields of unknown meaning. Only a commit shows that a leader took one for an acknowledgement.
         uses += _unsafe_commits_of_leaders(server)
     else:

@@ -66,3 +66,14 @@ def test_entries_with_their_own_index_are_checked_after_a_snapshot(tmp_path):
     case = Scenario.of_fixed("2D", "snapshot_arrives", "the leader's entries", "2", "8", "13", "idle")
     symptoms = execute(finding.target_for("2D", raft), case, 1, depth="steps").symptoms
     assert any("proved: removes an entry" in symptom for symptom in symptoms)
+
+
+@pytest.mark.parametrize(
+    "names",
+    [["batches", "saved-progress-as-a-pair"], ["heartbeat-rpc", "heartbeat-placeholder", "status-zero-is-success"]],
+    ids=str,
+)
+def test_trial_that_is_too_short_to_show_a_design_accuses_nobody(names, tmp_path):
+    assert not finding.run(
+        finding.target_for("2D", write_raft(tmp_path, named(names))), "newer_term_for_entries", 3
+    ).finding
