@@ -70,7 +70,7 @@ class WordedFinding:
     servers: tuple[int, ...] = ()
     period: tuple[float, float] | None = None  # s
     lines: tuple[str, ...] = ()  # that its text names, like `place`
-    is_slip: bool = False  # whether the source alone shows it
+    is_slip: bool = False  # whether it is only a remark, such as a mistake that the source alone shows
     brief: str | None = None  # of a likely cause: its text without what the rest of a report says, if that differs
     advice: str = ""  # of a warning: its question, or its likely cause
 

@@ -12,6 +12,7 @@ import contextlib
 import sys
 import time
 import traceback
+import warnings
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace
@@ -89,6 +90,7 @@ class HuntRunner(ItemRunner):
         self.origin: SavedScenario | None = None  # the known failure that ran last
         self.doubts: list[str] = []  # for each run of a known failure: why a pass proves nothing, or ""
         self.error: Exception | None = None  # of `execution`
+        self._caught: list[warnings.WarningMessage] = []  # in `execution`, such as those of labgob
         self._has_kept_failure = False
         self._has_named_failure = False
         self._progress_time = 0.0  # when progress was last shown
@@ -142,7 +144,7 @@ class HuntRunner(ItemRunner):
             self.execution.try_without_stalls(LabTest(), self.error)
         failure = HuntFailure(found, self.details())
         error = failure if self.error is None else self.error
-        self.explained.failure = diagnose(Examination(self.execution, error))
+        self.explained.failure = diagnose(Examination(self.execution, error, self._caught))
         return failure
 
     def _show_coverage(self) -> None:
@@ -176,7 +178,7 @@ class HuntRunner(ItemRunner):
         self.execution.reported_rules = frozenset(outcome.reported_rules)
         self.error = None
         try:
-            with no_output():
+            with no_output(), warnings.catch_warnings(record=True, action="always") as self._caught:
                 self.execution.run()
         except Exception as e:
             self.error = e
@@ -272,7 +274,7 @@ class HuntRunner(ItemRunner):
         claims.answers.update(dict.fromkeys(new, Answer(self.node.test, Mistake())))
         earlier = self.explained.findings
         self._repeat_with_journal(outcome, Window())
-        examination = Examination(self.execution, self.error)
+        examination = Examination(self.execution, self.error, self._caught)
         self.explained.inspect(examination)
         self.report_symptoms(outcome, number, examination)
         self.explained.findings = tuple(

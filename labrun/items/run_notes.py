@@ -33,11 +33,11 @@ def notes_on_run(config: pytest.Config, selection: Selection) -> list[str]:
             if file.is_file():  # the user may have renamed it meanwhile
                 notes += notes_on_file(file)
     labs = selection.labs(config)
-    notes += [_note_for_reference(config, lab) for lab in labs]
+    notes += [_note_for_reference(config, lab, piece) for lab in labs for piece in lab.pieces]
     for piece in PIECES:
         if labs and get_option(config, piece.option) and not any(piece in lab.pieces for lab in labs):
             notes.append(f"the {piece.name} that {piece.option} names was not used, because no selected test runs one")
-    return [f"lab: {note}" for note in notes if note]
+    return [f"lab: {note}" for note in dict.fromkeys(notes) if note]
 
 
 def _note_for_other_folder(config: pytest.Config) -> str | None:
@@ -49,12 +49,13 @@ def _note_for_other_folder(config: pytest.Config) -> str | None:
     return f"this environment has the lab of another folder, {HOME}. To use this one, run: {install_command()}"
 
 
-def _note_for_reference(config: pytest.Config, lab: Lab) -> str | None:
+def _note_for_reference(config: pytest.Config, lab: Lab, piece: Piece) -> str | None:
     """A line for a run that has fallen back on the reference solution, although the user seems to have her own."""
-    piece = lab.subject
     if piece not in PIECES or not has_references() or is_chosen(config, piece):
         return None
-    own = _ignored_setting(config, piece) or _solution_in(config.invocation_params.dir, piece)
+    own = _ignored_setting(config, piece)
+    if own is None and piece == lab.subject:  # she may well want the references below her service
+        own = _solution_in(config.invocation_params.dir, piece)
     if own is None or piece in get_settings(config).solutions.of(lab).own:
         return None
     note = f"this run has tested the REFERENCE {piece.name}, and not {own}. To test yours, add {piece.option} {own}"
@@ -73,11 +74,9 @@ def _ignored_setting(config: pytest.Config, piece: Piece) -> str | None:
 
 
 def _solution_in(folder: Path, piece: Piece) -> str | None:
-    """Return the file or folder of a solution that lies where the instructions put it, apart from the lab's own."""
-    for name in piece.usual_files:
-        if name != piece.main_file and (folder / name).is_file() and folder / name != HOME / piece.main_file:
-            return name if piece.is_one_file else str(Path(name).parent)
-    return None
+    """Return the file or folder of a solution with the name that the guide suggests, such as myraft.py or mykv."""
+    name = piece.usual_files[-1]
+    return name.partition("/")[0] if (folder / name).is_file() else None
 
 
 def _note_for_other_tests(config: pytest.Config, tests: Sequence[str]) -> str | None:

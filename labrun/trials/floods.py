@@ -78,16 +78,16 @@ class FloodWatch:
             self._since = self._now()
         groups = self._cfg._numbers_of_groups
         if any(sender in group and receiver in group for group in groups):
-            threads = self._count_between_peers((sender, receiver, hash((request.args, reply))))
+            threads = self._flood_between_peers((sender, receiver, hash((request.args, reply))))
         elif receiver in groups[0]:
             # The controller's clerk may give each Query a new number. Several threads may ask, each with its pauses.
-            threads = self._count_between_groups((sender, receiver, hash((self._thread(), reply))))
+            threads = self._flood_between_groups((sender, receiver, hash((self._thread(), reply))))
         else:
-            threads = self._count_between_groups((sender, receiver, hash((request.args, reply))))
+            threads = self._flood_between_groups((sender, receiver, hash((request.args, reply))))
         if threads:
             self._fail(request.method.rpartition(".")[2], sender, receiver, threads)
 
-    def _count_between_peers(self, exchange: Exchange) -> list[int]:
+    def _flood_between_peers(self, exchange: Exchange) -> list[int]:
         """Count an exchange, and return the threads of its repetitions if these have reached the limit."""
         now = self._now()
         if now > self._since + PERIOD:
@@ -97,8 +97,8 @@ class FloodWatch:
         threads.append(self._thread())
         return threads if len(threads) == MAX_REPETITIONS else []
 
-    def _count_between_groups(self, exchange: Exchange) -> list[int]:
-        """Like `_count_between_peers`, but the repetitions must also have gone on for a whole PERIOD."""
+    def _flood_between_groups(self, exchange: Exchange) -> list[int]:
+        """Like `_flood_between_peers`, but the repetitions must also have gone on for a whole PERIOD."""
         now = self._now()
         burst = self._bursts.get(exchange)
         if burst is None or now > burst.last + MIN_PAUSE:

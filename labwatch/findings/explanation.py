@@ -58,11 +58,6 @@ class Explanation:
     def kinds(self) -> tuple[str, ...]:
         return tuple(cause.finding.kind for cause in self.found if cause.finding.kind)
 
-    def with_last_fact(self, text: str) -> Explanation:
-        """Add a fact without a line, as the least telling one."""
-        ranks = (*self.fact_ranks, len(self.facts))
-        return replace(self, facts=(*self.facts, text), fact_ranks=ranks, fact_code=(*self.fact_code, ""))
-
     def with_first_cause(self, text: str) -> Explanation:
         return replace(self, found=(Cause.of(text), *self.found)) if text else self
 

@@ -34,7 +34,7 @@ class Family(Enum):
     """A group of kinds that have the same place in the chain from a mistake to a failure."""
 
     CONTEXT = auto()  # a circumstance of the run, such as an exception or a standstill of the machine
-    SLIP = auto()  # a mistake that the source alone shows; a report has it as a remark
+    SLIP = auto()  # a remark: a mistake that the source alone shows, or an unlinked one in a report without a cause
     PITFALL = auto()  # a Python mistake, whose finding names the line
     DEFECT = auto()  # a mistake whatever else happened
     WRONG_STEP = auto()  # a step that no correct server takes, such as a broken rule

@@ -8,6 +8,8 @@ those sends its reader to the wrong code. So each finding is compared with the f
                no excerpt, and hides no other finding.
     proved     Its detector has followed it to the failing operation, entry or server. It comes first.
     possible   Any other finding. These keep the order of the lab's detectors, which has causes before their effects.
+
+Only the failure's own exception and a linked stall (labwatch.findings.stalls) precede these findings.
 """
 
 from __future__ import annotations

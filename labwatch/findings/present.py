@@ -49,9 +49,8 @@ def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     with_sentence = [finding for finding in linked if finding.observation]
     if with_sentence:
         with_sentence += unrelated
-    else:
-        for finding in unrelated[:MAX_CAUSES]:
-            explanation = explanation.with_last_fact(": ".join([*finding.preamble, finding.observation]))
+    else:  # the report names no cause, and has these as remarks
+        slips += [replace(finding, family=Family.SLIP) for finding in unrelated[:MAX_CAUSES]]
     causes = []
     for finding in (*with_sentence[:MAX_CAUSES], *slips):
         try:

@@ -127,6 +127,8 @@ def _differences(path: Path, before: Value, after: Value) -> Iterator[str]:
             yield from _differences((*path, step), part, new[step])
     elif len(new) < len(old) and type(before) is type(after):
         yield f"{path_text(path)} had {counted(len(new), 'item')} instead of {len(old)}"
+    elif value_text(after, MAX_VALUE) == value_text(before, MAX_VALUE):  # they differ only in what is left out
+        yield f"{path_text(path)} had other contents"
     else:
         yield f"{path_text(path)} was {value_text(after, MAX_VALUE)} instead of {value_text(before, MAX_VALUE)}"
 

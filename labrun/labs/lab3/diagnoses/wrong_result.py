@@ -124,8 +124,10 @@ def _has_executed_twice(service: ServiceIndex, write: Operation) -> bool:
     return sum(bool(execution and execution.stores) for execution in executions) > 1
 
 
-def _harm_of(contradiction: Contradiction, services: Sequence[ServiceIndex]) -> tuple[Operation, Harm]:
+def _harm_of(contradiction: Contradiction, services: Sequence[ServiceIndex]) -> tuple[Operation | None, Harm]:
     get, write, kind = contradiction
+    if kind == "missing" and _was_replaced(write, get, services):
+        return None, "other"  # the Get should have shown one of the two values, but neither is known to be lost
     if kind == "missing":
         return write, "lost"
     if kind == "repeated":
@@ -138,6 +140,20 @@ def _harm_of(contradiction: Contradiction, services: Sequence[ServiceIndex]) -> 
             if (put.kind, put.key) == ("Put", get.key) and is_between:
                 return put, "lost"
     return write, "late" if kind == "reordered" else "other"
+
+
+def _was_replaced(write: Operation, get: Operation, services: Sequence[ServiceIndex]) -> bool:
+    """Whether a Put was first committed after a write, and has returned during a Get on their key."""
+
+    def first_commit(operation: Operation) -> float:
+        entries = [entry for service in services for entry in service.applied_entries(operation)]
+        return min((entry.committed for entry in entries), default=math.inf)
+
+    for put in services[0].harness.history:
+        is_during_get = (put.kind, put.key) == ("Put", get.key) and get.called < put.returned < get.returned
+        if is_during_get and first_commit(write) < first_commit(put) < math.inf:
+            return True
+    return False
 
 
 def _is_repeated_after_a_put(write: Operation, service: ServiceIndex) -> bool:

@@ -87,7 +87,7 @@ def test_finding_outside_the_scene_is_never_first(fields):
     outside, inside = finds("a", PITFALL, **fields), finds("b", SYMPTOM, times=[1.5, 2.5], servers=[1, 2])
     assert explain_wrong_result(outside, inside).causes == ("saw b", "perhaps unrelated: saw a")
     alone = explain_wrong_result(outside)
-    assert (alone.causes, alone.facts) == ((), ("perhaps unrelated: saw a",))
+    assert ([cause.finding.family for cause in alone.found], alone.mistake.kind) == ([SLIP], "")
 
 
 def test_proved_link_comes_before_a_possible_one():
