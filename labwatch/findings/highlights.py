@@ -87,7 +87,10 @@ def find_highlights(findings: Sequence[Finding], facts: Sequence[Fact], trial: A
     for highlight in highlights:
         inputs += _inputs_of(highlight.line, trial)
     of_first = [each for each in highlights if _function_of(each.line, trial) == _function_of(first.line, trial)]
-    return *highlights, *_deciding_values(of_first, trial), *inputs
+    deciding = [each for each in of_first if each.fact and each.fact.has_code]  # conditions
+    if not any(finding.lines for finding in findings):  # otherwise the detector knows where else to look
+        deciding += of_first[:1]
+    return *highlights, *_deciding_values(deciding, trial), *inputs
 
 
 def _rank(fact: Fact) -> tuple[bool, ...]:
@@ -299,18 +302,16 @@ def _of_one_pass(highlights: Sequence[Highlight], trial: AnyModel) -> list[Highl
 
 
 def _deciding_values(highlights: Sequence[Highlight], trial: AnyModel) -> Iterator[Highlight]:
-    """Yield the lines that compute the local variables in a function's main line and in the conditions behind it.
+    """Yield the lines that compute the local variables which some highlights read.
 
     A line that only copies a value says no more than the value in the note does.
     Screen: vote-with-a-local-variable.
     """
-    main, *others = highlights
-    if main.role != "line":
-        return
-    conditions = [each for each in others if each.role == "line" and each.fact and each.fact.has_code]
-    for highlight in (main, *conditions):
+    for highlight in highlights:
+        if highlight.role != "line":
+            continue
         for assignment in trial.code.local_sources(highlight.line).values():
-            is_in_function = _function_of(assignment, trial) == _function_of(main.line, trial)
+            is_in_function = _function_of(assignment, trial) == _function_of(highlight.line, trial)
             if is_in_function and assignment.number < highlight.line.number and _has_node(assignment, OPERATORS, trial):
                 yield Highlight(assignment, role="value")
 

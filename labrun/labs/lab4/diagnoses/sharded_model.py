@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import functools
 from collections.abc import Sequence
 from typing import cast
@@ -128,12 +129,18 @@ class ShardedModel(GroupedModel[GroupModel]):
         return [group for group in self.of_groups.values() if group.serves_shards]
 
     def lines_that_sent(self, requests: Sequence[Sent]) -> list[Line]:
-        """Return the solution's Call of the last recorded request, and its callers, among which a loop probably is."""
+        """Return the solution's Call of the last recorded request, and its callers, with those in a loop first."""
         recording = self.evidence.recording
         for sent in reversed(requests):
             if recording and (origin := recording.origins.get(sent.number)):
-                return [line for line in origin.stack if line.file not in self.evidence.references][:3]
+                own = [line for line in origin.stack if line.file not in self.evidence.references]
+                return [*own[:1], *sorted(own[1:], key=self._is_in_loop, reverse=True)[:2]]
         return []
+
+    def _is_in_loop(self, line: Line) -> bool:
+        statement = self.source.statement(line)
+        around = self.source.around(statement) if statement else ()
+        return any(isinstance(node, ast.While | ast.For) for node in around)
 
     def group_with(self, server: int) -> GroupModel:
         return self.of_groups[self.group_of(server)]
