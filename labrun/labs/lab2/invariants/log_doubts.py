@@ -38,25 +38,30 @@ def _sends_placeholders(logs: Logs) -> bool:
 
     A leader does store its no-op entry, and a follower stores an item 0 that its leader sends by mistake.
     """
-    has_sent_one = False
+    placeholders = set()
     for instance, log in logs.items():
         for request in instance.sent:
-            own_log = log.at(request.sent)
-            if own_log and request.last > own_log.last and _has_only_an_empty_entry(request):
-                has_sent_one = True
+            own_log = log.at(request.sent) if instance.term.at(request.sent) == request.term else None
+            if own_log and request.last > own_log.last and _may_be_a_heartbeat(request):
+                placeholders.add(request)
+    if not placeholders:
+        return False
+
+    for instance, log in logs.items():
         for edit in log.edits:
             requests = instance.requests_in(edit.transition)
             has_grown = edit.before and edit.after and edit.after.last > edit.before.last
-            if has_grown and requests and all(map(_has_only_an_empty_entry, requests)):
+            if has_grown and requests and placeholders.issuperset(requests):
                 return False
-    return has_sent_one
+    return True
 
 
-def _has_only_an_empty_entry(request: RaftCall) -> bool:
+def _may_be_a_heartbeat(request: RaftCall) -> bool:
+    """Whether a request has a single entry, in which the lab sees no command."""
     fields = request.method.args.entry
-    if fields is None or fields.missing or len(request.entries) != 1:
+    if len(request.entries) != 1:
         return False
-    return fields.decode(request.entries[0]).command in (None, "", b"")
+    return fields is None or fields.decode(request.entries[0]).command in (None, "", b"")
 
 
 def _lowered_by_requests(instances: Sequence[Instance]) -> list[Variable]:

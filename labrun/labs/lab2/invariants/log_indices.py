@@ -376,7 +376,7 @@ def _stated_last_indices(instance: Instance, container: Track[Any]) -> Iterator[
 def _survives_trimming(formula: IndexFormula, instance: Instance, container: Track[Any]) -> bool:
     """Whether the formula's result stays the same whenever a server trims its log for its own snapshot.
 
-    An entry's own index needs no such proof, unless the entry is a placeholder that has lost its index.
+    An entry's own index needs no such proof, unless trimming leaves no entry, or a placeholder without its index.
     """
     offset = formula.offset_track(instance)
     for edit in container.edits:
@@ -386,7 +386,7 @@ def _survives_trimming(formula: IndexFormula, instance: Instance, container: Tra
             continue  # a leader's entries or snapshot may change the last index
         old_last_index = formula.last_index(edit.before, offset.before(edit.transition.changes[0]))
         new_last_index = formula.last_index(edit.after, offset.after(edit.transition.changes[-1]))
-        if formula.index_part is not None and new_last_index not in (-1, 0):
+        if formula.index_part is not None and new_last_index not in (-1, 0, None):
             continue
         if old_last_index != new_last_index:
             return False

@@ -70,7 +70,11 @@ def test_entries_with_their_own_index_are_checked_after_a_snapshot(tmp_path):
 
 @pytest.mark.parametrize(
     "names",
-    [["batches", "saved-progress-as-a-pair"], ["heartbeat-rpc", "heartbeat-placeholder", "status-zero-is-success"]],
+    [
+        ["batches", "saved-progress-as-a-pair"],
+        ["heartbeat-placeholder", "attrs"],
+        ["heartbeat-rpc", "heartbeat-placeholder", "status-zero-is-success"],
+    ],
     ids=str,
 )
 def test_trial_that_is_too_short_to_show_a_design_accuses_nobody(names, tmp_path):
