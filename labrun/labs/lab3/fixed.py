@@ -111,7 +111,10 @@ def twice_in_the_log(make_config: Callable[..., Config]) -> None:
         cfg.delays.drop_replies(group, group, containing="apple")
         scenario.begin(scenario.new_client().write, "a", "apple")
         scenario.wait_until_received(followers, "apple")
+        cfg.delays.drop_replies(group, group, "AppendEntries")  # the next leader may log an entry of its own
         scenario.crash(leader)
+        scenario.wait_for_leader(followers)
+        cfg.sleep(0.5)  # the clerk repeats its operation
         scenario.finish_and_check("a")
 
 
