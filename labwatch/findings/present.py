@@ -50,7 +50,7 @@ def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     if with_sentence:
         with_sentence += unrelated
     else:  # the report names no cause, and has these as remarks
-        slips += [replace(finding, family=Family.SLIP) for finding in unrelated[:MAX_CAUSES]]
+        slips += [replace(finding, family=Family.SLIP).after(REMARK) for finding in unrelated[:MAX_CAUSES]]
     causes = []
     for finding in (*with_sentence[:MAX_CAUSES], *slips):
         try:

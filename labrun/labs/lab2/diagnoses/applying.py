@@ -256,7 +256,7 @@ def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapsho
     since_start = [snapshot for snapshot in snapshots if snapshot.incarnation == put.incarnation]
     newer_snapshots = [snapshot for snapshot in since_start if snapshot.index >= index]
     if newer_snapshots:
-        if trial.source.head("CondInstallSnapshot"):
+        if trial.source.head("CondInstallSnapshot") and len({put.function for put in puts}) == 1:
             one_thread = "does it hold back entries from a snapshot's `put` until CondInstallSnapshot has answered?"
         observation += f", after a snapshot up to index {newer_snapshots[-1].index} at {time_of(newer_snapshots[-1])}"
         return Finding(observation, one_thread, places=puts)

@@ -34,7 +34,7 @@ def doubt_about(logs: Logs) -> str:
 
 
 def _sends_placeholders(logs: Logs) -> bool:
-    """Whether a request has a single entry without a command that no log has (`heartbeat-placeholder`).
+    """Whether a request's only entry has no command, and is in no log (`heartbeat-placeholder`).
 
     A leader does store its no-op entry, and a follower stores an item 0 that its leader sends by mistake.
     """

@@ -86,7 +86,8 @@ def wrong_get(services: Sequence[ServiceIndex]) -> WrongResult | None:
         return _with_suspect_write(WrongResult(services, get, None, "other")) if get else None
     is_in_message = harness.judgement is not None and str(contradiction) in harness.judgement.explanation
     write, harm = _harm_of(contradiction, services)
-    return WrongResult(services, contradiction.get, write, harm, "" if is_in_message else str(contradiction))
+    result = WrongResult(services, contradiction.get, write, harm, "" if is_in_message else str(contradiction))
+    return result if write else _with_suspect_write(result)
 
 
 def _rejected_get(harness: Trial) -> Operation | None:
