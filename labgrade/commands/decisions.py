@@ -16,7 +16,8 @@ from labgrade.platforms.gradescope import Submitter
 from labgrade.results.differences import Difference
 from labgrade.results.file_questions import doubtful_work
 from labgrade.results.grades import grade, pieces_in_question, why_withheld
-from labgrade.results.upload_history import Answer, UploadHistory
+from labgrade.results.student_history import Answer, StudentKey
+from labgrade.results.upload_history import UploadHistory
 from labgrade.store.folder_lock import mark_results_behind
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import GradesFolder, read_grading
@@ -60,7 +61,7 @@ def remove(folder: GradesFolder, names: Sequence[str]) -> None:
     roster = load_roster(folder.out)
     history = UploadHistory.read(folder.out)
     removed, unchanged = {}, []
-    kept: dict[str, Difference] = {}
+    kept: dict[StudentKey, Difference] = {}
     for name, students in _with_named_students(folder, names, roster).items():
         s = folder.submissions[name]
         if asked := {key: x for key, x in history.differences_of(name, students).items() if x.state == "open"}:
@@ -84,7 +85,7 @@ def keep(folder: GradesFolder, names: Sequence[str]) -> None:
     roster = load_roster(folder.out)
     history = UploadHistory.read(folder.out)
     named = _with_named_students(folder, names, roster)
-    kept: dict[str, Difference] = {}
+    kept: dict[StudentKey, Difference] = {}
     for name, students in named.items():
         differences = history.differences_of(name, students)
         if not differences:
@@ -113,7 +114,7 @@ def answer_listed(folder: GradesFolder, answer: Answer) -> None:
 
 
 def _store_answer(
-    folder: GradesFolder, history: UploadHistory, differences: Mapping[str, Difference], answer: Answer
+    folder: GradesFolder, history: UploadHistory, differences: Mapping[StudentKey, Difference], answer: Answer
 ) -> None:
     if not differences:
         return
@@ -147,7 +148,7 @@ def accept(folder: GradesFolder, names: Sequence[str]) -> None:
     confirmed = _with_confirmed_files(folder, roster)
     history = UploadHistory.read(folder.out)
     accepted = []
-    replaced: dict[str, Difference] = {}
+    replaced: dict[StudentKey, Difference] = {}
     with_grades = []
     for name in named or confirmed:
         s = folder.submissions[name]

@@ -9,10 +9,11 @@ from typing import NamedTuple
 
 from labgrade.base.errors import GradingError
 from labgrade.results.grades import has_score, read_grades
-from labgrade.results.upload_history import UploadHistory, key_of
+from labgrade.results.student_history import key_of
+from labgrade.results.upload_history import UploadHistory
 from labgrade.store.grades_folder import SCORES, own_file, read_grading
 from labgrade.store.kept_roster import load_roster
-from labgrade.students.matching import joined_names
+from labgrade.students.matches import joined_names
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn, plain_grade
 from labgrade.students.student import Student

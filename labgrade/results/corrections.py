@@ -15,7 +15,8 @@ from labgrade.base.program import PROGRAM
 from labgrade.results.differences import Difference
 from labgrade.results.file_questions import command_for_left_out, describe_doubt
 from labgrade.results.upload_history import UploadHistory
-from labgrade.students.matching import Matches, match
+from labgrade.students.matches import Matches
+from labgrade.students.matching import match
 from labgrade.students.roster import Roster
 from labgrade.submissions.decisions import NOBODY
 from labgrade.submissions.submission import LeftOut, Submission
@@ -140,7 +141,7 @@ def _has_effect_of_assign(s: Submission, roster: Roster | None, matches: Matches
     """`regrade --file` assigns its file, too, and that decision outlasts the file."""
     if not s.decisions.assigned or (s.is_from_staff and not s.platform):
         return False
-    return match([s.deciding(assigned="")], roster).authors.get(s.name) != matches.authors.get(s.name)
+    return match([s.deciding(assigned="")], roster).authors(s.name) != matches.authors(s.name)
 
 
 def _path(path: Path) -> str:

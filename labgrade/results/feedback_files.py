@@ -8,7 +8,7 @@ from pathlib import Path
 
 from labgrade.base.scratch import keep_only, update_file
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, own_file
-from labgrade.students.matching import Matches
+from labgrade.students.matches import Matches
 from labgrade.students.student import Student
 from labgrade.submissions.submission import Submission
 

@@ -18,7 +18,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import replace_file
 from labgrade.platforms.common import Platform, Score
 from labgrade.results.grades import Grade
-from labgrade.students.matching import Matches
+from labgrade.students.matches import Matches
 from labgrade.students.roster import Roster
 from labgrade.students.roster_columns import IDENTIFYING
 from labgrade.students.score_column import ScoreColumn, scaled

@@ -21,7 +21,7 @@ from labgrade.results.texts import describe_grade, first_failure
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import disk_errors
 from labgrade.store.trial_results import Graded
-from labgrade.students.matching import Matches
+from labgrade.students.matches import Matches
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labgrade.worker.run_folder import RunFolder, opened

@@ -25,7 +25,7 @@ from labgrade.results.grades import (
     read_grades,
 )
 from labgrade.results.upload_history import UploadHistory
-from labgrade.students.matching import Matches, joined_names
+from labgrade.students.matches import Matches, joined_names
 from labgrade.students.roster import Roster
 from labgrade.students.student import Student
 from labrpc.harness.wording import counted, joined, listed, shown_seeds
@@ -301,7 +301,7 @@ def scores_from_partners(names: Iterable[str], matches: Matches) -> list[str]:
     lines = []
     for name in names:
         if partners := matches.partners(name):
-            group, authors = f"the group {partners[0].group_cell!r}", matches.authors[name]
+            group, authors = f"the group {partners[0].group_cell!r}", matches.authors(name)
             source = f"{_labels(authors)} of {group}" if authors else group
             lines.append(f"{_labels(partners)}: from {source} ({name})")
     return lines

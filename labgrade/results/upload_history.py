@@ -20,103 +20,37 @@ may have restored that grade. The student then gets a row only if both readings 
 from __future__ import annotations
 
 import contextlib
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
-from labgrade.results.differences import Difference, State, is_higher
+from labgrade.results.differences import Difference
 from labgrade.results.grades import Grade
+from labgrade.results.student_history import Answer, StudentHistory, StudentKey, key_of, make_last
 from labgrade.store.grades_folder import UPLOADS, own_file, read_own_file, write_own_file
-from labgrade.students.matching import Matches
+from labgrade.students.matches import Matches
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn, plain_grade, scaled
 from labgrade.students.student import Student
 
-Answer = Literal["kept", "replaced"]
-
-
-@dataclass
-class StudentHistory:
-    grades: list[str] = field(default_factory=lambda: [""])  # each that gradebooks have had; the last one is the newest
-    offered: list[float] = field(default_factory=list)  # the lab's scores that the platform may have, oldest first
-    answer: Answer | None = None
-    answered_grade: str = ""
-    answered_score: float | None = None  # None if the lab's score has changed since the answer
-    is_cleared: bool = False  # whether the newest grade is empty although an upload with a score has arrived
-    kept_grades: list[str] = field(default_factory=list)  # these outlast their answers, until an `accept`
-    attempt_times: list[str] = field(default_factory=list)  # the times of submission that gradebooks have had
-    earlier_attempt_times: list[str] = field(default_factory=list)  # the same before this attempt
-    answered_files: str = ""  # the digest of the submission that the answer was about
-
-    def for_next_attempt(self) -> StudentHistory:
-        times = [time for time in (*self.earlier_attempt_times, *self.attempt_times) if time.strip("-")]
-        offered = [] if self.attempt_times else self.offered  # before the first class list, as in moodle.csv
-        return StudentHistory(offered=offered, earlier_attempt_times=times)
-
-    def see(self, grade: str, column: ScoreColumn) -> None:
-        """Note the grade in a gradebook. One that the student had before is the newest only if an upload has had it."""
-        uploaded = [position for position, score in enumerate(self.offered) if column.is_equal(grade, score)]
-        if grade == self.grades[-1] or (grade in self.grades and not uploaded):
-            return
-        self._make_newest(grade)
-        self.answer = None
-        # The platform has this grade now. If an earlier score of the lab comes back, somebody has decided so.
-        self.offered = self.offered[uploaded[-1] :] if uploaded else []
-
-    def _make_newest(self, grade: str) -> None:
-        self.grades = [*(other for other in self.grades if other != grade), grade]
-        self.is_cleared = False
-
-    def doubt_lowering(self) -> None:
-        """End an answer that lets the upload lower a grade."""
-        if self.answer == "replaced" and is_higher(self.answered_grade, self.answered_score or 0.0):
-            self.answer = None
-
-    def offer(self, score: float) -> None:
-        self.offered = [*(other for other in self.offered if other != score), score]
-
-    def decide(self, answer: Answer, grade: str, score: float) -> None:
-        """Store an answer, which also confirms that `grade` is the newest one."""
-        self._make_newest(grade)
-        self.answer, self.answered_grade, self.answered_score = answer, grade, score
-        self.kept_grades = [other for other in self.kept_grades if other != grade]
-        if answer == "kept":
-            self.kept_grades.append(grade)
-        if answer == "kept" and not grade:  # so that an older gradebook, which still has the score, is not the newest
-            self.offered = []
-
-    def has_kept(self, grade: str) -> bool:
-        """Whether the staff has kept this grade, or the newest one."""
-        return self.answer == "kept" or grade in self.kept_grades
-
-    def state_of(self, grade: str, score: float, column: ScoreColumn) -> State | None:
-        """Apply the rule to one grade. Return None if the student has never had one, or it equals the lab's score."""
-        is_answered = self.answer is not None and self.answered_grade == grade
-        if is_answered and self.answered_score == score:
-            return self.answer
-        if column.is_equal(grade, score):
-            return None
-        was_kept = is_answered and self.answer == "kept"
-        if not grade:
-            return "open" if was_kept or self.is_cleared or self.grades[-1] else None
-        is_lower_score_of_lab = any(column.is_equal(grade, other) for other in self.offered if other < score)
-        return "replaced" if is_lower_score_of_lab and not was_kept else "open"
+Upload = dict[StudentKey, float]
+"""The scores in one written `scores.csv` that the gradebook did not have yet."""
 
 
 @dataclass
 class UploadHistory:
     """The contents of `uploads.json`."""
 
-    students: dict[str, StudentHistory] = field(default_factory=dict)  # by `key_of`
+    students: dict[StudentKey, StudentHistory] = field(default_factory=dict)
     # By submission: the scores that were offered, for students whom no class list has had yet
     submissions: dict[str, list[float]] = field(default_factory=dict)
-    differences: dict[str, Difference] = field(default_factory=dict)  # in the last upload, by `key_of`
+    differences: dict[StudentKey, Difference] = field(default_factory=dict)  # in the last upload
     gradebook: str = ""  # a digest of the class list of the last upload
     notes: list[str] = field(default_factory=list)  # on the last upload, for `status`
-    # For each upload that the grader has written: its scores that were not in the gradebook yet, by `key_of`
-    uploads: list[dict[str, float]] = field(default_factory=list)
-    accepted: dict[str, list[Difference]] = field(default_factory=dict)  # by `key_of`; they outlast the answers
+    uploads: list[Upload] = field(default_factory=list)
+    accepted: dict[StudentKey, list[Difference]] = field(default_factory=dict)  # they outlast the answers
     # Gradebook notices, by submission: why the lab's score may not count. The field's name is a key in stored files.
     remarks: dict[str, str] = field(default_factory=dict)
     assignment: str | None = None  # `ScoreColumn.assignment`; None before the first class list, and up to version 1.8
@@ -124,7 +58,7 @@ class UploadHistory:
 
     @classmethod
     def read(cls, out: Path) -> UploadHistory:
-        """Raises GradingError."""
+        """Read the history of a grades folder of any version. Raises GradingError."""
         old = read_own_file(out, UPLOADS, _HistoryOfVersion16)
         history = old.converted() if old.last_scores or old.offered or old.kept else read_own_file(out, UPLOADS, cls)
         history._note_old_answers()
@@ -174,8 +108,7 @@ class UploadHistory:
         """Note the scores in files that have no row for each student, such as `canvas.csv`."""
         for grade in grades:
             score = scaled(grade.score, grade.max_score, grade.max_in_class_list)
-            earlier = self.submissions.get(grade.name, [])
-            self.submissions[grade.name] = [*(other for other in earlier if other != score), score]
+            make_last(self.submissions.setdefault(grade.name, []), score)
 
     def plan_upload(
         self,
@@ -209,16 +142,15 @@ class UploadHistory:
         for student in roster.students:
             key = key_of(student)
             if key not in self.students and student.ids:
-                reordered = [other for other in unused_keys if set(other.split()) == set(key.split())]
-                earlier = reordered or [other for other in unused_keys if f" {student.main_id} " in f"{other} "]
+                earlier = _possible_keys(student, unused_keys)
                 if len(earlier) == 1:
                     unused_keys.remove(earlier[0])
                     self._rename(earlier[0], key)
             if key in self.accepted:
                 self.accepted[key] = [replace(each, student=student.label) for each in self.accepted[key]]
 
-    def _rename(self, old_key: str, key: str) -> None:
-        tables: list[dict[str, Any]] = [self.students, self.differences, self.accepted, *self.uploads]
+    def _rename(self, old_key: StudentKey, key: StudentKey) -> None:
+        tables: list[dict[StudentKey, Any]] = [self.students, self.differences, self.accepted, *self.uploads]
         for table in tables:
             if old_key in table:
                 table[key] = table.pop(old_key)
@@ -226,10 +158,12 @@ class UploadHistory:
     def _see_gradebook(
         self, roster: Roster, column: ScoreColumn, matches: Matches, files: Mapping[Student, str]
     ) -> None:
+        """Bring each student's history up to date with the grade and the attempt in a gradebook."""
         arrived = self._arrived_rows(roster, column)
         for student in roster.students:
             names = matches.submissions[student.who]
-            key, grade = key_of(student), column.grade(student)
+            key = key_of(student)
+            grade = column.grade(student)
             if key not in self.students:
                 offered = self.submissions.get(names[0], []) if names else []
                 self.students[key] = StudentHistory(offered=list(offered))
@@ -239,8 +173,9 @@ class UploadHistory:
             is_ungraded = not grade and roster.platform.is_attempt_ungraded(roster, student.row)
             self._follow_attempt(student, time, files.get(student, ""), is_ungraded)
             history = self.students[key]
-            history.see(grade, column)
-            history.is_cleared |= key in arrived and not grade and not is_ungraded
+            history.see_grade(grade, column)
+            if key in arrived and not grade and not is_ungraded:
+                history.is_cleared = True
             if roster.paths and grade == history.answered_grade:  # this command has named a class list
                 history.doubt_lowering()
 
@@ -259,34 +194,41 @@ class UploadHistory:
                 upload.pop(key, None)
         history.attempt_times.append(time)
 
-    def _arrived_rows(self, roster: Roster, column: ScoreColumn) -> set[str]:
-        """Return the keys of the students who had a row in each upload that can have brought some grade.
+    def _arrived_rows(self, roster: Roster, column: ScoreColumn) -> set[StudentKey]:
+        """Return the students whose scores the platform must have imported, to judge by their classmates' grades.
 
-        At least half of these rows must have arrived, because somebody may have entered a few equal grades by hand.
+        A grade that equals a score has come from one of the uploads with this score. So the rows that all these uploads
+        share were imported, too. At least half of those rows must show in the gradebook, because somebody may have
+        entered a few equal grades by hand.
         """
-        sources = {}  # by key: the uploads with the student's grade
+        uploads_with_grade: dict[StudentKey, list[Upload]] = defaultdict(list)
         for student in roster.students:
-            key, grade = key_of(student), column.grade(student)
-            if found := [each for each in self.uploads if key in each and column.is_equal(grade, each[key])]:
-                sources[key] = found
-        arrived: set[str] = set()
-        for found in sources.values():
-            rows = set.intersection(*map(set, found))
-            if 2 * len(rows & sources.keys()) >= len(rows):
-                arrived |= rows
+            key = key_of(student)
+            grade = column.grade(student)
+            for upload in self.uploads:
+                if key in upload and column.is_equal(grade, upload[key]):
+                    uploads_with_grade[key].append(upload)
+        arrived: set[StudentKey] = set()
+        for first, *others in uploads_with_grade.values():
+            shared_rows = set(first).intersection(*others)
+            shown_rows = shared_rows & uploads_with_grade.keys()
+            if len(shown_rows) >= len(shared_rows) / 2:
+                arrived |= shared_rows
         return arrived
 
     def _difference_of(
         self, student: Student, score: float, column: ScoreColumn, matches: Matches
     ) -> Difference | None:
-        history, grade = self.students[key_of(student)], column.grade(student)
+        """Compare a student's grade with the lab's score. Return None if the upload can simply have the score."""
+        history = self.students[key_of(student)]
+        grade = column.grade(student)
         if history.answered_score != score:
             history.answered_score = None
         state = history.state_of(grade, score, column)
         last_grade = ""
-        if history.grades[-1] != grade:
-            last_grade = history.grades[-1] or "no grade"
-            if history.state_of(history.grades[-1], score, column) in ("open", "kept"):
+        if history.newest_grade != grade:  # an old download, or a restored grade: both readings must allow the row
+            last_grade = history.newest_grade or "no grade"
+            if history.state_of(history.newest_grade, score, column) in ("open", "kept"):
                 state = "open"
         if state is None:
             return None
@@ -299,19 +241,21 @@ class UploadHistory:
             state,
             is_shared=len(matches.students[submission]) > 1,
             last_grade=last_grade,
-            is_repeated=state == "open" and (history.answered_grade, history.answered_score) == (grade, score),
+            is_repeated=state == "open" and history.was_answered(grade, score),
             was_kept=history.has_kept(grade),
             why_skipped=column.why_skipped(student, score),
         )
 
     def _note_upload(self, cells: Mapping[Student, str], column: ScoreColumn) -> None:
+        """Remember the scores in `scores.csv`, so that a later gradebook can show whether they have arrived."""
         upload = {}
         for student, cell in cells.items():
-            key, score = key_of(student), _number(cell)
+            key = key_of(student)
+            score = _number(cell)
             history = self.students[key]
             if score in history.offered and not any(earlier.get(key) == score for earlier in self.uploads):
                 self.uploads.append({key: score})  # an upload with unknown rows, such as canvas.csv, has had it
-            history.offer(score)
+            make_last(history.offered, score)
             if not (column.is_equal(column.grade(student), score) or column.why_skipped(student, score)):
                 upload[key] = score
         if upload and upload not in self.uploads:
@@ -320,26 +264,30 @@ class UploadHistory:
     def has_earlier_attempt(self, student: Student) -> bool:
         return bool(self.students[key_of(student)].earlier_attempt_times)
 
-    def differences_of(self, submission: str, students: Collection[Student]) -> dict[str, Difference]:
+    def differences_of(self, submission: str, students: Collection[Student]) -> dict[StudentKey, Difference]:
         """Return the differences of a submission by their keys, or only those of some of its students."""
         keys = set(map(key_of, students)) or self.differences
         return {key: each for key, each in self.differences.items() if each.submission == submission and key in keys}
 
-    def open_differences(self) -> dict[str, Difference]:
+    def open_differences(self) -> dict[StudentKey, Difference]:
         return {key: each for key, each in self.differences.items() if each.state == "open"}
 
-    def answer(self, differences: Mapping[str, Difference], answer: Answer) -> None:
+    def answer(self, differences: Mapping[StudentKey, Difference], answer: Answer) -> None:
+        """Store the staff's answer to the question about some differences."""
         for key, difference in differences.items():
             self.students[key].decide(answer, difference.grade, float(difference.score))
             self.students[key].answered_files = difference.files
             # An earlier `accept` has not replaced a grade that is still in the gradebook.
-            others = [each for each in self.accepted.get(key, ()) if each.grade != difference.grade]
-            self.accepted[key] = [*others, replace(difference, state="replaced")] if answer == "replaced" else others
+            self.accepted[key] = [each for each in self.accepted.get(key, ()) if each.grade != difference.grade]
+            if answer == "replaced":
+                self.accepted[key].append(replace(difference, state="replaced"))
 
 
-def key_of(student: Student) -> str:
-    """A student's name may change during a term."""
-    return f"student {' '.join([*student.ids, student.email]).strip() or student.name}"
+def _possible_keys(student: Student, keys: Collection[StudentKey]) -> list[StudentKey]:
+    """Return the keys that have a student's identifiers in another order, or else those that have her main ID."""
+    identifiers = set(key_of(student).split())
+    reordered = [key for key in keys if set(key.split()) == identifiers]
+    return reordered or [key for key in keys if f" {student.main_id} " in f"{key} "]
 
 
 def _time_of_attempt(student: Student, roster: Roster) -> str:
@@ -363,12 +311,12 @@ class _KeptInVersion16:
 
 @dataclass
 class _HistoryOfVersion16:
-    """The keys begin with "student " or with "submission "."""
+    """`uploads.json` as version 1.6 wrote it. The keys begin with "student " or with "submission "."""
 
-    offered: dict[str, list[float]] = field(default_factory=dict)
+    offered: dict[StudentKey, list[float]] = field(default_factory=dict)
     last_scores: dict[str, float] = field(default_factory=dict)
-    replaceable: dict[str, str] = field(default_factory=dict)  # the grades that the staff has given up with `accept`
-    kept: dict[str, _KeptInVersion16] = field(default_factory=dict)
+    replaceable: dict[StudentKey, str] = field(default_factory=dict)  # the grades that `accept` has given up
+    kept: dict[StudentKey, _KeptInVersion16] = field(default_factory=dict)
 
     def converted(self) -> UploadHistory:
         history = UploadHistory()

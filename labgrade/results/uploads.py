@@ -35,7 +35,7 @@ from labgrade.results.upload_history import UploadHistory
 from labgrade.store.folder_lock import mark_results_written
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
 from labgrade.students.lateness import questions_about_lateness
-from labgrade.students.matching import Matches, joined_names
+from labgrade.students.matches import Matches, joined_names
 from labgrade.students.open_questions import questions_about_groups
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
@@ -117,7 +117,7 @@ def return_grades(
             questions=[*questions, *_questions_about_grades(out, results)],
             to_contact=ungraded_submissions(grades, matches),
             missing=missing_submissions(results.roster, matches, results.grading.syllabus.piece, results.excused),
-            similar=[group for group in similar if len({matches.owners.get(name, name) for name in group}) > 1],
+            similar=[group for group in similar if len({matches.owner(name) for name in group}) > 1],
             from_partners=scores_from_partners([g.name for g in grades if has_score(g)], matches),
             settled={g.name: (*results.submissions[g.name].doubts, *g.choices) for g in grades if not g.reason},
             corrections=list_corrections(out, submissions, results.roster, matches, pieces, results.history),
@@ -273,7 +273,7 @@ def _identify_by_number(results: ClassResults, scores: Mapping[str, Grade]) -> t
     # Moodle gives a group's file the group's number, which may also be the number of an unrelated student.
     group_submissions = set()
     for name, submission in results.submissions.items():
-        if submission.platform.numbers_groups and name in results.matches.named_after_group:
+        if submission.platform.numbers_groups and results.matches.is_named_after_group(name):
             group_submissions.add(name)
     number_counts = Counter((g.platform, g.id) for g in results.grades.values() if g.name not in group_submissions)
     grades = []
@@ -404,7 +404,7 @@ def _write_feedback(out: Path, results: ClassResults, agenda: Agenda, upload: _U
         upload.notes.append(f"the zip lacks {listed(missing_names)}: send the pages in {folder} yourself")
     # A platform gives a page to the whole group only if the group has handed the file in.
     names_with_partners = [name for name in names_in_zip if matches.partners(name)]
-    if names := [name for name in names_with_partners if name not in matches.named_after_group]:
+    if names := [name for name in names_with_partners if not matches.is_named_after_group(name)]:
         upload.notes.append(f"partners do not get the pages of {listed(names)} from the zip: send them yourself")
 
 

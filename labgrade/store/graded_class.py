@@ -22,7 +22,8 @@ from labgrade.store.grades_folder import (
 from labgrade.store.kept_roster import keep_roster, load_roster
 from labgrade.store.outdated_results import compare_with_disk
 from labgrade.store.trial_results import STAGES, Graded
-from labgrade.students.matching import Matches, match
+from labgrade.students.matches import Matches
+from labgrade.students.matching import match
 from labgrade.students.readings import NameReader
 from labgrade.students.roster import Roster
 from labgrade.students.unread_parts import question_about_list

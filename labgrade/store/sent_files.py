@@ -59,7 +59,7 @@ def _find_sent_files(
         own = [known[name] for name in {name for student in students for name in owners.submissions[student]}]
         # A folder or an archive in place of a repository is its next version
         if len(own) == 1 and (own[0].is_from_platform or s.path.suffix == ".py"):
-            sent_files.append(SentFile(s, own[0].name, s.name in senders.guessed))
+            sent_files.append(SentFile(s, own[0].name, senders.found[s.name].is_guess))
     return sent_files
 
 

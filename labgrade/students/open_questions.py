@@ -8,7 +8,7 @@ from dataclasses import replace
 from labgrade.base.program import PROGRAM
 from labgrade.base.spelling import letters, words
 from labgrade.platforms.common import NOT_HANDED_IN, ExportName
-from labgrade.students.matching import Matches
+from labgrade.students.matches import Matches
 from labgrade.students.readings import choices
 from labgrade.students.student import Student
 from labgrade.submissions.submission import Submission
@@ -57,8 +57,8 @@ def questions_about_groups(submissions: Iterable[Submission], matches: Matches) 
 
 def _may_be_of_unknown_group(s: Submission, matches: Matches) -> bool:
     """Canvas gives a group's file the group's name and one member's number, and its gradebook has no groups."""
-    authors = matches.authors.get(s.name, ())
-    if not s.platform or s.platform.numbers_groups or s.decisions.assigned or s.name in matches.named_after_group:
+    authors = matches.authors(s.name)
+    if not s.platform or s.platform.numbers_groups or s.decisions.assigned or matches.is_named_after_group(s.name):
         return False
     return bool(authors) and not any(_is_spelled(student, s.student) for student in authors)
 

@@ -6,11 +6,20 @@ import functools
 import re
 from dataclasses import dataclass
 from datetime import datetime
+from typing import NamedTuple
 
 from labgrade.base.delay import UNKNOWN_DELAY, Delay
 from labgrade.base.spelling import words
 from labgrade.platforms.common import Status
 from labgrade.students.roster_dates import DATE
+
+
+class Person(NamedTuple):
+    """The identity of a student, who may have a row in the class list for each of her groups."""
+
+    name: str
+    ids: tuple[str, ...]
+    email: str  # only for a student without IDs
 
 
 @dataclass(frozen=True)
@@ -37,10 +46,9 @@ class Student:
     name_cell: str = ""  # the column Name alone, which earlier releases took for the whole name
     delay: Delay = UNKNOWN_DELAY  # if the student is late
 
-    @property
-    def who(self) -> object:
-        """Identify the student. A class list may have a row for each group that the student is in."""
-        return self.name, self.ids or self.email
+    @functools.cached_property
+    def who(self) -> Person:
+        return Person(self.name, self.ids, "" if self.ids else self.email)
 
     @property
     def main_id(self) -> str:

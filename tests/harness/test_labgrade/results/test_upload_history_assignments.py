@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from labgrade.results.upload_history import StudentHistory, UploadHistory
+from labgrade.results.student_history import StudentHistory
+from labgrade.results.upload_history import UploadHistory
 from labgrade.running import batch
 from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course

@@ -5,8 +5,9 @@ import json
 import pytest
 
 from labgrade.results.grades import Grade
-from labgrade.results.upload_history import StudentHistory, UploadHistory, key_of
-from labgrade.students.matching import Matches
+from labgrade.results.student_history import StudentHistory, key_of
+from labgrade.results.upload_history import UploadHistory
+from labgrade.students.matches import Matches
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labgrade.students.student import Student

@@ -16,7 +16,7 @@ from labgrade.students.lateness import (
     with_decision,
     with_lateness,
 )
-from labgrade.students.matching import Matches
+from labgrade.students.matches import Match, Matches
 from labgrade.students.student import Student
 from labgrade.submissions.export_names import parse_name
 from labgrade.submissions.submission import Timing, unexamined
@@ -220,7 +220,7 @@ CHOSEN = {"overruled": ("another attempt",)}
     ],
 )
 def test_staff_is_asked_if_a_lateness_may_be_wrong(s, rows, question):
-    asked = list(questions_about_lateness([s], Matches(students={"ada": rows}), 0.5, "out"))
+    asked = list(questions_about_lateness([s], Matches({"ada": Match("team", rows, rows)}), 0.5, "out"))
     assert [question in text for text in asked] == ([True] if question else [])
 
 

@@ -181,7 +181,7 @@ def test_moodles_number_counts_only_together_with_the_name(roster, student, numb
 )
 def test_staffs_choice_replaces_the_clues_in_the_name(roster, file, assigned, expected, authors):
     matches = match([submission(file).deciding(assigned=assigned)], roster)
-    assert (outcome(matches), [student.name for student in matches.authors.get("s", [])]) == (expected, authors)
+    assert (outcome(matches), [student.name for student in matches.authors("s")]) == (expected, authors)
     partners = [student.name for student in matches.students.get("s", []) if student.name not in authors]
     assert [student.name for student in matches.partners("s")] == partners
 
@@ -214,7 +214,8 @@ def test_students_with_one_name_differ_in_their_addresses_and_only_equal_names_i
 
 def test_only_a_platforms_name_for_a_group_marks_a_file_as_the_groups():
     files = {"group": "red_13_5001_raft.py", "own": "bosada_11_5002_raft.py"}
-    assert match([submission(file, name) for name, file in files.items()], GRADEBOOK).named_after_group == {"group"}
+    matches = match([submission(file, name) for name, file in files.items()], GRADEBOOK)
+    assert list(filter(matches.is_named_after_group, files)) == ["group"]
 
 
 def test_student_with_two_rows_is_listed_once_with_the_late_one():
@@ -376,7 +377,7 @@ def test_possible_namesake_keeps_the_score_of_an_earlier_release():
 def test_staff_decides_about_unclear_submitters(submitters, decisions, expected, questions):
     matches = match([handed_in_by(*submitters).deciding(**decisions)], STUDENTS)
     assert matches.names("s") == expected
-    assert all(words in asked for words, asked in zip(questions, matches.questions, strict=True))
+    assert all(words in asked for words, asked in zip(questions, matches.questions_for(Path("OUT")), strict=True))
 
 
 @pytest.mark.parametrize(("export", "replaced"), [(0, {}), (1, {"old": "new"})])
@@ -427,7 +428,7 @@ def rivals(folder, *files):
 def test_newer_submission_replaces_another_only_if_that_is_certain(tmp_path, roster, files, replaced, question):
     matches = match(rivals(tmp_path, *files), roster)
     assert (matches.replaced, matches.students.keys()) == (replaced, {"a", "b"} - replaced.keys())
-    assert [question in asked for asked in matches.questions] == ([True] if question else [])
+    assert [question in asked for asked in matches.questions_for(Path("OUT"))] == ([True] if question else [])
 
 
 def test_same_upload_under_a_new_name_counts_once(tmp_path):

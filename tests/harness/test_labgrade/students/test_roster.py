@@ -15,7 +15,8 @@ from labgrade.platforms import platform_called
 from labgrade.results.gradebooks import scores_of_students, write_scores
 from labgrade.results.grades import Grade
 from labgrade.students.lateness import with_lateness
-from labgrade.students.matching import Matches, add_groups, find, match
+from labgrade.students.matches import Matches
+from labgrade.students.matching import add_groups, find, match
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labgrade.submissions.submission import Submission
@@ -238,7 +239,9 @@ def test_group_members_share_a_score_but_sections_do_not(tmp_path: Path) -> None
         matches = matched(grades.values(), roster)
         scores = dict(csv.reader(upload(tmp_path, roster, grades.values())[0].decode().splitlines()))
         assert [scores.get(name, "") for name in NAMES] == expected
-        assert matches.questions[0].startswith(f"{GUESSED} ada (Ada Bos). Confirm or correct each with `python")
+        assert matches.questions_for(Path("OUT"))[0].startswith(
+            f"{GUESSED} ada (Ada Bos). Confirm or correct each with `python"
+        )
         if size == 2:
             assert find("björn", submissions(grades.values()), matches) == "ada"
             assert find("ŠIME", submissions(grades.values()), matches) == "Chloé D'Arcy"
@@ -276,7 +279,7 @@ ACCENTS = "Maria Silva,1001,\nMária Silva,1002,"
 def test_all_clues_in_a_file_name_must_point_to_one_student(rows: str, name: str, id: str, question: str) -> None:
     matches = matched([grade(name)], Roster(f"Name,ID,Email\n{rows}".encode(), "class.csv"))
     assert [student.ids[0] for student in matches.students.get(name, ())] == [id] * bool(id)
-    assert [question in asked for asked in matches.questions] == [True] * bool(question)
+    assert [question in asked for asked in matches.questions_for(Path("OUT"))] == [True] * bool(question)
 
 
 def test_partners_may_write_both_names() -> None:

@@ -71,7 +71,8 @@ SUBJECTS = {
         Code("labgrade/results/file_questions.py", without="*_left_out"),
     ),
     "matching": (
-        Code("labgrade/students/matching.py", without="questions_for joined_names _ask_* _how_* _describe _with_rows"),
+        Code("labgrade/students/matching.py", without="_ask* _argument_for _describe _with_rows"),
+        Code("labgrade/students/matches.py", without="text_for questions_for joined_names"),
         Code("labgrade/students/lookup.py"),
         Code("labgrade/students/readings.py", without="choices"),
         Code("labgrade/students/student.py", without="label*"),
@@ -79,6 +80,7 @@ SUBJECTS = {
     ),
     "uploads": (
         Code("labgrade/results/upload_history.py"),
+        Code("labgrade/results/student_history.py"),
         Code("labgrade/results/uploads.py", only="final excused _write_scores _identify_by_number _write_for_*"),
         Code("labgrade/results/gradebooks.py", without="_how_*"),
         Code("labgrade/students/score_column.py"),

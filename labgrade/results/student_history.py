@@ -1,0 +1,125 @@
+"""The grades, scores and answers that a grades folder has seen of one student, for one assignment and one attempt.
+
+A *grade* is a cell of the platform's gradebook, and a *score* is the lab's result. labgrade.results.upload_history
+states the rules. The names of the fields are keys in `uploads.json`.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Literal, NewType, TypeVar
+
+from labgrade.results.differences import State, is_higher
+from labgrade.students.score_column import ScoreColumn
+from labgrade.students.student import Student
+
+Answer = Literal["kept", "replaced"]
+StudentKey = NewType("StudentKey", str)
+T = TypeVar("T")
+
+
+def key_of(student: Student) -> StudentKey:
+    """Identify a student in `uploads.json`. The name is the last resort, because it may change during a term."""
+    identifiers = " ".join([*student.ids, student.email]).strip()
+    return StudentKey(f"student {identifiers or student.name}")
+
+
+def make_last(items: list[T], item: T) -> None:
+    """Move an item to the end of a list, or add it there."""
+    items[:] = [other for other in items if other != item]
+    items.append(item)
+
+
+@dataclass
+class StudentHistory:
+    # On the platform
+    grades: list[str] = field(default_factory=lambda: [""])  # each that gradebooks have had; the last one is the newest
+    offered: list[float] = field(default_factory=list)  # the lab's scores that the platform may have, oldest first
+    is_cleared: bool = False  # whether the newest grade is empty although an upload with a score has arrived
+
+    # The staff's last answer, and the two numbers that it was about
+    answer: Answer | None = None
+    answered_grade: str = ""
+    answered_score: float | None = None  # None if the lab's score has changed since the answer
+    kept_grades: list[str] = field(default_factory=list)  # these outlast their answers, until an `accept`
+
+    # The attempt
+    attempt_times: list[str] = field(default_factory=list)  # the times of submission that gradebooks have had
+    earlier_attempt_times: list[str] = field(default_factory=list)  # the same before this attempt
+    answered_files: str = ""  # the digest of the submission that the answer was about
+
+    @property
+    def newest_grade(self) -> str:
+        return self.grades[-1]
+
+    def for_next_attempt(self) -> StudentHistory:
+        """Return the history with which the student's next attempt begins. It has no grades and no answers."""
+        history = StudentHistory()
+        for time in (*self.earlier_attempt_times, *self.attempt_times):
+            if time.strip("-"):
+                history.earlier_attempt_times.append(time)
+        if not self.attempt_times:  # these scores are from before the first class list, as in moodle.csv
+            history.offered = self.offered
+        return history
+
+    def see_grade(self, grade: str, column: ScoreColumn) -> None:
+        """Note the student's grade in a gradebook. A new grade ends the staff's answer."""
+        if grade == self.newest_grade:
+            return
+        # If the grade is one of the lab's scores, the uploads before that score are over. Otherwise all uploads are.
+        still_offered = []
+        for position, score in enumerate(self.offered):
+            if column.is_equal(grade, score):
+                still_offered = self.offered[position:]
+        if grade in self.grades and not still_offered:  # the gradebook may be an old download
+            return
+        self._make_newest(grade)
+        self.answer = None
+        self.offered = still_offered
+
+    def _make_newest(self, grade: str) -> None:
+        make_last(self.grades, grade)
+        self.is_cleared = False
+
+    def doubt_lowering(self) -> None:
+        """End an answer that lets the upload lower a grade."""
+        if self.answer == "replaced" and is_higher(self.answered_grade, self.answered_score or 0.0):
+            self.answer = None
+
+    def decide(self, answer: Answer, grade: str, score: float) -> None:
+        """Store an answer, which also confirms that `grade` is the newest one."""
+        self._make_newest(grade)
+        self.answer = answer
+        self.answered_grade = grade
+        self.answered_score = score
+        self.kept_grades = [other for other in self.kept_grades if other != grade]
+        if answer == "kept":
+            self.kept_grades.append(grade)
+            if not grade:  # so that an older gradebook, which still has the score, does not count as the newest
+                self.offered = []
+
+    def was_answered(self, grade: str, score: float) -> bool:
+        """Whether the staff's last answer was about these two numbers, even if that answer has ended."""
+        return self.answered_grade == grade and self.answered_score == score
+
+    def has_kept(self, grade: str) -> bool:
+        """Whether the staff has kept this grade, or the newest one."""
+        return self.answer == "kept" or grade in self.kept_grades
+
+    def state_of(self, grade: str, score: float, column: ScoreColumn) -> State | None:
+        """Decide whether the lab's score replaces a grade, whether the grade is kept, or whether that is still open.
+
+        Return None if there is nothing to decide: the two are equal, or the student has never had a grade.
+        """
+        if self.answer and self.was_answered(grade, score):
+            return self.answer
+        if column.is_equal(grade, score):
+            return None
+        if self.answer == "kept" and self.answered_grade == grade:  # but the score has changed since
+            return "open"
+        if not grade:
+            return "open" if self.is_cleared or self.newest_grade else None
+        for earlier_score in self.offered:
+            if earlier_score < score and column.is_equal(grade, earlier_score):
+                return "replaced"
+        return "open"
