@@ -37,6 +37,7 @@ from labgrade.store.grades_folder import (
     read_settings,
 )
 from labgrade.store.intake import with_facts
+from labgrade.store.kept_policy import question_about_parts
 from labgrade.store.kept_roster import is_kept, keep_roster
 from labgrade.students.matching import match
 from labgrade.students.open_questions import open_question
@@ -74,7 +75,7 @@ def grade_class(
     graded_class = batch.graded_class
     if is_new_list:
         _trust_class_list(graded_class)
-    early_questions = _questions_about_students(graded_class) if _has_missing_trials(batch) else []
+    early_questions = _early_questions(graded_class, folder) if _has_missing_trials(batch) else []
     print(*notes, *_notes_on_class_list(graded_class), *batch.news(), *early_questions, sep="\n", flush=True)
     try:
         run(batch)
@@ -115,7 +116,10 @@ def _has_missing_trials(batch: Batch) -> bool:
     return counts.done < counts.total
 
 
-def _questions_about_students(graded_class: GradedClass) -> list[str]:
+def _early_questions(graded_class: GradedClass, folder: GradesFolder) -> list[str]:
+    """Return the questions that the staff can consider while the trials run."""
+    if question := question_about_parts(folder, graded_class.grading, graded_class.roster):
+        return [question]
     if graded_class.question_about_list:
         return [graded_class.question_about_list]
     return graded_class.matches.questions_for(graded_class.out)
@@ -215,6 +219,7 @@ def _publish(graded_class: GradedClass, folder: GradesFolder, before: WrittenSco
         roster,
         graded_class.matches,
         question_about_export=folder.export_order.question(out),
+        question_about_parts=question_about_parts(folder, grading, roster),
         history=history,
         removed=[s for s in folder.submissions.values() if s.decisions.removed],
         changed_sources=folder.sources.changes(out, folder.submissions.values()),

@@ -35,6 +35,7 @@ ROSTER = (
 )
 GROUPS = "a CSV file that lists each student's group, such as a Canvas group set export (saved for later commands)"
 CLUSTER = "run the trials on a Dask cluster, given its scheduler's address or scheduler file (see docs/platforms.md)"
+ADD_PARTS = "confirm that lab parts added to the grades folder may change grades that you have already uploaded"
 OUT = "the grades folder, as passed to `grade --out`"
 NAME = "a submission's name, or its student's name, ID or e-mail address, or a unique prefix of one of these"
 HUNTS = 10  # for each bug of the gallery
@@ -97,12 +98,7 @@ def _add_grade_command(commands: Commands) -> None:
         action="store_true",
         help="treat this Gradescope export as the newest one; needed only if the grader asks for it",
     )
-    add(
-        "--add-parts",
-        action="store_true",
-        help="allow adding lab parts to an existing grades folder, which changes grades that you may already have "
-        "uploaded",
-    )
+    add("--add-parts", action="store_true", help=ADD_PARTS)
     add(
         "--confirm",
         type=int,
@@ -259,6 +255,7 @@ def _add_commands_for_results(commands: Commands) -> None:
     add = _add_command(commands, "return", "regenerate the scores and the feedback without running any trials")
     add("out", type=Path, metavar="OUT", help=OUT)
     _add_class_list(add)
+    add("--add-parts", action="store_true", help=ADD_PARTS)
 
 
 def _add_commands_for_instructors(commands: Commands) -> None:

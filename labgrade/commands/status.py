@@ -14,6 +14,7 @@ from labgrade.store import old_releases
 from labgrade.store.folder_lock import are_results_behind, is_locked
 from labgrade.store.graded_class import peek_at_class
 from labgrade.store.grades_folder import GradesFolder, read_settings, read_submissions
+from labgrade.store.kept_policy import question_about_parts
 from labgrade.store.kept_roster import load_roster
 from labgrade.store.trial_results import Graded
 from labgrade.students.matching import match
@@ -50,6 +51,7 @@ def status(out: Path) -> list[str]:
         f"{counts_in_words(graded_class.counts(everybody))}; {finished} of {len(everybody)} submissions are done",
         *([] if running else notes_on_results(out)),
         *(["", *table(rows)] if len(rows) > 1 else []),
+        *filter(None, [question_about_parts(GradesFolder(out), grading, load_roster(out))]),
         *_standing_notes(out, graded_class.pieces),
     ]
 

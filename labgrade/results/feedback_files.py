@@ -13,11 +13,17 @@ from labgrade.students.student import Student
 from labgrade.submissions.submission import Submission
 
 
-def write_feedback(out: Path, submissions: Sequence[Submission], matches: Matches) -> list[str]:
-    """Copy the pages of these submissions. Return the submissions whose page the zip has. Raises OSError."""
+def write_feedback(
+    out: Path, submissions: Sequence[Submission], to_upload: Sequence[Submission], matches: Matches
+) -> list[str]:
+    """Copy the pages of `submissions` into the folder, and the pages of `to_upload` into the zip, too.
+
+    Return the names of the submissions whose page the zip has. Raises OSError.
+    """
     folder, archive = own_file(out, FEEDBACK), own_file(out, FEEDBACK_ZIP)
     keep_only(folder, [f"{s.name}.html" for s in submissions])
-    names = {s.name: _name_in_zip(s, matches.students.get(s.name, ())) for s in submissions}
+    names = {s.name: "" for s in submissions}
+    names |= {s.name: _name_in_zip(s, matches.students.get(s.name, ())) for s in to_upload}
     unfinished = archive.with_name(f"{archive.name}.part")  # a zip with only some of the pages would look complete
     with zipfile.ZipFile(unfinished, "w", zipfile.ZIP_DEFLATED) as whole:
         for submission, name in names.items():

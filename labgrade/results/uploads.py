@@ -56,6 +56,7 @@ class ClassResults:
     roster: Roster | None
     matches: Matches
     question_about_export: str = ""
+    question_about_parts: str = ""  # while it is open, there is nothing to upload
     history: UploadHistory | None = None  # None in a folder of version 1.0, which cannot store decisions
     removed: Sequence[Submission] = ()
     changed_sources: Sequence[str] = ()  # labgrade.store.sources
@@ -103,16 +104,21 @@ def return_grades(
     outlines = {g.name: results.submissions[g.name].outlines_of(pieces) for g in grades if not is_of_test_student(g)}
     parts = {t.part for g in grades for t in g.tests}
     similar = alike(outlines, results.grading.syllabus, results.grading.solution_outlines.values(), parts)
-    optional = [own_file(out, name) for name in (*PLATFORM_CSV.values(), FEEDBACK_ZIP)]
+    optional = [own_file(out, name) for name in (SCORES, *PLATFORM_CSV.values(), FEEDBACK_ZIP)]
     with disk_errors(out):
         existing = [file for file in optional if file.exists()]
         upload = _Upload()
-        _write_scores(out, results, upload)
+        if results.question_about_parts:
+            _withdraw_scores(out, results)
+        else:
+            _write_scores(out, results, upload)
         differences = defaultdict(list)
         for difference in results.differences:
             differences[difference.submission].append(difference)
         submissions = [*results.submissions.values(), *results.removed]
         questions = [*matches.questions_for(out), *_questions(out, results), *upload.questions]
+        if results.question_about_parts:
+            questions.insert(0, results.question_about_parts)
         agenda = Agenda(
             questions=[*questions, *_questions_about_grades(out, results)],
             to_contact=ungraded_submissions(grades, matches),
@@ -233,9 +239,21 @@ def _agenda_about(grades: list[Grade], agenda: Agenda, matches: Matches) -> Agen
 
 
 def _why_deleted(file: Path, results: ClassResults) -> str:
-    has_successor = results.roster and results.roster.platform and file.suffix == ".csv"
-    why = f"with the platform's own class list, {SCORES} replaces it" if has_successor else "it would be empty now"
+    if results.question_about_parts:
+        why = "it lacks the added parts"
+    elif results.roster and results.roster.platform and file.suffix == ".csv":
+        why = f"with the platform's own class list, {SCORES} replaces it"
+    else:
+        why = "it would be empty now"
     return f"deleted {file}, so that nobody uploads outdated results: {why}"
+
+
+def _withdraw_scores(out: Path, results: ClassResults) -> None:
+    """Delete the files with scores, and drop the questions about them. The staff's answers stay."""
+    for name in (SCORES, *PLATFORM_CSV.values()):
+        own_file(out, name).unlink(missing_ok=True)
+    if results.history:
+        results.history.differences = {}
 
 
 def _write_scores(out: Path, results: ClassResults, upload: _Upload) -> None:
@@ -392,13 +410,14 @@ def _write_feedback(out: Path, results: ClassResults, agenda: Agenda, upload: _U
     in_question = {each.submission for each in results.differences if each.state == "open" and not each.is_shared}
     left_out = in_question.union(agenda.excused.uncounted)
     submissions = [results.submissions[grade.name] for grade in results.final if grade.name not in left_out]
-    names_in_zip = write_feedback(out, submissions, matches)
+    to_upload = [] if results.question_about_parts else submissions
+    names_in_zip = write_feedback(out, submissions, to_upload, matches)
     if not names_in_zip:
         return
     upload.files.append(
         f"{own_file(out, FEEDBACK_ZIP)}: the feedback pages of {counted(len(names_in_zip), 'submission')}"
     )
-    missing_names = [submission.name for submission in submissions if submission.name not in names_in_zip]
+    missing_names = [submission.name for submission in to_upload if submission.name not in names_in_zip]
     if missing_names:
         folder = own_file(out, FEEDBACK)
         upload.notes.append(f"the zip lacks {listed(missing_names)}: send the pages in {folder} yourself")

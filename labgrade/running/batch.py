@@ -35,7 +35,7 @@ from labgrade.running.cluster import Cluster
 from labgrade.running.launch import Processes
 from labgrade.store.graded_class import Counts, GradedClass, open_class
 from labgrade.store.grades_folder import GradesFolder, disk_errors
-from labgrade.store.kept_policy import check_further_parts, describe_new_policy
+from labgrade.store.kept_policy import describe_new_policy, unconfirmed_parts
 from labgrade.store.trial_results import STAGES, Block
 from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission
@@ -149,6 +149,5 @@ def open_batch(
     """
     tests = tests or collect(grading)
     folder.news += describe_new_policy(folder.out, grading, tests)
-    if not folder.may_add_parts:
-        check_further_parts(folder.out, grading, tests, roster)
+    folder.unconfirmed_parts = [] if folder.may_add_parts else unconfirmed_parts(folder, grading, tests, roster)
     return Batch(open_class(folder, grading, tests, roster, submissions), [s.name for s in submissions])

@@ -249,6 +249,13 @@ class GradesFolder:
         """The files that commands have named. `store_sources` keeps their changes."""
         return read_own_file(self.out, SOURCES, Sources)
 
+    @functools.cached_property
+    def unconfirmed_parts(self) -> list[str]:
+        """The added parts for which the upload waits, until `--add-parts`. `store_settings` keeps their changes."""
+        if not (self.out / "grading.json").exists():
+            return []
+        return list(read_settings(self.out).get("unconfirmed_parts", ()))
+
     def store_sources(self) -> None:
         """Call this after the contents of the sources are stored. Raises OSError."""
         if self.sources != Sources():
@@ -270,6 +277,7 @@ class GradesFolder:
         requested = {"tests": list(tests), "parts_of_tests": dict(tests), "policy": asdict(grading)}
         settings = grading.fixed_settings() | requested | old_releases.settings_to_keep(before)
         settings["folder"] = os.path.abspath(self.out)
+        settings["unconfirmed_parts"] = self.unconfirmed_parts
         mark_results_behind(self.out)
         replace_file(file, json.dumps(settings, indent=1).encode())
         if self.export_order != ExportOrder():

@@ -11,7 +11,7 @@ from pathlib import Path
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import KEYS, Grading
 from labgrade.base.program import PROGRAM
-from labgrade.store.grades_folder import PLATFORM_CSV, SCORES, own_file, read_grading
+from labgrade.store.grades_folder import PLATFORM_CSV, SCORES, GradesFolder, own_file, read_grading
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labrpc.harness.wording import shown_path
@@ -48,39 +48,37 @@ def describe_new_policy(out: Path, grading: Grading, tests: Mapping[str, str]) -
     ]
 
 
-def check_further_parts(out: Path, grading: Grading, tests: Mapping[str, str], roster: Roster | None) -> None:
-    """Raise GradingError with a question if further parts would change scores that may have been uploaded.
-
-    The question comes before the trials, because a second assignment's files would replace those of the first.
-    """
+def unconfirmed_parts(
+    folder: GradesFolder, grading: Grading, tests: Mapping[str, str], roster: Roster | None
+) -> list[str]:
+    """Return the parts of `tests` that would change scores which the staff may have uploaded without these parts."""
     try:
-        _, tests_before = read_grading(out)
+        _, tests_before = read_grading(folder.out)
     except GradingError:
-        return
-    further_parts = sorted(set(tests.values()) - set(tests_before.values()))
-    has_upload = any(own_file(out, name).exists() for name in (SCORES, *PLATFORM_CSV.values()))
+        return []
+    has_upload = any(own_file(folder.out, name).exists() for name in (SCORES, *PLATFORM_CSV.values()))
     # Otherwise an upload replaces no known grade: Moodle skips graded students, and Canvas's title names the parts.
     has_column = grading.assignment or (roster and ScoreColumn(roster, "").index < len(roster.titles))
-    if not (further_parts and has_upload and has_column):
-        return
-    folder = shown_path(out)
-    words = [
-        "grade",
-        "SUBMISSIONS",
-        "--out",
-        f"{folder}-{further_parts[-1]}",
-        "--policy",
-        "POLICY",
-        "-m",
-        grading.parts,
-    ]
+    if not (folder.unconfirmed_parts or (has_upload and has_column)):
+        return []
+    confirmed = set(tests_before.values()) - set(folder.unconfirmed_parts)
+    return sorted(set(tests.values()) - confirmed)
+
+
+def question_about_parts(folder: GradesFolder, grading: Grading, roster: Roster | None) -> str:
+    """Ask whether the folder's unconfirmed parts belong to the same assignment. Return "" if there are none."""
+    parts = folder.unconfirmed_parts
+    if not parts:
+        return ""
+    out = shown_path(folder.out)
+    words = ["grade", "SUBMISSIONS", "--out", f"{out}-{parts[-1]}", "--policy", "POLICY", "-m", grading.parts]
     if roster:
         words += ["--roster", "CLASS_LIST"]
         words += ["--groups", "GROUPS"] if roster.groups_data else []
         words += ["--column", "NEW TITLE=Score"] if ScoreColumn(roster, grading.assignment).assignment else []
-    raise GradingError(
-        f"{folder} has scores that you may have uploaded, and {grading.syllabus.in_words(further_parts)} would change "
-        "them. Is this a new assignment?\n"
+    return (
+        f"the upload waits, because {grading.syllabus.in_words(parts)} would change grades that you may have uploaded. "
+        "Is this a new assignment?\n"
         f"Usually it is, and needs a new --out: `{PROGRAM} {shlex.join(words)}`\n"
-        "If the grades of the same assignment should change, rerun your command with --add-parts"
+        f"If the grades of the same assignment should change: `{PROGRAM} return {shlex.quote(out)} --add-parts`"
     )

@@ -198,7 +198,7 @@ class Term:
         if number == 0 and type(self.platform) is Canvas:
             command += f" --column '{self.platform.title}=Score'"
         if number == SECOND_ASSIGNMENT:
-            command = re.search("`(.*?)`", self.course.follow(command, status=2))[1]
+            command = re.search("`(.*?)`", self.course.follow(command).partition("questions:")[2])[1]
             words = {"SUBMISSIONS": files, "POLICY": "policy.toml", "CLASS_LIST": class_list}
             for word, meaning in (words | {"NEW TITLE": self.platform.title}).items():
                 command = command.replace(word, meaning)

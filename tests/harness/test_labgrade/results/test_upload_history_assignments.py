@@ -65,25 +65,33 @@ def test_cleared_grade_outlasts_a_new_order_of_ids_in_any_list(course):
     assert "may have cleared" in printed
 
 
-def add_part(course, monkeypatch, *options, status=0):
+def add_part(course, monkeypatch, *options):
     tests = {"2A": "TestInitialElection2A", "2B": "TestBasicAgree2B"}
     monkeypatch.setattr(batch, "collect", lambda grading: {tests[part]: part for part in grading.parts.split(" or ")})
-    return course.run("grade", *map(str, Path("in").iterdir()), "--out=out", "-m2A or 2B", *options, status=status)
+    return course.run("grade", *map(str, Path("in").iterdir()), "--out=out", "-m2A or 2B", *options)
 
 
-def test_further_part_needs_one_answer_and_changes_nothing_before(canvas, monkeypatch):
-    before = {file: file.read_bytes() for file in Path("out").rglob("*.json")}
-    assert f"{NEW_OUT} --roster CLASS_LIST --column 'NEW TITLE=Score'`" in add_part(canvas, monkeypatch, status=2)
-    assert {file: file.read_bytes() for file in Path("out").rglob("*.json")} == before
-    add_part(canvas, monkeypatch, "--add-parts")
-    add_part(canvas, monkeypatch)
+@pytest.mark.parametrize(
+    "answer", ["grade in/* --out out --add-parts", "return out --add-parts", "grade in/* --out out -m 2A"]
+)
+def test_further_part_is_graded_and_only_the_upload_waits(canvas, monkeypatch, answer):
+    question = f"{NEW_OUT} --roster CLASS_LIST --column 'NEW TITLE=Score'`"
+    files = [Path("out/scores.csv"), Path("out/feedback.zip")]
+    assert question in add_part(canvas, monkeypatch)
     assert canvas.scores() == {"bosada_11": 20}
+    for command in "grade in/* --out out", "return out", "status out":
+        assert question in canvas.follow(command)
+        assert not any(map(Path.exists, files))
+    canvas.follow(answer)
+    assert "questions" not in canvas.run("return", "out")
+    assert all(map(Path.exists, files))
+    assert canvas.upload() == {}  # her 7 is still kept
 
 
 def test_further_part_needs_no_answer_if_it_gets_a_column_of_its_own(course, monkeypatch):
     course.write("in/bosada_11_5001_raft.py", PASSES)
     course.grade()
-    add_part(course, monkeypatch)
+    assert "questions" not in add_part(course, monkeypatch)
 
 
 def pass_worksheet(course, grade, submitted, graded, status="Submitted for grading", can_change="Yes", more=""):
@@ -172,12 +180,10 @@ def test_question_about_a_further_part_names_only_the_lists_in_use(course, monke
     download_new_files(course)
     course.write("policy.toml", f'{POLICY}assignment = "Grade"')
     course.grade()
-    assert f"{NEW_OUT}`" in add_part(course, monkeypatch, status=2)
+    assert f"{NEW_OUT}`" in add_part(course, monkeypatch)
     pass_worksheet(course, "", FIRST, "-")
     course.write("groups.csv", "Name,Group\nAda Bos,Owls")
-    assert f"{NEW_OUT} --roster CLASS_LIST --groups GROUPS`" in add_part(
-        course, monkeypatch, "--groups=groups.csv", status=2
-    )
+    assert f"{NEW_OUT} --roster CLASS_LIST --groups GROUPS`" in add_part(course, monkeypatch, "--groups=groups.csv")
 
 
 @pytest.mark.parametrize(

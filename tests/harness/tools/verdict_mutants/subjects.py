@@ -84,7 +84,7 @@ SUBJECTS = {
         Code("labgrade/results/uploads.py", only="final excused _write_scores _identify_by_number _write_for_*"),
         Code("labgrade/results/gradebooks.py", without="_how_*"),
         Code("labgrade/students/score_column.py"),
-        Code("labgrade/store/kept_policy.py", only="check_further_parts"),
+        Code("labgrade/store/kept_policy.py", only="unconfirmed_parts"),
     ),
 }
 
