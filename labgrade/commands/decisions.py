@@ -188,9 +188,12 @@ def _with_confirmed_files(folder: GradesFolder, roster: Roster | None) -> dict[s
         s = graded.submission
         if s.left_out and s.left_out.why == "question":
             s = confirmed[s.name] = replace(s, left_out=replace(s.left_out, why="choice"))
-        if not doubtful_work(s, graded_class.pieces) or why_withheld(graded_class, graded):
+        if not doubtful_work(s, graded_class.pieces):
             continue
-        for work in s.work_on(pieces_in_question(s, grade(graded_class, graded), grading)).values():
+        g = grade(graded_class, graded)
+        if why_withheld(graded_class, graded, has_points=bool(g.score or g.penalty)):
+            continue
+        for work in s.work_on(pieces_in_question(s, g, grading)).values():
             s = confirmed[s.name] = s.choosing(work, work.files[0])
     return confirmed
 

@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
+from labgrade.results.attempts import questions_about_attempts
 from labgrade.results.corrections import list_corrections
 from labgrade.results.differences import questions_about, replacements
 from labgrade.results.upload_history import UploadHistory
@@ -64,7 +65,8 @@ def _standing_notes(out: Path, pieces: Sequence[Piece]) -> list[str]:
     history = UploadHistory.read(out)
     differences = list(history.differences.values())
     lines = []
-    for question in questions_about(differences, shlex.quote(shown_path(out))):
+    folder = shlex.quote(shown_path(out))
+    for question in (*questions_about_attempts(differences, folder), *questions_about(differences, folder)):
         lines += ["", question]
     if replaced := replacements(differences):
         lines += ["", "the upload replaces these grades:", *(f"  {line}" for line in replaced)]

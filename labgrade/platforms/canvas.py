@@ -12,7 +12,7 @@ removes both suffixes, so that the student's files can import each other.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from labgrade.base.spelling import letters
 from labgrade.platforms.common import ClassList, ExportName, Gradebook, HandedInFile, Platform, Score
@@ -134,3 +134,11 @@ class Canvas(Platform):
         left_out = f"Canvas cannot import grades of anonymous submissions: enter {anonymous} from grades.csv by hand"
         table = [points_possible, *rows] if rows else []
         return Gradebook([*COLUMNS, assignment], table, advice, left_out if anonymous else "")
+
+    def advice_on_excused(self, cells: Collection[str]) -> str:
+        if "N/A" not in cells:
+            return super().advice_on_excused(cells)
+        return (
+            "Canvas also writes N/A if an assignment is not assigned to a student, or is anonymous and not posted. "
+            "To give a score, change that on Canvas, and pass a new gradebook to `return`"
+        )

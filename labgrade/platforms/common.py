@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple, Protocol
 
@@ -61,7 +61,7 @@ class Platform:
     lists_groups = False  # whether its class list has the groups in which students hand in
     rounds_grades = False  # whether its class list may show a grade with fewer decimals than were uploaded
     may_skip_zeros = False  # whether its import may ignore a score of 0
-    skips_changed_grades = False  # whether its import ignores a student whose grade has changed since the download
+    risk_of_old_list = "the upload may overwrite it"  # if a grade has changed since the class list's download
     user_column = "canvasuserid"  # the title of a class list's column with Canvas's numbers, in the form of `letters`
     list_name = "class list"  # the platform's term
     about_unknown_delay = ""  # a sentence for the question about a late submission's hours
@@ -146,7 +146,7 @@ class Platform:
         return letters(title)
 
     def is_attempt_ungraded(self, table: ClassList, row: int) -> bool:
-        """Whether a row shows that the student's last attempt has never had a grade, not even a cleared one."""
+        """Whether a row shows that nobody has given or cleared a grade since the student has last handed in."""
         return False
 
     def needs_score_column(self, table: ClassList) -> bool:
@@ -178,6 +178,10 @@ class Platform:
     def gradebook(self, scores: Sequence[Score], maximum: float, assignment: str) -> Gradebook:
         """The table to upload if the staff has not passed the platform's own class list."""
         return Gradebook((), (), "")
+
+    def advice_on_excused(self, cells: Collection[str]) -> str:
+        """Say how the staff can give a score to students who are excused with these cells."""
+        return "To give a score, clear the cell, pass the list to `return`, and `accept` the score"
 
     def advice_on_zeros(self, students: Sequence[str]) -> list[str]:
         """Return advice for the staff about the students who have 0 points."""

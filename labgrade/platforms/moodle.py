@@ -34,7 +34,11 @@ COLUMNS = ("Identifier", "Full name", "Grade", "Last modified (grade)")
 class Moodle(Platform):
     name, title = "moodle", "Moodle"
     exports_folders = numbers_groups = keeps_full_names = lists_status = lists_groups = rounds_grades = True
-    may_skip_zeros = skips_changed_grades = True
+    may_skip_zeros = True
+    risk_of_old_list = (
+        "Moodle skips that row, even if your last upload has made the change; and with automatic attempts, the upload "
+        "may use up a reopened attempt"
+    )
     list_name = "grading worksheet"
     about_unknown_delay = (
         'In Moodle\'s status, "1 day late" means anything from exactly 24 hours to nearly 25; the worksheet has the '
@@ -113,9 +117,19 @@ class Moodle(Platform):
         return table.cell(row, columns[0]) if len(columns) == 2 else super().time_of_attempt(table, row)
 
     def is_attempt_ungraded(self, table: ClassList, row: int) -> bool:
-        """A worksheet has only the grade of the last attempt. A cleared grade still has its time."""
+        """A worksheet has only the grade of the last attempt. A cleared grade has the time when it was cleared.
+
+        Uploaded feedback gives an attempt an empty grade with the attempt's own time (`get_user_grade` in
+        locallib.php). For a reopened attempt, that is the time of the reopening.
+        """
         columns = _columns_with_times(table)
-        return len(columns) == 2 and table.cell(row, columns[1]) == "-"
+        if len(columns) != 2:
+            return False
+        submitted, graded = (table.cell(row, column) for column in columns)
+        if graded in ("-", submitted):
+            return not table.cells(row, "grade")
+        submitted_at, graded_at = read_time(submitted), read_time(graded)
+        return submitted_at is not None and graded_at is not None and graded_at < submitted_at
 
     def assignment_in(self, title: str) -> str:
         """All worksheets have the same title, but a student has another identifier in each assignment."""

@@ -11,9 +11,10 @@ from labgrade.base.errors import GradingError
 from labgrade.results.grades import has_score, read_grades
 from labgrade.results.student_history import key_of
 from labgrade.results.upload_history import UploadHistory
-from labgrade.store.grades_folder import SCORES, own_file, read_grading
+from labgrade.store.grades_folder import SCORES, own_file, read_grading, read_submissions
 from labgrade.store.kept_roster import load_roster
 from labgrade.students.matches import joined_names
+from labgrade.students.matching import match
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn, plain_grade
 from labgrade.students.student import Student
@@ -78,14 +79,17 @@ def _identity(student: Student) -> Hashable:
 
 
 def complete_old_history(out: Path) -> None:
-    """Migrate a history of version 1.8 or earlier, before a new class list or policy replaces the one behind it."""
+    """Migrate a history of version 1.9 or earlier, before a command replaces its class list, policy or files."""
     history = UploadHistory.read(out)
-    if history.assignment is not None or not history.students:
+    if history.platform is not None or not history.students:
         return
     with contextlib.suppress(GradingError):  # the command may be about to replace a damaged list
         if roster := load_roster(out):
             grading, _ = read_grading(out)
-            history.complete_from(roster, ScoreColumn(roster, grading.assignment))
+            submissions = read_submissions(out)
+            matches = match([s for s in submissions.values() if not s.decisions.removed], roster)
+            column = ScoreColumn(roster, grading.assignment)
+            history.complete_from(roster, column, matches.by_student(roster, submissions))
             history.store(out)
 
 

@@ -8,12 +8,15 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Literal
+from typing import Literal, get_args
 
 from labgrade.base.program import PROGRAM
 from labrpc.harness.wording import one_line
 
-State = Literal["open", "kept", "replaced"]
+Waiting = Literal["reopened", "old files", "old list"]
+"""Why the graded files are not those of a student's last attempt (labgrade.results.attempts)."""
+
+State = Literal["open", "kept", "replaced", Waiting]
 """Only a student whose grade is "replaced" has a row in the upload."""
 
 
@@ -27,8 +30,8 @@ class Difference:
     is_shared: bool = False  # whether the submission has other students
     last_grade: str = ""  # if the gradebook has gone back to an earlier grade: the grade that it had in between
     is_repeated: bool = False  # whether the staff has already answered a question with these numbers
-    was_kept: bool = False  # whether the staff has kept this grade before, or `last_grade`
-    files: str = ""  # the digest of the submission
+    was_kept: bool = False  # whether the staff has kept this grade before, `last_grade`, or one for the attempt before
+    was_offered: bool = False  # whether an upload has had this score for the attempt before
     why_skipped: str = ""  # if the platform's import may skip a row with the lab's score
 
     @property
@@ -36,6 +39,10 @@ class Difference:
         """Whether `--listed` answers it. A grade that somebody has kept or cleared needs an answer by name."""
         is_cleared = not self.grade and self.last_grade != "N/A"  # which Canvas removes when it posts an assignment
         return self.state == "open" and not (is_cleared or self.was_kept)
+
+    @property
+    def is_waiting(self) -> bool:
+        return self.state in get_args(Waiting)
 
     @property
     def is_lowered(self) -> bool:

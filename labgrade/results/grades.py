@@ -211,7 +211,7 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
         look=[*s.doubts, *choices, *map(hunt_summary, hunted), *_staff_notes(tests)],
         tests=tests,
         hunted=hunted,
-        withheld=why_withheld(graded_class, graded),
+        withheld=why_withheld(graded_class, graded, has_points=score > 0),
         choices=choices,
         pythons=sorted(graded.pythons),
     )
@@ -245,8 +245,8 @@ def _describe_files(s: Submission, graded: Mapping[Piece, Work]) -> str:
     return text
 
 
-def why_withheld(graded_class: GradedClass, graded: Graded) -> str:
-    """The reason to hold back a submission's score, however many points it has; "" if there is none."""
+def why_withheld(graded_class: GradedClass, graded: Graded, *, has_points: bool = True) -> str:
+    """The reason to hold back a submission's score; "" if there is none. Without points, lateness does not matter."""
     s, out = graded.submission, shown_path(graded_class.out)
     if graded.outdated == CHANGED and s.is_from_staff:
         command = f"regrade {shlex.quote(out)} {s.name} --file FILE"
@@ -258,7 +258,11 @@ def why_withheld(graded_class: GradedClass, graded: Graded) -> str:
     if question := graded_class.question_about_list or open_question(s, graded_class.matches, shlex.quote(out)):
         return question
     students = graded_class.matches.students.get(s.name, ())
-    if graded_class.grading.late_penalty and (question := why_lateness_is_open(s, students, shlex.quote(out))):
+    if (
+        has_points
+        and graded_class.grading.late_penalty
+        and (question := why_lateness_is_open(s, students, shlex.quote(out)))
+    ):
         return question
     if question := question_before_trials(s, graded_class.pieces, shlex.quote(out)):
         return question

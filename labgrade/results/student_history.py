@@ -6,12 +6,13 @@ states the rules. The names of the fields are keys in `uploads.json`.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Literal, NewType, TypeVar
 
-from labgrade.results.differences import State, is_higher
+from labgrade.results.differences import State, Waiting, is_higher
 from labgrade.students.score_column import ScoreColumn
 from labgrade.students.student import Student
+from labgrade.submissions.submission import Submission
 
 Answer = Literal["kept", "replaced"]
 StudentKey = NewType("StudentKey", str)
@@ -30,6 +31,15 @@ def make_last(items: list[T], item: T) -> None:
     items.append(item)
 
 
+@dataclass(frozen=True)
+class PreviousAttempt:
+    """The last attempt before the current one for which the lab had a score."""
+
+    files: str = ""  # the digest of its submission
+    score: float | None = None  # in the last upload; None if there was none, or the staff has overruled it
+    was_kept: bool = False  # whether the staff has kept another grade for it
+
+
 @dataclass
 class StudentHistory:
     # On the platform
@@ -46,7 +56,8 @@ class StudentHistory:
     # The attempt
     attempt_times: list[str] = field(default_factory=list)  # the times of submission that gradebooks have had
     earlier_attempt_times: list[str] = field(default_factory=list)  # the same before this attempt
-    answered_files: str = ""  # the digest of the submission that the answer was about
+    files: str = ""  # the digest of the submission that has got a score for this attempt
+    previous: PreviousAttempt = field(default_factory=PreviousAttempt)
 
     @property
     def newest_grade(self) -> str:
@@ -54,13 +65,35 @@ class StudentHistory:
 
     def for_next_attempt(self) -> StudentHistory:
         """Return the history with which the student's next attempt begins. It has no grades and no answers."""
-        history = StudentHistory()
+        history = StudentHistory(previous=self.previous)
+        if self.attempt_times and (self.files or self.offered):
+            score = self.offered[-1] if self.offered else None
+            history.previous = PreviousAttempt(self.files or self.previous.files, score, self.answer == "kept")
         for time in (*self.earlier_attempt_times, *self.attempt_times):
             if time.strip("-"):
                 history.earlier_attempt_times.append(time)
         if not self.attempt_times:  # these scores are from before the first class list, as in moodle.csv
             history.offered = self.offered
         return history
+
+    def see_files(self, submission: Submission, student: Student, time: str) -> Waiting | None:
+        """Note to which attempt the graded files belong. Return None for the last attempt, or else why the row waits.
+
+        `time` is the time of submission in the student's row.
+        """
+        is_reopened = student.status == "reopened"
+        if time in self.earlier_attempt_times or (is_reopened and submission.is_newer_than_list):
+            return "old list"
+        if is_reopened:
+            self.previous = replace(self.previous, files=submission.digest)
+            return "reopened"
+        if self.previous.files and not self.files:
+            if submission.digest == self.previous.files:
+                return None if self.offered else "old files"  # a score is offered only after an `accept`
+            self.answer = None  # it was about the old files
+        if not (self.files and submission.is_newer_than_list):  # those may belong to an attempt that the list lacks
+            self.files = submission.digest
+        return None
 
     def see_grade(self, grade: str, column: ScoreColumn) -> None:
         """Note the student's grade in a gradebook. A new grade ends the staff's answer."""
@@ -106,10 +139,11 @@ class StudentHistory:
         """Whether the staff has kept this grade, or the newest one."""
         return self.answer == "kept" or grade in self.kept_grades
 
-    def state_of(self, grade: str, score: float, column: ScoreColumn) -> State | None:
+    def state_of(self, grade: str, score: float, column: ScoreColumn, *, is_outdated: bool = False) -> State | None:
         """Decide whether the lab's score replaces a grade, whether the grade is kept, or whether that is still open.
 
         Return None if there is nothing to decide: the two are equal, or the student has never had a grade.
+        `is_outdated` says that the student has handed in the files after the grade was given.
         """
         if self.answer and self.was_answered(grade, score):
             return self.answer
@@ -119,6 +153,8 @@ class StudentHistory:
             return "open"
         if not grade:
             return "open" if self.is_cleared or self.newest_grade else None
+        if is_outdated:
+            return "replaced"
         for earlier_score in self.offered:
             if earlier_score < score and column.is_equal(grade, earlier_score):
                 return "replaced"

@@ -11,7 +11,8 @@ An upload may have lowered a grade, and somebody may have raised it again before
 still has the higher grade ends the answer that let the upload lower it.
 
 Grades and answers belong to one assignment and one attempt. Another column for the scores has a history of its own,
-and a student's history begins again with a new attempt on Moodle.
+and a student's history begins again with a new attempt on Moodle. There, a reopened row gets nothing until new files
+arrive, and files that are newer than the row's grade get their score (labgrade.results.attempts has the reason).
 
 A gradebook has no date. If it goes back to a grade that the student had before, it may be an old download, or somebody
 may have restored that grade. The student then gets a row only if both readings allow it, and the answer is kept.
@@ -24,9 +25,9 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, get_args
 
-from labgrade.results.differences import Difference
+from labgrade.results.differences import Difference, State, Waiting
 from labgrade.results.grades import Grade
 from labgrade.results.student_history import Answer, StudentHistory, StudentKey, key_of, make_last
 from labgrade.store.grades_folder import UPLOADS, own_file, read_own_file, write_own_file
@@ -34,6 +35,7 @@ from labgrade.students.matches import Matches
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn, plain_grade, scaled
 from labgrade.students.student import Student
+from labgrade.submissions.submission import Submission
 
 Upload = dict[StudentKey, float]
 """The scores in one written `scores.csv` that the gradebook did not have yet."""
@@ -54,6 +56,7 @@ class UploadHistory:
     # Gradebook notices, by submission: why the lab's score may not count. The field's name is a key in stored files.
     remarks: dict[str, str] = field(default_factory=dict)
     assignment: str | None = None  # `ScoreColumn.assignment`; None before the first class list, and up to version 1.8
+    platform: str | None = None  # the last one whose own class list the folder has had; None up to version 1.9
     other_assignments: dict[str, UploadHistory] = field(default_factory=dict)  # of the columns that were used before
 
     @classmethod
@@ -68,7 +71,8 @@ class UploadHistory:
         """Mark the kept grades and list the accepted ones. Up to version 1.7, only `students` had the answers."""
         for key, difference in self.differences.items():
             student = self.students[key]
-            self.differences[key] = replace(difference, was_kept=student.has_kept(difference.grade))
+            if student.has_kept(difference.grade):
+                self.differences[key] = replace(difference, was_kept=True)
             if difference.state == student.answer == "replaced":
                 self.accepted.setdefault(key, [difference])
 
@@ -90,16 +94,29 @@ class UploadHistory:
             return replace(self, assignment=assignment or self.assignment or "")
         others = self.other_assignments | {self.assignment: replace(self, other_assignments={})}
         history = others.pop(assignment, UploadHistory(assignment=assignment))
-        return replace(history, submissions=self.submissions, other_assignments=others)
+        return replace(history, submissions=self.submissions, platform=self.platform, other_assignments=others)
 
-    def complete_from(self, roster: Roster, column: ScoreColumn) -> None:
-        """Add the assignment and the attempts, which version 1.8 did not store, from the last upload's class list."""
-        self.assignment = column.assignment
+    def complete_from(self, roster: Roster, column: ScoreColumn, submissions: Mapping[Student, Submission]) -> None:
+        """Add the facts that versions up to 1.9 did not store, from the class list and the files of the last upload."""
+        if self.assignment is None:
+            self.assignment = column.assignment
+        self.platform = roster.platform.name
         for student in roster.students:
-            history, difference = self.students.get(key_of(student)), self.differences.get(key_of(student))
-            is_called_cleared = difference and difference.state == "open" and not difference.was_kept
-            if history and not (is_called_cleared and roster.platform.is_attempt_ungraded(roster, student.row)):
+            history = self.students.get(key_of(student))
+            if history is None:
+                continue
+            difference = self.differences.get(key_of(student))
+            is_called_cleared = (
+                difference and difference.state == "open" and not (difference.grade or difference.was_kept)
+            )
+            if is_called_cleared and roster.platform.is_attempt_ungraded(roster, student.row):
+                history.attempt_times = []  # that version has not noticed the new attempt, which therefore begins now
+                continue
+            if not history.attempt_times:
                 history.attempt_times = [_time_of_attempt(student, roster)]
+            submission = submissions.get(student)
+            if submission and not submission.is_newer_than_list and (history.offered or difference):
+                history.files = submission.digest
 
     def store(self, out: Path) -> None:
         write_own_file(out, UPLOADS, self)
@@ -116,21 +133,23 @@ class UploadHistory:
         cells: Mapping[Student, str],
         column: ScoreColumn,
         matches: Matches,
-        files: Mapping[Student, str],
+        submissions: Mapping[Student, Submission],
     ) -> dict[Student, str]:
         """Return those of the `cells` that may be uploaded, note them as offered, and update `differences`.
 
-        `files` has the digest of each student's submission.
+        `submissions` has the submission from which each student's score comes.
         """
+        self.platform = roster.platform.name or self.platform or ""
         self.follow_renamed(roster)
-        self._see_gradebook(roster, column, matches, files)
+        self._see_gradebook(roster, column, matches)
         self.differences = {}
         uploaded = {}
         for student, cell in cells.items():
-            difference = self._difference_of(student, _number(cell), column, matches)
-            if difference:
-                self.differences[key_of(student)] = replace(difference, files=files.get(student, ""))
-            if difference is None or difference.state == "replaced":
+            score = _number(cell)
+            state = self._decide_row(student, score, submissions[student], roster, column)
+            if state:
+                self.differences[key_of(student)] = self._difference(student, score, state, column, matches)
+            if state in (None, "replaced"):
                 uploaded[student] = cell
         self._note_old_answers()  # version 1.6 stored no difference for an accepted score
         self._note_upload(uploaded, column)
@@ -155,44 +174,40 @@ class UploadHistory:
             if old_key in table:
                 table[key] = table.pop(old_key)
 
-    def _see_gradebook(
-        self, roster: Roster, column: ScoreColumn, matches: Matches, files: Mapping[Student, str]
-    ) -> None:
+    def _see_gradebook(self, roster: Roster, column: ScoreColumn, matches: Matches) -> None:
         """Bring each student's history up to date with the grade and the attempt in a gradebook."""
         arrived = self._arrived_rows(roster, column)
         for student in roster.students:
-            names = matches.submissions[student.who]
             key = key_of(student)
-            grade = column.grade(student)
             if key not in self.students:
+                names = matches.submissions[student.who]
                 offered = self.submissions.get(names[0], []) if names else []
                 self.students[key] = StudentHistory(offered=list(offered))
-            time = _time_of_attempt(student, roster)
-            if time in self.students[key].earlier_attempt_times:  # an old download, which says nothing about this one
-                continue
-            is_ungraded = not grade and roster.platform.is_attempt_ungraded(roster, student.row)
-            self._follow_attempt(student, time, files.get(student, ""), is_ungraded)
             history = self.students[key]
+
+            time = _time_of_attempt(student, roster)
+            if time in history.earlier_attempt_times:  # an old download, which says nothing about the last attempt
+                continue
+            is_ungraded = student.status == "reopened" or roster.platform.is_attempt_ungraded(roster, student.row)
+            if time not in history.attempt_times:
+                if is_ungraded:
+                    history = self._begin_attempt(key)
+                history.attempt_times.append(time)
+
+            grade = column.grade(student)
             history.see_grade(grade, column)
             if key in arrived and not grade and not is_ungraded:
                 history.is_cleared = True
             if roster.paths and grade == history.answered_grade:  # this command has named a class list
                 history.doubt_lowering()
 
-    def _follow_attempt(self, student: Student, time: str, files: str, is_ungraded: bool) -> None:
-        """Forget a student's grades and answers if a row has a new time of submission, and has never had a grade."""
-        key = key_of(student)
-        history = self.students[key]
-        if time in history.attempt_times:
-            return
-        if is_ungraded:
-            if history.answer == "kept" and (files == history.answered_files or student.status != "submitted"):
-                return  # until new files are graded, the lab's score is the one that the staff has overruled
-            history = self.students[key] = history.for_next_attempt()
-            self.accepted.pop(key, None)
-            for upload in self.uploads:
-                upload.pop(key, None)
-        history.attempt_times.append(time)
+    def _begin_attempt(self, key: StudentKey) -> StudentHistory:
+        """Forget a student's grades, answers and uploads, and return her new history."""
+        self.students[key] = self.students[key].for_next_attempt()
+        self.accepted.pop(key, None)
+        for upload in self.uploads:
+            upload.pop(key, None)
+        return self.students[key]
 
     def _arrived_rows(self, roster: Roster, column: ScoreColumn) -> set[StudentKey]:
         """Return the students whose scores the platform must have imported, to judge by their classmates' grades.
@@ -216,23 +231,36 @@ class UploadHistory:
                 arrived |= shared_rows
         return arrived
 
-    def _difference_of(
-        self, student: Student, score: float, column: ScoreColumn, matches: Matches
-    ) -> Difference | None:
-        """Compare a student's grade with the lab's score. Return None if the upload can simply have the score."""
+    def _decide_row(
+        self, student: Student, score: float, submission: Submission, roster: Roster, column: ScoreColumn
+    ) -> State | None:
+        """Apply the rules to a student's row. Return None if the upload can have the score without further ado."""
         history = self.students[key_of(student)]
         grade = column.grade(student)
         if history.answered_score != score:
             history.answered_score = None
-        state = history.state_of(grade, score, column)
-        last_grade = ""
-        if history.newest_grade != grade:  # an old download, or a restored grade: both readings must allow the row
-            last_grade = history.newest_grade or "no grade"
-            if history.state_of(history.newest_grade, score, column) in ("open", "kept"):
-                state = "open"
-        if state is None:
-            return None
+
+        waiting = history.see_files(submission, student, _time_of_attempt(student, roster))
+        is_answered = history.answer is not None and history.was_answered(grade, score)
+        if waiting and not is_answered:
+            return waiting
+
+        # A gradebook that goes back to an earlier grade may be an old download. So the newest grade must allow the row.
+        if history.newest_grade != grade and history.state_of(history.newest_grade, score, column) in ("open", "kept"):
+            return "open"
+        is_outdated = roster.platform.is_attempt_ungraded(roster, student.row)
+        return history.state_of(grade, score, column, is_outdated=is_outdated)
+
+    def _difference(
+        self, student: Student, score: float, state: State, column: ScoreColumn, matches: Matches
+    ) -> Difference:
+        """Collect the facts that the texts about a student's grade need."""
+        history = self.students[key_of(student)]
+        grade = column.grade(student)
         submission = matches.submissions[student.who][0]
+        last_grade = ""
+        if history.newest_grade != grade:
+            last_grade = history.newest_grade or "no grade"
         return Difference(
             student.label,
             submission,
@@ -242,7 +270,8 @@ class UploadHistory:
             is_shared=len(matches.students[submission]) > 1,
             last_grade=last_grade,
             is_repeated=state == "open" and history.was_answered(grade, score),
-            was_kept=history.has_kept(grade),
+            was_kept=history.has_kept(grade) or (state in get_args(Waiting) and history.previous.was_kept),
+            was_offered=history.previous.score == score or column.is_equal(grade, score),
             why_skipped=column.why_skipped(student, score),
         )
 
@@ -261,9 +290,6 @@ class UploadHistory:
         if upload and upload not in self.uploads:
             self.uploads.append(upload)
 
-    def has_earlier_attempt(self, student: Student) -> bool:
-        return bool(self.students[key_of(student)].earlier_attempt_times)
-
     def differences_of(self, submission: str, students: Collection[Student]) -> dict[StudentKey, Difference]:
         """Return the differences of a submission by their keys, or only those of some of its students."""
         keys = set(map(key_of, students)) or self.differences
@@ -276,7 +302,6 @@ class UploadHistory:
         """Store the staff's answer to the question about some differences."""
         for key, difference in differences.items():
             self.students[key].decide(answer, difference.grade, float(difference.score))
-            self.students[key].answered_files = difference.files
             # An earlier `accept` has not replaced a grade that is still in the gradebook.
             self.accepted[key] = [each for each in self.accepted.get(key, ()) if each.grade != difference.grade]
             if answer == "replaced":

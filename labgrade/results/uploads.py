@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import shlex
 from collections import Counter, defaultdict
@@ -15,6 +16,7 @@ from labgrade.base.scratch import update_file
 from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import Platform
 from labgrade.results import gradebooks
+from labgrade.results.attempts import notes_on_reopened, questions_about_attempts
 from labgrade.results.changes import WrittenScores, describe_changes, read_scores, with_new_scores
 from labgrade.results.corrections import list_corrections
 from labgrade.results.differences import Difference, questions_about, replacements
@@ -36,14 +38,14 @@ from labgrade.store.folder_lock import mark_results_written
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
 from labgrade.students.lateness import questions_about_lateness
 from labgrade.students.matches import Matches, joined_names
-from labgrade.students.open_questions import questions_about_groups
+from labgrade.students.open_questions import open_question, questions_about_groups
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labgrade.students.student import Student
 from labgrade.students.unread_parts import question_about_list
 from labgrade.submissions.similar_submissions import alike
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import MAX_LISTED, counted, listed, shown_path, whole_path
+from labrpc.harness.wording import MAX_LISTED, counted, listed, shown_path
 
 
 @dataclass(frozen=True)
@@ -78,6 +80,24 @@ class ClassResults:
             return {}
         column = ScoreColumn(self.roster, self.grading.assignment)
         return {x: self.roster.cell(x.row, column.index) for x in self.roster.students if column.is_excused(x)}
+
+    @property
+    def reopened(self) -> list[str]:
+        """The submissions whose students have got a new attempt, and have handed in nothing for it."""
+        current = [s for s in self.submissions.values() if not s.is_newer_than_list]
+        return [s.name for s in current if self.matches.status(s) == "reopened"]
+
+    @functools.cached_property
+    def without_grade(self) -> set[str]:
+        """The submissions whose scores would reach no gradebook. The grader asks nothing about these scores."""
+        names = {*self.reopened, *_excused(self).uncounted}
+        names |= {each.submission for each in self.differences if each.is_waiting}
+        names -= {each.submission for each in self.differences if each.state == "replaced"}
+        for name, s in self.submissions.items():
+            is_nobodys = self.roster and name not in self.matches.students and not open_question(s, self.matches, "")
+            if is_nobodys or is_of_test_student(self.grades[name]):
+                names.add(name)
+        return names
 
 
 @dataclass
@@ -214,9 +234,7 @@ def _before_uploading(out: Path, results: ClassResults, agenda: Agenda, upload: 
             f"upload the lower grade of {listed(lowered)} before you pass a new {name}; if you have done so, pass a "
             "new one now, so that the next upload overwrites nothing"
         ]
-    risk = "the upload may overwrite it"
-    if roster.platform.skips_changed_grades:
-        risk = f"{title} skips that row, even if your last upload has made the change"
+    risk = roster.platform.risk_of_old_list
     command = f"{PROGRAM} return {folder} --roster FILE"
     return [f"if a grade has changed on {title}, first pass a new {name}: `{command}`. Otherwise {risk}"]
 
@@ -315,20 +333,17 @@ def _write_for_class_list(
     cells, questions = gradebooks.scores_of_students(roster, column, results.matches, scores)
     upload.questions += questions
     if results.history:
-        files = {x: g.digest for g in results.grades.values() for x in results.matches.students.get(g.name, ())}
-        cells = results.history.plan_upload(roster, cells, column, results.matches, files)
-        for student in filter(results.history.has_earlier_attempt, cells):
-            if not column.grade(student):
-                path = whole_path(shown_path(results.submissions[results.matches.submissions[student.who][0]].path))
-                upload.notes.append(
-                    f"{student.label}'s attempt has changed on {roster.platform.title}, and gets the score of {path}. "
-                    "If there are newer files, download and `grade` them before you upload"
-                )
+        submissions = results.matches.by_student(roster, results.submissions)
+        cells = results.history.plan_upload(roster, cells, column, results.matches, submissions)
+        upload.notes += notes_on_reopened(results.differences, shlex.quote(str(out)))
         digest = hashlib.sha256(roster.data).hexdigest()
         upload.has_new_list = bool(roster.paths) and digest != results.history.gradebook
         results.history.gradebook = digest
         results.history.store(out)  # first, so that the folder knows each score that may reach the platform
     gradebooks.write_scores(file, roster, column, cells)
+    for name in results.reopened:
+        if reason := results.grades[name].withheld:
+            upload.notes.append(f"{name} has no score: {reason}")
     upload.notes += _notes_on_excused(roster, results.excused)
     if not cells:
         return
@@ -385,13 +400,8 @@ def _notes_on_excused(roster: Roster, excused: Mapping[Student, str]) -> list[st
     if not excused:
         return []
     names = joined_names([f"{student.label} ({cell})" for student, cell in excused.items()])
-    note = f"no row and no feedback for {names}: {roster.file} excuses them from this assignment. "
-    if roster.platform.name == "canvas" and "N/A" in excused.values():
-        return [
-            f"{note}Canvas also writes N/A if an assignment is not assigned to a student, or is anonymous and not "
-            "posted. To give a score, change that on Canvas, and pass a new gradebook to `return`"
-        ]
-    return [f"{note}To give a score, clear the cell, pass the list to `return`, and `accept` the score"]
+    advice = roster.platform.advice_on_excused(excused.values())
+    return [f"no row and no feedback for {names}: {roster.file} excuses them from this assignment. {advice}"]
 
 
 def _excused(results: ClassResults) -> Excused:
@@ -410,7 +420,8 @@ def _write_feedback(out: Path, results: ClassResults, agenda: Agenda, upload: _U
     in_question = {each.submission for each in results.differences if each.state == "open" and not each.is_shared}
     left_out = in_question.union(agenda.excused.uncounted)
     submissions = [results.submissions[grade.name] for grade in results.final if grade.name not in left_out]
-    to_upload = [] if results.question_about_parts else submissions
+    waiting = {each.submission for each in results.differences if each.is_waiting}
+    to_upload = [] if results.question_about_parts else [s for s in submissions if s.name not in waiting]
     names_in_zip = write_feedback(out, submissions, to_upload, matches)
     if not names_in_zip:
         return
@@ -433,7 +444,7 @@ def _questions_about_files(out: Path, results: ClassResults) -> dict[str, str]:
     for name, g in results.grades.items():
         s = results.submissions[name]
         question = question_after_trials(s, pieces_in_question(s, g, results.grading), shlex.quote(str(out)))
-        if question and g.withheld in ("", question):
+        if question and g.withheld in ("", question) and name not in results.without_grade:
             questions[name] = question
     return questions
 
@@ -442,6 +453,7 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     """Ask about submissions whose score is missing from the uploads, or may be wrong."""
     if results.question_about_export:
         yield results.question_about_export
+    yield from questions_about_attempts(results.differences, shlex.quote(str(out)))
     unfinished = [name for name, grade in results.grades.items() if not is_finished(grade)]
     if unfinished:
         yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"
@@ -455,7 +467,10 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     if names:
         yield f"the files of {listed(names)} are gone, and their scores still count: `remove` any that should not"
     if results.grading.late_penalty:
-        submissions = [results.submissions[name] for name, grade in results.grades.items() if not grade.withheld]
+        submissions = []
+        for name, grade in results.grades.items():
+            if (grade.score or grade.penalty) and not grade.withheld and name not in results.without_grade:
+                submissions.append(results.submissions[name])
         yield from questions_about_lateness(submissions, results.matches, results.grading.late_penalty, folder)
     yield from questions_about_groups(results.submissions.values(), results.matches)
 
@@ -474,7 +489,7 @@ def _questions_about_withheld_scores(results: ClassResults) -> Iterator[str]:
     """Ask once for each reason why scores are withheld."""
     names_by_reason = defaultdict(list)
     for grade in results.grades.values():
-        if grade.withheld:
+        if grade.withheld and grade.name not in results.without_grade:
             names_by_reason[grade.withheld].append(grade.name)
     for reason, names in names_by_reason.items():
         verb = "has" if len(names) == 1 else "have"

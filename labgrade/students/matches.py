@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from labgrade.base.program import PROGRAM
 from labgrade.platforms.common import ExportName, Status
+from labgrade.students.roster import Roster
 from labgrade.students.student import Person, Student
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import shown_path
@@ -107,6 +108,14 @@ class Matches:
     def have_own(self) -> set[Person]:
         """The people to whom a submission points. Teammates who only share a score are not among them."""
         return {student.who for match in self.found.values() for student in match.named}
+
+    def by_student(self, roster: Roster, submissions: Mapping[str, Submission]) -> dict[Student, Submission]:
+        """Return the submission for each row of the class list that has one. Of several, return the first."""
+        found = {}
+        for student in roster.students:
+            if names := self.submissions[student.who]:
+                found[student] = submissions[names[0]]
+        return found
 
     def questions_for(self, out: Path) -> list[str]:
         return [question.text_for(out) for question in self.questions]

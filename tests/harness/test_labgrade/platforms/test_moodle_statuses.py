@@ -73,44 +73,50 @@ def test_state_of_a_marking_workflow_is_no_status() -> None:
     assert Roster(table.encode(), "class.csv").students[0].status == ""
 
 
+def labs_score(course: SmallCourse) -> str | None:
+    """Ada's score, even if her attempt gets no row in the upload."""
+    g = course.grades()["Ada_Bos_70"]
+    return None if g["withheld"] else f"{g['score']:g}"
+
+
 @pytest.mark.parametrize(("first", "points"), [(IN_TIME, "10"), (LATE, "5")])
 def test_file_keeps_its_lateness_whatever_follows(course: SmallCourse, first: str, points: str) -> None:
     grade(course, worksheet(first))
     for later in ("Reopened - Graded", "Reopened - 6 days late"):
         for printed in (pass_list(course, worksheet(later, 24)), course.grade(), course.run("regrade", "out", "ada")):
-            assert ("questions" in printed, score(course)) == (False, points)
+            assert ("questions" in printed, labs_score(course)) == (False, points)
     for later in ("Draft (not submitted) - 6 days late", "No submission - Assignment is overdue by: 6 days"):
         pass_list(course, worksheet(later, 24))
-        assert ("questions" in course.run("accept", "out", "ada"), score(course)) == (False, points)
+        assert ("questions" in course.run("accept", "out", "ada"), labs_score(course)) == (False, points)
     pass_list(course, "Name,Email\nAda Bos,ada@x.example\n")
     assert course.upload() == {"Ada Bos": points}
 
 
 def test_late_attempt_counts_only_once_its_file_is_graded(course: SmallCourse) -> None:
     grade(course, worksheet(IN_TIME))
-    assert "Ada_Bos_70 arrived on time, but the class list has a late attempt" in pass_list(course, worksheet(LATE, 24))
-    assert score(course) == "10"
+    assert "the worksheet has a new attempt" in pass_list(course, worksheet(LATE, 24))
+    assert labs_score(course) == "10"
     assert "questions" not in grade(course, worksheet(LATE, 25), code=f"{PASSES}# better\n")
-    assert score(course) == "5"
+    assert labs_score(course) == "5"
 
 
 def test_extension_and_its_withdrawal_change_the_lateness(course: SmallCourse) -> None:
     grade(course, worksheet(LATE))
     for status, points in (f"{IN_TIME} - {EXTENSION}", "10"), (LATE, "5"):
-        assert ("questions" in pass_list(course, worksheet(status)), score(course)) == (False, points)
-    assert "counts as late, but Ada Bos has an extension" in pass_list(course, worksheet(f"Reopened - {EXTENSION}", 19))
-    assert score(course) == "5"
+        assert ("questions" in pass_list(course, worksheet(status)), labs_score(course)) == (False, points)
+    assert "questions" not in pass_list(course, worksheet(f"Reopened - {EXTENSION}", 19))
+    assert labs_score(course) == "5"
 
 
 def test_draft_is_late_if_it_is_submitted_late(course: SmallCourse) -> None:
     grade(course, worksheet("Draft (not submitted)"))
-    assert ("questions" in pass_list(course, worksheet(LATE, 24)), score(course)) == (False, "5")
+    assert ("questions" in pass_list(course, worksheet(LATE, 24)), labs_score(course)) == (False, "5")
 
 
 def test_list_from_before_a_new_file_does_not_settle_its_lateness(course: SmallCourse) -> None:
     grade(course, worksheet(IN_TIME))
     assert "is newer than the class list" in grade(course, worksheet(IN_TIME), code=f"{PASSES}# better\n")
-    assert ("questions" in pass_list(course, worksheet(LATE, 24)), score(course)) == (False, "5")
+    assert ("questions" in pass_list(course, worksheet(LATE, 24)), labs_score(course)) == (False, "5")
 
 
 def test_lateness_from_the_row_of_another_student_is_dropped(course: SmallCourse) -> None:
@@ -129,9 +135,10 @@ def test_reopened_attempt_of_unknown_lateness_has_no_score(course: SmallCourse, 
         stored = json.loads(file.read_text())
         del stored["known_timing"], stored["receipt"]
         file.write_text(json.dumps(stored))
-    assert "Ada_Bos_70 has no score yet: the attempt was reopened" in grade(course, worksheet("Reopened - Graded"))
-    assert score(course) is None
-    assert ("questions" in course.run("return", "out", "--late", "ada"), score(course)) == (False, "5")
+    assert "questions" not in grade(course, worksheet("Reopened - Graded"))
+    assert "Ada_Bos_70 has no score: the attempt was reopened" in course.run("status", "out")
+    assert labs_score(course) is None
+    assert ("questions" in course.run("return", "out", "--late", "ada"), labs_score(course)) == (False, "5")
 
 
 @pytest.mark.parametrize(
@@ -141,14 +148,14 @@ def test_decision_about_a_reopened_attempt_ends_with_the_next_file(
     course: SmallCourse, option: str, points: str, later: str, later_points: str
 ) -> None:
     printed = grade(course, worksheet(f"Reopened - {EXTENSION}"), option, "ada")
-    assert ("questions" in printed, score(course)) == (False, points)
+    assert ("questions" in printed, labs_score(course)) == (False, points)
     printed = grade(course, worksheet(later, 24), code=f"{PASSES}# better\n")
-    assert ("questions" in printed, score(course)) == (False, later_points)
+    assert ("questions" in printed, labs_score(course)) == (False, later_points)
 
 
 def test_reopened_attempt_needs_no_answer_without_a_penalty(course: SmallCourse) -> None:
     course.write("policy.toml", POLICY.replace("0.5", "0"))
-    assert ("questions" in grade(course, worksheet("Reopened - 6 days late")), score(course)) == (False, "10")
+    assert ("questions" in grade(course, worksheet("Reopened - 6 days late")), labs_score(course)) == (False, "10")
 
 
 # -- languages -------------------------------------------------------------------------------------------------------

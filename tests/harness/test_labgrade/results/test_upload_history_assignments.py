@@ -13,6 +13,7 @@ from support.course.small_course import course as course
 
 FIRST, SECOND = "Friday, 18 December 2026, 3:02 PM", "Tuesday, 22 December 2026, 3:02 PM"
 NEW_OUT = "grade SUBMISSIONS --out out-2B --policy POLICY -m '2A or 2B'"
+REOPENED = "Monday, 21 December 2026, 9:00 AM"
 GRADED = "Wednesday, 23 December 2026, 9:00 AM"
 
 
@@ -26,9 +27,9 @@ def pass_gradebook(course, column, grades, first_title="Elections (1)", is_rever
 def as_version_1_8():
     file = Path("out/uploads.json")
     history = json.loads(file.read_text())
-    del history["assignment"], history["other_assignments"]
+    del history["assignment"], history["other_assignments"], history["platform"]
     for student in history["students"].values():
-        del student["attempt_times"], student["earlier_attempt_times"], student["answered_files"]
+        del student["attempt_times"], student["earlier_attempt_times"], student["files"], student["previous"]
     file.write_text(json.dumps(history))
 
 
@@ -125,7 +126,7 @@ def test_only_a_new_attempt_gets_its_row_unasked(moodle, is_old_folder, row, has
         as_version_1_8()
     download_new_files(moodle)
     moodle.grade()
-    assert ("questions" not in pass_worksheet(moodle, "", *row)) == has_row
+    assert ("questions" not in pass_worksheet(moodle, "", *row)) == (has_row or "Reopened" in row)
     assert bool(moodle.upload()) == has_row
 
 
@@ -137,12 +138,58 @@ def test_overruled_score_does_not_go_to_a_new_attempt_before_its_files(moodle):
     assert moodle.upload()
 
 
-def test_note_names_the_files_for_a_new_attempt_until_it_has_a_grade(moodle):
+def test_new_attempt_with_the_same_files_gets_its_row_after_one_answer(moodle):
     moodle.run("accept", "out", "Ada Bos")
-    assert "gets the score of in/Ada Bos_11_" in pass_worksheet(moodle, "", SECOND, "-")
-    assert not moodle.corrections()
-    pass_worksheet(moodle, "10.00", SECOND, GRADED)
-    assert "attempt" not in moodle.run("status", "out")
+    assert "the graded files are those of the attempt before" in pass_worksheet(moodle, "", SECOND, "-")
+    moodle.run("accept", "out", "--listed")
+    assert not (moodle.upload() or moodle.corrections())
+    moodle.run("accept", "out", "Ada Bos")
+    assert moodle.upload()
+    assert "questions" not in pass_worksheet(moodle, "10.00", SECOND, GRADED)
+
+
+@pytest.mark.parametrize("is_old_folder", [False, True])
+@pytest.mark.parametrize("sees_the_reopening", [False, True])
+@pytest.mark.parametrize(
+    ("status", "grade", "time_of_grade"),
+    [("Reopened", "", "-"), ("Reopened", "", REOPENED), ("Draft (not submitted)", "10.00", REOPENED)],
+    ids=["new attempt", "new attempt with feedback", "reverted to a draft"],
+)
+def test_only_new_files_get_a_row_after_a_reopening(
+    course, is_old_folder, sees_the_reopening, status, grade, time_of_grade
+):
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
+    pass_worksheet(course, "", FIRST, "-")
+    if is_old_folder:
+        as_version_1_8()
+    if sees_the_reopening:
+        pass_worksheet(course, grade, FIRST if grade else REOPENED, time_of_grade, status)
+        assert not (course.upload() or Path("out/feedback.zip").exists())
+    late = "Submitted for grading - 2 hours late"
+    assert "answer 1 question" in pass_worksheet(course, grade, SECOND, time_of_grade, late)
+    assert not course.upload()
+    download_new_files(course)
+    pass_worksheet(course, grade, SECOND, time_of_grade, late)
+    assert course.upload(score=2) == {"Participant 11": "5"}
+
+
+def test_corrected_score_goes_to_a_reopened_attempt_only_by_name_and_only_once(course):
+    download_new_files(course)
+    pass_worksheet(course, "", FIRST, "-")
+    assert "in no upload" not in pass_worksheet(course, "", REOPENED, "-", "Reopened")
+    assert "score of 5 has been in no upload" in course.run("return", "out", "--late=Ada Bos")
+    course.run("accept", "out", "Ada Bos")
+    assert course.upload()
+    assert "in no upload" not in pass_worksheet(course, "", SECOND, "-", "Reopened")
+    assert not course.upload()
+
+
+def test_worksheet_from_before_the_reopening_gives_no_row(course):
+    download_new_files(course)
+    pass_worksheet(course, "", FIRST, "-")
+    pass_worksheet(course, "", REOPENED, "-", "Reopened")
+    assert "old download" in pass_worksheet(course, "", FIRST, "-")
+    assert not course.upload()
 
 
 def test_first_submission_is_no_new_attempt(course):
@@ -194,8 +241,9 @@ def test_question_about_a_further_part_names_only_the_lists_in_use(course, monke
     ],
 )
 def test_attempts_are_told_apart_in_any_language(course, first, second, is_new):
-    download_new_files(course)
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
     pass_worksheet(course, "10.00", first, GRADED)
+    download_new_files(course)
     pass_worksheet(course, "", second, "-")
     assert bool(course.upload()) == is_new
 
@@ -203,6 +251,7 @@ def test_attempts_are_told_apart_in_any_language(course, first, second, is_new):
 def test_score_for_an_earlier_attempt_is_not_taken_for_the_labs_own(course):
     course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
     pass_worksheet(course, "", FIRST, "-", "Submitted for grading - 2 hours late")
+    download_new_files(course)
     pass_worksheet(course, "", SECOND, "-")
     assert "the gradebook has 5, and the lab's score is 10" in pass_worksheet(course, "5.00", SECOND, GRADED)
 
@@ -217,6 +266,7 @@ def test_classmates_grade_shows_only_that_this_attempts_grade_was_cleared(course
     course.write("in/Ben Eng_12_assignsubmission_file/raft.py", PASSES)
     ben = f'Participant 12,Ben Eng,Submitted for grading,GRADE,10.00,Yes,"{GRADED}","{FIRST}"'
     pass_worksheet(course, "", FIRST, "-", more=ben.replace("GRADE", ""))
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", f"{PASSES}# newer", hours_ago=-2)
     for row in rows:
         printed = pass_worksheet(course, "", *row, more=ben.replace("GRADE", "10.00"))
     assert ("may have cleared" in printed) == is_cleared
@@ -235,9 +285,9 @@ def test_upgrade_ends_only_an_open_question_about_an_ungraded_attempt(course, an
 
 
 def test_upgrade_keeps_a_grade_from_a_reopened_attempt(moodle):
-    for _ in range(2):  # first with the answer, and then with the open question about it
-        as_version_1_8()
-        assert "has kept" in pass_worksheet(moodle, "", SECOND, "-", "Reopened")
+    as_version_1_8()
+    assert "has kept" in pass_worksheet(moodle, "", SECOND, "-", "Reopened")
+    assert not moodle.upload()
 
 
 def test_upload_raises_a_score_from_before_the_first_worksheet(course):

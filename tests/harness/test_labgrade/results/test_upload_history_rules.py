@@ -1,6 +1,7 @@
 """Unit tests of the rules by which the grader uploads a score or asks about a grade in the gradebook."""
 
 import json
+from pathlib import Path
 
 import pytest
 
@@ -11,7 +12,9 @@ from labgrade.students.matches import Matches
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labgrade.students.student import Student
+from labgrade.submissions.submission import Submission
 
+FILES = Submission(Path("raft.py"), "raft", digest="1")
 NAMES = ("Ada", "Ben", "Cy", "Dan")
 
 
@@ -33,7 +36,10 @@ class Term:
             matches.students[name], matches.submissions[student.who] = [student], [name]
         cells = dict(zip(roster.students, map(str, scores), strict=False))
         return [
-            student.name for student in self.history.plan_upload(roster, cells, ScoreColumn(roster, ""), matches, {})
+            student.name
+            for student in self.history.plan_upload(
+                roster, cells, ScoreColumn(roster, ""), matches, dict.fromkeys(cells, FILES)
+            )
         ]
 
     def play(self, story):
@@ -192,7 +198,9 @@ def test_empty_grade_is_not_cleared_if_moodle_may_have_skipped_its_score():
         rows = f"Participant 1,Ada,Submitted,{grade},10\nParticipant 2,Ben,Submitted,,10"
         roster = Roster(f"Identifier,Full name,Status,Grade,Maximum grade\n{rows}".encode(), "class.csv")
         cells = dict(zip(roster.students, ["5", "0"], strict=True))
-        assert history.plan_upload(roster, cells, ScoreColumn(roster, ""), matches, {}) == cells
+        assert (
+            history.plan_upload(roster, cells, ScoreColumn(roster, ""), matches, dict.fromkeys(cells, FILES)) == cells
+        )
 
 
 def test_scores_in_a_file_without_a_class_list_count_as_offered():

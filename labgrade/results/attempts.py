@@ -1,0 +1,55 @@
+"""The texts about students whose attempt on Moodle must not get the lab's score yet.
+
+Moodle's worksheet shows only a student's last attempt, and its import puts a grade on that attempt. If Moodle grants
+attempts automatically, each imported grade also closes the attempt (`reopen_submission_if_required` in
+mod/assign/locallib.php). So a score for older files would cost the student an attempt.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from labgrade.base.program import PROGRAM
+from labgrade.results.differences import Difference
+from labrpc.harness.wording import listed
+
+
+def notes_on_reopened(differences: Sequence[Difference], out: str) -> list[str]:
+    """Name the students with a reopened attempt, and those among them whose score no earlier attempt has got."""
+    reopened = [each for each in differences if each.state == "reopened"]
+    if not reopened:
+        return []
+    notes = [f"no row for a reopened attempt, until the student hands in again: {listed(_students(reopened))}"]
+    for each in reopened:
+        if not (each.was_offered or each.was_kept):
+            notes.append(
+                f"{each.student}'s score of {each.score} has been in no upload. To put it on the reopened attempt, "
+                f"which automatic attempts would use up: `{PROGRAM} accept {out} {each.name}`"
+            )
+    return notes
+
+
+def questions_about_attempts(differences: Sequence[Difference], out: str) -> list[str]:
+    """Ask for the worksheet or the files of the students' last attempts."""
+    questions = []
+    if asked := [each for each in differences if each.state == "old list"]:
+        questions.append(
+            f"no row for {listed(_students(asked))}: this worksheet is an old download, from before the last "
+            f"attempt. Pass a new one: `{PROGRAM} return {out} --roster FILE`"
+        )
+    if asked := [each for each in differences if each.state == "old files"]:
+        names = " ".join(each.name for each in asked)
+        questions.append(
+            f"no row for {listed(_students(asked))}: the worksheet has a new attempt, but the graded files are those "
+            f"of the attempt before\n"
+            f"Download the submissions again, and grade them: `{PROGRAM} grade SUBMISSIONS --out {out}`\n"
+            f"If the same files were handed in again: `{PROGRAM} accept {out} {names}`"
+        )
+    return questions
+
+
+def _students(differences: Sequence[Difference]) -> list[str]:
+    labels = []
+    for each in differences:
+        labels.append(f"{each.student} (whose earlier grade the staff has kept)" if each.was_kept else each.student)
+    return labels
