@@ -42,7 +42,7 @@ from labgrade.results.publish import publish
 from labgrade.running.batch import open_batch
 from labgrade.running.block_runner import Runner
 from labgrade.store.grades_folder import GradesFolder
-from labgrade.students.lateness import delay_on_gradescope
+from labgrade.students.lateness import timing_on_gradescope
 from labgrade.submissions.submission import look
 
 __all__ = ["GRADER", "MEMORY", "MIN_RESERVE", "RESERVE", "SECONDS", "SIDE_BY_SIDE", "main", "make_zip"]
@@ -109,8 +109,8 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
     policy = msgspec.json.decode((root / "source/course/policy.json").read_bytes(), type=Grading)
     policy = Container(seconds, memory).fit(policy.moved_to(root / "source/course"))
     (submission,) = look([root / "submission"], piece=policy.syllabus.piece)
-    delay = delay_on_gradescope(root / "submission_metadata.json")
-    submission = replace(submission, late=bool(delay.is_late)).deciding(delay=delay)
+    timing = timing_on_gradescope(root / "submission_metadata.json", policy.deadline)
+    submission = replace(submission, late=timing.late, known_timing=timing)
     tests = collect(policy)
     with scratch_folder() as out:
         batch = open_batch(GradesFolder(out), [submission], policy, tests=tests)

@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import datetime
+
+from labrpc.harness.wording import counted, joined
 
 HOUR = 60  # minutes
 DAY = 24 * HOUR
@@ -81,7 +85,18 @@ def describe_penalty(penalty: LatePenalty) -> str:
 
 
 def describe_hours(hours: float | None) -> str:
-    """Describe a late submission: "26.5 hours late", or only "late"."""
-    if hours is None:
+    """Describe a late submission by its `Delay.hours`: "1 day and 20 minutes late", or only "late"."""
+    if not hours:
         return "late"
-    return f"{hours:g} {'hour' if hours == 1 else 'hours'} late"
+    minutes = math.floor(round(hours * HOUR, 2))  # the hours were rounded up by less than a minute
+    amounts = {"day": minutes // DAY, "hour": minutes % DAY // HOUR, "minute": minutes % HOUR}
+    return f"{joined([counted(amount, unit) for unit, amount in amounts.items() if amount])} late"
+
+
+def describe_deadline(deadlines: Sequence[datetime]) -> str:
+    """Describe the latest of some deadlines: "Friday, 4 December 2026, 23:59 UTC-05:00". Without any, return ""."""
+    if not deadlines:
+        return ""
+    zone = next((time.tzinfo for time in deadlines if time.tzinfo), None)
+    latest = max(time.replace(tzinfo=time.tzinfo or zone) for time in deadlines)
+    return f"{latest:%A}, {latest.day} {latest:%B %Y, %H:%M %Z}".strip()

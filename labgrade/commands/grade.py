@@ -201,7 +201,7 @@ def _follow_class_list(graded_class: GradedClass) -> list[str]:
     """Store the students and the lateness of each submission. Return a line for each change of lateness."""
     news = []
     for graded in graded_class:
-        s = with_facts(graded.submission, graded_class.matches)
+        s = with_facts(graded.submission, graded_class.matches, graded_class.grading.deadline)
         if s.late != graded.submission.late:
             news.append(f"{s.name} counts as {'late' if s.late else 'on time'} from now on")
         graded_class.update(s)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from datetime import datetime
 from pathlib import Path
 from typing import Literal, NamedTuple, Protocol
 
@@ -23,6 +24,7 @@ class ClassList(Protocol):
     titles: list[str]
     columns: dict[int, str]  # the kinds of the columns that are understood (labgrade.students.roster_columns)
     unknown: list[int]  # the other columns that have a title
+    own_deadline_columns: list[int]  # as `Platform.own_deadline_columns` has found them
     points_possible: list[str]  # Canvas's row with the maximum scores; empty if there is none
     statuses: Mapping[str, Status]  # the staff's explanations, by their texts in the form of `letters`
 
@@ -127,6 +129,14 @@ class Platform:
     def time_of_attempt(self, table: ClassList, row: int) -> str:
         """The time of a student's last attempt as the class list writes it; "" if the list lacks it."""
         return "".join(table.cells(row, "submitted")[:1])
+
+    def submitted_at(self, table: ClassList, row: int) -> datetime | None:
+        """Read `time_of_attempt` in the platform's own format; None if that is impossible."""
+        return None
+
+    def own_deadline(self, table: ClassList, row: int) -> datetime | None:
+        """The deadline that the platform has applied to a student; None if the row does not show it."""
+        return None
 
     def has_extension(self, table: ClassList, row: int) -> bool:
         """Whether a row without dates mentions an extension."""

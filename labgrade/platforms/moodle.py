@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from datetime import datetime
 
 from labgrade.base.delay import ON_TIME, Delay
 from labgrade.base.spelling import letters
@@ -40,10 +41,7 @@ class Moodle(Platform):
         "may use up a reopened attempt"
     )
     list_name = "grading worksheet"
-    about_unknown_delay = (
-        'In Moodle\'s status, "1 day late" means anything from exactly 24 hours to nearly 25; the worksheet has the '
-        'time under "Last modified (submission)"'
-    )
+    about_unknown_delay = 'In Moodle\'s status, "1 day late" means anything from exactly 24 hours to nearly 25'
     place_of_maximum = 'the column "Maximum grade"'
 
     def readings(self, text: str) -> list[ExportName]:
@@ -134,6 +132,17 @@ class Moodle(Platform):
     def assignment_in(self, title: str) -> str:
         """All worksheets have the same title, but a student has another identifier in each assignment."""
         return ""
+
+    def submitted_at(self, table: ClassList, row: int) -> datetime | None:
+        return read_time(self.time_of_attempt(table, row))
+
+    def own_deadline(self, table: ClassList, row: int) -> datetime | None:
+        """An extension ends the status, and takes precedence over the due date."""
+        due_dates = [table.cell(row, column) for column in table.own_deadline_columns]
+        for text in (*_parts_of_status(table, row), *due_dates):
+            if time := read_time(text):
+                return time
+        return None
 
     def has_extension(self, table: ClassList, row: int) -> bool:
         return any(map(DATE.search, _parts_of_status(table, row)))

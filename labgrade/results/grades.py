@@ -20,7 +20,7 @@ from pathlib import Path
 
 import msgspec
 
-from labgrade.base.delay import describe_hours
+from labgrade.base.delay import describe_deadline, describe_hours
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.platforms import platform_called
@@ -28,7 +28,8 @@ from labgrade.results.file_questions import describe_doubt, doubtful_work, quest
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.outdated_results import CHANGED
 from labgrade.store.trial_results import Graded
-from labgrade.students.lateness import delay_of, why_delay_is_open, why_lateness_is_open
+from labgrade.students.deadlines import rows_of
+from labgrade.students.lateness import deadline_of, delay_of, why_delay_is_open, why_lateness_is_open
 from labgrade.students.open_questions import open_question
 from labgrade.students.score_column import scaled
 from labgrade.submissions.find_solution import Work
@@ -123,14 +124,17 @@ class Grade:
     )  # for each piece with several files: the graded one, and the others
     pythons: list[str] = field(default_factory=list)  # the versions that have judged it; "" for an unknown one
     hours_late: float | None = None  # 0 if it is on time; None if the amount is unknown
+    late_share: float = 0.0  # of its points that it loses for being late
+    deadline: str = ""  # that a late submission has missed, in words; "" if it is unknown
 
     @property
     def lateness(self) -> str:
         if self.withheld:
             return ""
-        if self.penalty:
-            return f"{self.how_late}: {self.penalty:g} {'point is' if self.penalty == 1 else 'points are'} lost"
-        return self.how_late if self.hours_late else ""
+        if not self.penalty:
+            return self.how_late if self.hours_late else ""
+        share = f" ({100 * self.late_share:g}%)" if self.late_share else ""  # earlier releases did not store it
+        return f"{self.how_late}: {self.penalty:g} {'point is' if self.penalty == 1 else 'points are'} lost{share}"
 
     @property
     def how_late(self) -> str:
@@ -188,9 +192,12 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
     tests = [_grade_test(graded_class, graded, known, test) for test in graded_class.tests]
     hunted = _grade_hunts(g, known, tests)
     score = sum(t.score for t in tests) - sum(found.cost for found in hunted)
-    students = graded_class.matches.students.get(s.name, ())
+    students = rows_of(s, graded_class.matches, graded_class.grading.deadline)
     delay = delay_of(s, students)
     penalty = round(score * delay.least_cost(g.late_penalty), 2)
+    deadline = deadline_of(s, students)
+    if s.late and g.deadline and not deadline:
+        deadline = f"{describe_deadline([g.deadline])}, unless you were given another one"
     choices = list(filter(None, (describe_doubt(s, piece, work[piece]) for piece in work)))
     result = Grade(
         name=s.name,
@@ -203,6 +210,8 @@ def grade(graded_class: GradedClass, graded: Graded) -> Grade:
         late=s.late,
         hours_late=None if why_lateness_is_open(s, students, "") else delay.hours,
         penalty=penalty,
+        late_share=delay.least_cost(g.late_penalty),
+        deadline=deadline,
         solution=_describe_files(s, work),
         digest=s.digest,
         lab=graded.lab,
@@ -257,7 +266,7 @@ def why_withheld(graded_class: GradedClass, graded: Graded, *, has_points: bool 
         return f"{graded.outdated} since it was graded. Run `grade` again"
     if question := graded_class.question_about_list or open_question(s, graded_class.matches, shlex.quote(out)):
         return question
-    students = graded_class.matches.students.get(s.name, ())
+    students = rows_of(s, graded_class.matches, graded_class.grading.deadline)
     if (
         has_points
         and graded_class.grading.late_penalty

@@ -87,7 +87,7 @@ class StudentHistory:
         if is_reopened:
             self.previous = replace(self.previous, files=submission.digest)
             return "reopened"
-        if self.previous.files and not self.files:
+        if student.status == "submitted" and self.previous.files and not self.files:
             if submission.digest == self.previous.files:
                 return None if self.offered else "old files"  # a score is offered only after an `accept`
             self.answer = None  # it was about the old files

@@ -145,7 +145,8 @@ def describe_submission(g: Grade) -> list[str]:
     judged = f"judged by {_describe_judge(g)}; {digest}" if g.lab else ""
     graded = f"graded: {g.solution}" if g.solution else ""
     unchecked = [f"paper: {rule}" for rule in _unchecked(g)]
-    return list(filter(None, [g.lateness, g.reason, graded, *g.choices, *g.notes, *unchecked, judged]))
+    lateness = f"{g.lateness}. The deadline was {g.deadline}" if g.lateness and g.deadline else g.lateness
+    return list(filter(None, [lateness, g.reason, graded, *g.choices, *g.notes, *unchecked, judged]))
 
 
 def describe_grade(g: Grade, rule: str, test: str = "", about_gradebook: str = "") -> list[str]:

@@ -290,6 +290,11 @@ class UploadHistory:
         if upload and upload not in self.uploads:
             self.uploads.append(upload)
 
+    def had_score_before(self, student: Student) -> bool:
+        """Whether an upload has had a score for an attempt before the student's last one."""
+        history = self.students.get(key_of(student))
+        return history is not None and history.previous.score is not None
+
     def differences_of(self, submission: str, students: Collection[Student]) -> dict[StudentKey, Difference]:
         """Return the differences of a submission by their keys, or only those of some of its students."""
         keys = set(map(key_of, students)) or self.differences

@@ -13,7 +13,7 @@ from pathlib import Path
 from labgrade.base.policy import Grading
 from labgrade.base.program import PROGRAM
 from labgrade.base.scratch import update_file
-from labgrade.platforms import PLATFORMS
+from labgrade.platforms import PLATFORMS, platform_called
 from labgrade.platforms.common import Platform
 from labgrade.results import gradebooks
 from labgrade.results.attempts import notes_on_reopened, questions_about_attempts
@@ -38,7 +38,7 @@ from labgrade.store.folder_lock import mark_results_written
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
 from labgrade.students.lateness import questions_about_lateness
 from labgrade.students.matches import Matches, joined_names
-from labgrade.students.open_questions import open_question, questions_about_groups
+from labgrade.students.open_questions import questions_about_groups
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labgrade.students.student import Student
@@ -84,19 +84,24 @@ class ClassResults:
     @property
     def reopened(self) -> list[str]:
         """The submissions whose students have got a new attempt, and have handed in nothing for it."""
-        current = [s for s in self.submissions.values() if not s.is_newer_than_list]
-        return [s.name for s in current if self.matches.status(s) == "reopened"]
+        names = []
+        for name, s in self.submissions.items():
+            status = "" if s.is_newer_than_list else self.matches.status(s)
+            is_draft = status == "draft" and s.decisions.answered_status != "draft"
+            if status == "reopened" or (is_draft and self._had_score_before(name)):
+                names.append(name)
+        return names
+
+    def _had_score_before(self, name: str) -> bool:
+        return self.history is not None and any(map(self.history.had_score_before, self.matches.students[name]))
 
     @functools.cached_property
     def without_grade(self) -> set[str]:
         """The submissions whose scores would reach no gradebook. The grader asks nothing about these scores."""
-        names = {*self.reopened, *_excused(self).uncounted}
+        names = {*self.reopened, *self.matches.strangers, *_excused(self).uncounted}
+        names |= {name for name, g in self.grades.items() if is_of_test_student(g)}
         names |= {each.submission for each in self.differences if each.is_waiting}
         names -= {each.submission for each in self.differences if each.state == "replaced"}
-        for name, s in self.submissions.items():
-            is_nobodys = self.roster and name not in self.matches.students and not open_question(s, self.matches, "")
-            if is_nobodys or is_of_test_student(self.grades[name]):
-                names.add(name)
         return names
 
 
@@ -343,7 +348,7 @@ def _write_for_class_list(
     gradebooks.write_scores(file, roster, column, cells)
     for name in results.reopened:
         if reason := results.grades[name].withheld:
-            upload.notes.append(f"{name} has no score: {reason}")
+            upload.notes.append(f"{name} has no score yet: {reason}")
     upload.notes += _notes_on_excused(roster, results.excused)
     if not cells:
         return
@@ -361,6 +366,11 @@ def _write_for_class_list(
             )
         else:
             what += f" (for another maximum, add {platform.place_of_maximum} to the class list)"
+    if not platform and results.history and (earlier := platform_called(results.history.platform or "")):
+        what += (
+            f". {earlier.title} cannot import this file, because another class list has replaced its "
+            f"{earlier.list_name}: first pass the {earlier.list_name} to `return` again"
+        )
     upload.files.append(f"{file}: {what}")
     upload.notes += _notes_on_skipped_rows(platform, column, cells)
     if names := joined_names([student.label for student in gradebooks.with_unreadable_times(roster, cells)]):
@@ -471,7 +481,9 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
         for name, grade in results.grades.items():
             if (grade.score or grade.penalty) and not grade.withheld and name not in results.without_grade:
                 submissions.append(results.submissions[name])
-        yield from questions_about_lateness(submissions, results.matches, results.grading.late_penalty, folder)
+        yield from questions_about_lateness(
+            submissions, results.matches, results.grading.late_penalty, folder, results.grading.deadline
+        )
     yield from questions_about_groups(results.submissions.values(), results.matches)
 
 

@@ -85,6 +85,7 @@ class Matches:
     found: dict[str, Match] = field(default_factory=dict)  # the submissions that count for somebody
     replaced: dict[str, str] = field(default_factory=dict)  # those that do not count, each with the newer one
     unclear: dict[str, UnclearFile] = field(default_factory=dict)  # those whose sender the staff must choose
+    strangers: list[str] = field(default_factory=list)  # those that point to nobody in the class list
     in_doubt: set[Person] = field(default_factory=set)  # the people to whom an unmatched submission may belong
     questions: list[Question] = field(default_factory=list)
     whole_names: Collection[str] = ()  # of all students, with their IDs and addresses, in the form of `letters`

@@ -34,6 +34,11 @@ def open_question(s: Submission, matches: Matches, out: str) -> str:
         )
     status = matches.status(s)
     if status in NOT_HANDED_IN and status != s.decisions.answered_status:
+        if s.is_newer_than_list:
+            return (
+                f"its status is {status!r} in a {s.platform.list_name} that is older than the files. "
+                f"Pass a current one with `{PROGRAM} return {out} --roster FILE`"
+            )
         return (
             f"its status in {s.platform.title}'s {s.platform.list_name} is {status!r}. Count it with "
             f"`{PROGRAM} accept {out} {s.name}`, leave it out with `{PROGRAM} remove {out} {s.name}`, "

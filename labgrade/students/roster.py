@@ -14,11 +14,11 @@ import itertools
 import re
 from collections import Counter
 from collections.abc import Mapping
-from datetime import UTC, datetime
+from datetime import datetime
 from pathlib import Path
 
 from labgrade.base.course_files import read_course_file
-from labgrade.base.delay import ON_TIME, UNKNOWN_DELAY, Delay
+from labgrade.base.delay import UNKNOWN_DELAY, Delay
 from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters, words
 from labgrade.platforms import PLATFORMS
@@ -26,7 +26,13 @@ from labgrade.platforms.common import NO_PLATFORM, Status
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, IGNORE, UNDERSTOOD, find_header
-from labgrade.students.roster_dates import END_OF_DAY, Dates, delay_in_any_zone, means_no_date, minutes_late, read_delay
+from labgrade.students.roster_dates import (
+    END_OF_DAY,
+    Dates,
+    Submitted,
+    means_no_date,
+    read_delay,
+)
 from labgrade.students.student import Student
 from labgrade.students.student_index import StudentIndex
 from labrpc.harness.wording import listed, shown
@@ -69,7 +75,8 @@ class Roster:
         self.unknown = [c for c, title in enumerate(self.titles) if title and c not in self.columns]
         self.points_possible = next((row for row in self.rows if "Points Possible" in map(str.strip, row)), [])
         self.platform = next((platform for platform in PLATFORMS if platform.has_exported(self)), NO_PLATFORM)
-        for column in self.platform.own_deadline_columns(self):
+        self.own_deadline_columns = self.platform.own_deadline_columns(self)
+        for column in self.own_deadline_columns:
             self.columns[column] = IGNORE
         is_group_set = not self.platform and self.platform.user_column in map(letters, self.titles)  # from Canvas
         self._has_platforms_groups = self.platform.lists_groups or is_group_set
@@ -180,7 +187,11 @@ class Roster:
         group = self._group_cell(row)
         deadlines, unread_deadlines = self._read_dates(row, "due", "extension")
         _, unread_times = self._read_dates(row, "submitted")
-        delay = self._delay(row)
+        submitted = self._submitted(row)
+        judged_by = deadlines if submitted else ()
+        delay = submitted.delay_after(deadlines) if submitted and deadlines else self._platforms_delay(row)
+        if delay and not submitted and (time := self.platform.submitted_at(self, row)):
+            submitted = Submitted(time, time)
         return Student(
             row=row,
             name=name,
@@ -201,6 +212,11 @@ class Roster:
             deadlines=deadlines,
             unread_deadlines=unread_deadlines,
             unread_times=unread_times,
+            submitted=submitted,
+            has_own_due_date=any(self._read_dates(row, "due")),
+            is_judged_by_platform=delay is not None and not judged_by,
+            platform_deadline=self.platform.own_deadline(self, row),
+            judged_by=judged_by,
         )
 
     def _name(self, row: int) -> str:
@@ -242,27 +258,23 @@ class Roster:
             cell = " ".join(self.cell(row, column).split())
             try:
                 dates.append(self._dates.read(cell, END_OF_DAY))
-            except ValueError:
+            except ValueError as e:
                 if not means_no_date(cell):
-                    unread.append(f"{shown(cell, NAME)!r} under {self.titles[column]}")
+                    unread.append(f"{shown(cell, NAME)!r} under {self.titles[column]} in row {row + 1} ({e})")
         return tuple(dates), tuple(unread)
 
-    def _delay(self, row: int) -> Delay | None:
-        """Return how late a row's attempt is; None if the row does not tell."""
-        submitted, due = self._date_cells(row, "submitted"), self._date_cells(row, "due", "extension")
-        if submitted and due:
-            try:
-                time = self._dates.read(submitted[0])
-                deadlines = [self._dates.read(cell, END_OF_DAY) for cell in due]
-            except ValueError as e:
-                raise GradingError(f"{self.file}, row {row + 1}: {e}") from None
-            if time.tzinfo == UTC:  # as a server writes it, so the deadline may be in any zone
-                return delay_in_any_zone(time, deadlines)
-            least = minutes_late(time, deadlines)
-            most = minutes_late(self._dates.read(submitted[0], END_OF_DAY), deadlines)  # a date may lack its time
-            return Delay(least, most) if least else ON_TIME
-        if delay := self._date_cells(row, "lateness"):
-            return read_delay(delay[0])
+    def _submitted(self, row: int) -> Submitted | None:
+        """Read the column Submitted; None if the row has no readable time there."""
+        cell = "".join(self._date_cells(row, "submitted")[:1])
+        try:
+            return Submitted(self._dates.read(cell), self._dates.read(cell, END_OF_DAY))
+        except ValueError:
+            return None
+
+    def _platforms_delay(self, row: int) -> Delay | None:
+        """Return the delay in Gradescope's column Lateness or in Moodle's status; None if the row has neither."""
+        if cells := self._date_cells(row, "lateness"):
+            return read_delay(cells[0])
         return self.platform.delay(self, row)
 
 

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import contextlib
 import math
 import re
 from collections.abc import Iterable, Sequence
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone, tzinfo
+from typing import NamedTuple
 
 from labgrade.base.delay import HOUR, ON_TIME, UNKNOWN_DELAY, Delay
 from labgrade.base.spelling import letters
 
 DATE = re.compile(
-    r"(\d+)([-./])(\d+)\2(\d+)"
+    r"(?P<first>\d+)(?P<separator>[-./])(?P<second>\d+)(?P=separator)(?P<third>\d+)"
     r"(?:[ T,]+(?P<hour>\d+):(?P<minute>\d\d)(?::\d\d(?:\.\d+)?)?(?: ?(?P<meridiem>[AP])M)?"
     r"(?P<zone> ?(?:GMT|UTC|Z|(?=[-+]))(?:(?P<sign>[-+])(?P<hours>\d\d?):?(?P<minutes>\d\d)?)?)?)?",
     re.IGNORECASE,
@@ -37,19 +37,46 @@ class Dates:
     def read(self, text: str, default: tuple[int, int] = (0, 0)) -> datetime:
         """The time in a cell, without its seconds, and with its zone if it has one.
 
-        `default` is the time of day for a date alone. Raises ValueError, also if in doubt.
+        `default` is the time of day for a date alone. Raises ValueError with the reason, also if in doubt.
         """
-        if found := DATE.fullmatch(text):
-            first, second, third = (int(found[number]) for number in (1, 3, 4))
-            hour, minute = _time_of_day(found) if found["hour"] else default
-            month_first = self._month_first if found[2] == "/" else False
-            with contextlib.suppress(ValueError, OverflowError):
-                if first > 31:
-                    return datetime(first, second, third, hour, minute, tzinfo=_zone(found))
-                if month_first is not None and third > 99:
-                    day, month = (second, first) if month_first else (first, second)
-                    return datetime(third, month, day, hour, minute, tzinfo=_zone(found))
-        raise ValueError(f"write the date {text!r} like 2026-12-31 23:59")
+        found = DATE.fullmatch(text)
+        if not found:
+            raise ValueError("it is not a date in digits")
+        year, month, day = self._year_month_day(found)
+        hour, minute = _time_of_day(found) if found["hour"] else default
+        try:
+            return datetime(year, month, day, hour, minute, tzinfo=_zone(found))
+        except (ValueError, OverflowError):
+            raise ValueError("there is no such day, time or zone") from None
+
+    def _year_month_day(self, date: re.Match[str]) -> tuple[int, int, int]:
+        first, second, third = (int(date[name]) for name in ("first", "second", "third"))
+        if first > 31:
+            return first, second, third
+        if third <= 99:
+            raise ValueError("its year needs four digits")
+        month_first = self._month_first if date["separator"] == "/" else False
+        if month_first is None:
+            raise ValueError("the list does not show whether the day or the month comes first")
+        return (third, first, second) if month_first else (third, second, first)
+
+
+class Submitted(NamedTuple):
+    """The time of a submission. The two bounds differ for a date without its time of day."""
+
+    earliest: datetime
+    latest: datetime
+
+    def delay_after(self, deadlines: Sequence[datetime]) -> Delay:
+        if self.earliest.tzinfo == UTC:  # as a server writes it, so the deadline may be in any zone
+            return delay_in_any_zone(self.earliest, deadlines)
+        least = minutes_late(self.earliest, deadlines)
+        return Delay(least, minutes_late(self.latest, deadlines)) if least else ON_TIME
+
+
+def in_zone(time: datetime, zone: tzinfo | None) -> datetime:
+    """Give a time the zone, unless it has one."""
+    return time.replace(tzinfo=time.tzinfo or zone)
 
 
 def means_no_date(cell: str) -> bool:
@@ -91,8 +118,7 @@ def minutes_late(time: datetime, deadlines: Sequence[datetime]) -> int:
 def delay_in_any_zone(moment: datetime, deadlines: Sequence[datetime]) -> Delay:
     """Return the delay of a time with a zone. A deadline without one may be in any zone."""
     least, most = (
-        minutes_late(moment, [deadline.replace(tzinfo=deadline.tzinfo or zone) for deadline in deadlines])
-        for zone in (LAST_ZONE, FIRST_ZONE)
+        minutes_late(moment, [in_zone(deadline, zone) for deadline in deadlines]) for zone in (LAST_ZONE, FIRST_ZONE)
     )
     return Delay(least, most)
 

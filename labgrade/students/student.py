@@ -11,7 +11,7 @@ from typing import NamedTuple
 from labgrade.base.delay import UNKNOWN_DELAY, Delay
 from labgrade.base.spelling import words
 from labgrade.platforms.common import Status
-from labgrade.students.roster_dates import DATE
+from labgrade.students.roster_dates import DATE, Submitted
 
 
 class Person(NamedTuple):
@@ -41,10 +41,16 @@ class Student:
     time: str = ""  # of the attempt that `late` describes, as the class list writes it
     submission: str = ""  # Gradescope's number for that attempt
     deadlines: tuple[datetime, ...] = ()  # the due date and the extension, as far as they can be read
-    unread_deadlines: tuple[str, ...] = ()  # the cells of the others, as in "'Friday' under Extension"
+    unread_deadlines: tuple[str, ...] = ()  # the cells of the others, each with its place and its problem
     unread_times: tuple[str, ...] = ()  # the same for the column Submitted
     name_cell: str = ""  # the column Name alone, which earlier releases took for the whole name
     delay: Delay = UNKNOWN_DELAY  # if the student is late
+    submitted: Submitted | None = None  # `time`, if it can be read
+    has_own_due_date: bool = False  # whether the column Due has a cell, even an unreadable one
+    is_judged_by_platform: bool = False  # whether `late` and `delay` are the platform's verdict
+    platform_deadline: datetime | None = None  # the student's own due date or extension, if the platform shows one
+    judged_by: tuple[datetime, ...] = ()  # the deadlines from which `delay` follows, if they are known
+    delay_by_dates: Delay | None = None  # if the policy's deadline contradicts the platform's verdict
 
     @functools.cached_property
     def who(self) -> Person:

@@ -57,6 +57,7 @@ class Timing:
     is_decided: bool = False  # whether the staff has told it, because the attempt was reopened
     delay: Delay = UNKNOWN_DELAY  # if the files are late
     time_of_delay: str = ""  # of these files, if a list has shown a later attempt since, which `time` then has
+    deadline: str = ""  # from which the delay is measured, in words; "" if it is unknown
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,7 +21,7 @@ from labgrade.autograder import MEMORY, SECONDS, make_zip
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.running.block_runner import Runner
-from labgrade.students.lateness import delay_on_gradescope
+from labgrade.students.lateness import timing_on_gradescope
 from support.course.grading import GOOD, SITTING
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
@@ -196,7 +196,8 @@ def test_late_correct_submission_gets_half_the_points(gradescope: Gradescope) ->
     results = gradescope.grade(GOOD, seconds=300, late=True)
     assert results["score"] == 22.5, results
     assert (results["stdout_visibility"], results["visibility"]) == ("hidden", "visible")
-    assert "late: 22.5 points are lost" in results["output"]
+    assert "late: 22.5 points are lost (" in results["output"]
+    assert "%). The deadline was " in results["output"]
     assert 0 < results["execution_time"] <= 300
     assert results["extra_data"]["lab"].startswith("1.")
     scores = {name: (t["score"], t["max_score"], t["status"]) for name, t in by_name(results).items()}
@@ -263,7 +264,7 @@ def test_student_with_an_extension_is_not_late(
     users = [{"id": 1, **({"assignment": {"due_date": date(day)}} if day else {})} for day in extensions]
     metadata = {"created_at": date("07-02"), "assignment": {"due_date": date(due)}, "users": users}
     (tmp_path / "metadata.json").write_text(json.dumps(metadata))
-    assert delay_on_gradescope(tmp_path / "metadata.json").is_late == late
+    assert timing_on_gradescope(tmp_path / "metadata.json").delay.is_late == late
 
 
 def test_default_limits_are_those_of_gradescope() -> None:

@@ -136,7 +136,7 @@ def test_reopened_attempt_of_unknown_lateness_has_no_score(course: SmallCourse, 
         del stored["known_timing"], stored["receipt"]
         file.write_text(json.dumps(stored))
     assert "questions" not in grade(course, worksheet("Reopened - Graded"))
-    assert "Ada_Bos_70 has no score: the attempt was reopened" in course.run("status", "out")
+    assert "Ada_Bos_70 has no score yet: the attempt was reopened" in course.run("status", "out")
     assert labs_score(course) is None
     assert ("questions" in course.run("return", "out", "--late", "ada"), labs_score(course)) == (False, "5")
 
@@ -163,7 +163,7 @@ def test_reopened_attempt_needs_no_answer_without_a_penalty(course: SmallCourse)
 
 def test_manual_lists_the_languages() -> None:
     *others, last = LANGUAGES
-    page = " ".join((REPOSITORY / "docs/returning-grades.md").read_text().split())
+    page = " ".join((REPOSITORY / "docs/grades-reference.md").read_text().split())
     assert f"{', '.join(others)} and {last}" in page
 
 

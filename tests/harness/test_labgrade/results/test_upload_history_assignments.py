@@ -142,7 +142,8 @@ def test_new_attempt_with_the_same_files_gets_its_row_after_one_answer(moodle):
     moodle.run("accept", "out", "Ada Bos")
     assert "the graded files are those of the attempt before" in pass_worksheet(moodle, "", SECOND, "-")
     moodle.run("accept", "out", "--listed")
-    assert not (moodle.upload() or moodle.corrections())
+    assert not moodle.upload()
+    assert not moodle.corrections()
     moodle.run("accept", "out", "Ada Bos")
     assert moodle.upload()
     assert "questions" not in pass_worksheet(moodle, "10.00", SECOND, GRADED)
@@ -164,7 +165,8 @@ def test_only_new_files_get_a_row_after_a_reopening(
         as_version_1_8()
     if sees_the_reopening:
         pass_worksheet(course, grade, FIRST if grade else REOPENED, time_of_grade, status)
-        assert not (course.upload() or Path("out/feedback.zip").exists())
+        assert not course.upload()
+        assert not Path("out/feedback.zip").exists()
     late = "Submitted for grading - 2 hours late"
     assert "answer 1 question" in pass_worksheet(course, grade, SECOND, time_of_grade, late)
     assert not course.upload()

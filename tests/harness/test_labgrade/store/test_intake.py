@@ -265,3 +265,9 @@ def test_closed_output_pipe_causes_no_traceback(first_release: Path) -> None:
     process.stdout.close()
     _, errors = process.communicate()
     assert (process.returncode, errors) == (141, b"")
+
+
+def test_grades_folder_inside_a_submission_is_refused(tmp_path: Path) -> None:
+    (tmp_path / "raft.py").write_text("def Make(*a):\n    return 'RequestVote'\n")
+    with pytest.raises(GradingError, match=r"is inside the submission .* --out"):
+        read_class([str(tmp_path)], GradesFolder(tmp_path / "results/grades"))

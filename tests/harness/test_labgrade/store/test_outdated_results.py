@@ -59,7 +59,7 @@ def test_resubmission_asks_for_a_newer_class_list(graded: SmallCourse) -> None:
 def test_submission_without_a_time_in_the_class_list_is_asked_about(course: SmallCourse) -> None:
     course.write("in/ada_bos.py", PASSES)
     course.write("class.csv", "Name,Due,Submitted\nAda Bos,2026-12-22,\n")
-    assert "no time of submission for ada_bos: these count as on time" in course.grade("--roster", "class.csv")
+    assert "no time of submission under Submitted for ada_bos (row 2)" in course.grade("--roster", "class.csv")
 
 
 def test_all_submissions_run_again_if_a_test_of_the_course_changes(graded: SmallCourse) -> None:

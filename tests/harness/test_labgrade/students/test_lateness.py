@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from labgrade.platforms.gradescope import Receipt
-from labgrade.students.lateness import delay_on_gradescope, with_lateness
+from labgrade.students.lateness import timing_on_gradescope, with_lateness
 from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission
 from support.course.small_course import PASSES, SmallCourse
@@ -24,7 +24,7 @@ def test_deadline_includes_its_minute_everywhere(tmp_path: Path, time: str, dela
     due = "2026-12-01T23:59:00-05:00"
     metadata = tmp_path / "metadata.json"
     metadata.write_text(json.dumps({"created_at": time, "assignment": {"due_date": due}}))
-    assert delay_on_gradescope(metadata).is_late == late
+    assert timing_on_gradescope(metadata).delay.is_late == late
     exported = Submission(Path("submission_1"), "ada", receipt=Receipt("1", (), datetime.fromisoformat(time)))
     for table in (f"Name,Due\nAda,{due}", f"Name,Lateness (H:M:S)\nAda,{delay}"):
         assert with_lateness(exported, Roster(table.encode(), "class.csv").students).late == late

@@ -223,4 +223,4 @@ def test_staffs_hours_also_decide_that_the_work_is_late(daily, row):
 
 def test_question_names_a_missing_zone(daily):
     daily.write("in/ada.py", PASSES)
-    assert "its time zone" in grade_with(daily, f"Ada,2027-03-12T05:00Z,{DUE}")
+    assert "add the time zone to the dates under Due" in grade_with(daily, f"Ada,2027-03-12T05:00Z,{DUE}")

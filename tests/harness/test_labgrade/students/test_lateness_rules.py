@@ -10,8 +10,8 @@ import pytest
 from labgrade.platforms.common import HandedInFile
 from labgrade.platforms.gradescope import Receipt
 from labgrade.students.lateness import (
-    delay_on_gradescope,
     questions_about_lateness,
+    timing_on_gradescope,
     why_lateness_is_open,
     with_decision,
     with_lateness,
@@ -224,13 +224,15 @@ def test_staff_is_asked_if_a_lateness_may_be_wrong(s, rows, question):
     assert [question in text for text in asked] == ([True] if question else [])
 
 
-@pytest.mark.parametrize(("extensions", "is_late"), [([], True), ([None], True), ([2], True), ([2, 4, None], False)])
-def test_autograder_uses_the_latest_extension(tmp_path, extensions, is_late):
+@pytest.mark.parametrize(
+    ("extensions", "is_late"), [([], True), ([None], True), ([2], True), ([4, None], True), ([4, 5], False)]
+)
+def test_autograder_uses_the_longest_delay_of_a_group(tmp_path, extensions, is_late):
     users = [{"assignment": {"due_date": day and f"2026-12-0{day}T12:00Z"}} for day in extensions]
     metadata = {"created_at": "2026-12-03T12:00Z", "assignment": {"due_date": "2026-12-01T12:00Z"}, "users": users}
     (tmp_path / "metadata.json").write_text(json.dumps(metadata))
-    assert delay_on_gradescope(tmp_path / "metadata.json").is_late is is_late
+    assert timing_on_gradescope(tmp_path / "metadata.json").delay.is_late is is_late
 
 
 def test_submission_without_dates_is_on_time_in_the_autograder(tmp_path):
-    assert delay_on_gradescope(tmp_path / "missing.json").is_late is False
+    assert timing_on_gradescope(tmp_path / "missing.json").delay.is_late is False

@@ -251,7 +251,7 @@ def test_accepted_file_that_was_never_listed_has_no_time(course: SmallCourse) ->
     write_worksheet(course, NOTHING, time="-")
     course.write(ADAS_FILE, PASSES)
     course.grade("--roster", "class.csv")
-    assert "no time of submission for Ada_Bos_70" in course.run("accept", "out", "ada")
+    assert "no time of submission under Submitted for Ada_Bos_70" in course.run("accept", "out", "ada")
     assert "questions" not in course.grade("--on-time", "ada")
 
 

@@ -551,10 +551,6 @@ def test_late_flag_is_read_from_moodle_status() -> None:
         ),
         (b'Name,ID\nAda,1\n"Ben,2\nEva,3\n', 'class.csv, row 3: a " is never closed: remove it'),
         (b"Name,ID\n", "class.csv has a header but no students"),
-        (
-            b"Name,Due,Submitted\nA,1/2/2026,3/4/2026\n",
-            "class.csv, row 2: write the date '3/4/2026' like 2026-12-31 23:59",
-        ),
     ],
 )
 def test_invalid_class_list_is_rejected_with_a_reason(data: bytes, complaint: str) -> None:

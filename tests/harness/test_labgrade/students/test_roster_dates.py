@@ -30,7 +30,7 @@ def test_cell_is_read_with_its_time_of_day_and_its_zone(cell, time):
 
 @pytest.mark.parametrize("cell", ["Friday", "1.2.26", "1.2.99", "2026-13-01", "2026-12-01 24:00", "1.2.99999999999999"])
 def test_cell_that_is_no_certain_date_is_refused(cell):
-    with pytest.raises(ValueError, match="write the date"):
+    with pytest.raises(ValueError, match="not a date|four digits|no such day"):
         Dates([cell]).read(cell)
 
 
@@ -51,7 +51,7 @@ def test_other_dates_with_slashes_tell_whether_the_month_comes_first(others, mon
     if month:
         assert dates.read("01/02/2026").month == month
     else:
-        with pytest.raises(ValueError, match="write the date"):
+        with pytest.raises(ValueError, match="day or the month"):
             dates.read("01/02/2026")
 
 

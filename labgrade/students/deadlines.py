@@ -1,0 +1,73 @@
+"""Apply the policy's deadline, `due`, to the rows of a class list.
+
+A student's own due date replaces the policy's, and an extension counts if it is later. A platform's verdict, such as
+Moodle's status, already includes the student's own dates. So it stands, and a deadline only makes its delay exact.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import datetime
+
+from labgrade.base.delay import Delay
+from labgrade.students.matches import Matches
+from labgrade.students.roster_dates import in_zone
+from labgrade.students.student import Student
+from labgrade.submissions.submission import Submission
+
+
+def rows_of(s: Submission, matches: Matches, due: datetime | None) -> list[Student]:
+    """Return the rows by which labgrade.students.lateness judges a submission."""
+    rows = matches.students.get(s.name, [])
+    if due and s.receipt and not rows:  # Gradescope's time needs no class list
+        rows = [Student(row=0, name=s.name, ids=(), email="", group="", late=None)]
+    judged = []
+    for row in rows:
+        if row.is_judged_by_platform:
+            judged.append(_with_exact_delay(row, due))
+        elif due and not _has_verdict_of_gradescope(s):
+            judged.append(_with_deadline(row, due))
+        else:
+            judged.append(row)
+    return judged
+
+
+def _has_verdict_of_gradescope(s: Submission) -> bool:
+    """Whether Gradescope's table of grades, as an earlier class list, has judged these files by another deadline."""
+    if not (s.receipt and s.receipt.time and s.known_timing):
+        return False
+    return not s.known_timing.deadline and s.known_timing.time != s.receipt.time.isoformat()
+
+
+def _deadlines(row: Student, due: datetime | None) -> list[datetime]:
+    """Return the dates of which the latest is a student's deadline. Dates without a zone get the policy's zone."""
+    deadlines = list(row.deadlines)
+    if row.platform_deadline:
+        deadlines.append(row.platform_deadline)
+    elif due and not row.has_own_due_date:
+        deadlines.append(due)
+    return [in_zone(deadline, due.tzinfo if due else None) for deadline in deadlines]
+
+
+def _with_deadline(row: Student, due: datetime) -> Student:
+    row = replace(row, deadlines=tuple(_deadlines(row, due)), has_due_date=True)
+    if not (row.submitted and row.deadlines):
+        return row
+    delay = row.submitted.delay_after(row.deadlines)
+    return replace(row, late=delay.is_late, delay=delay, judged_by=row.deadlines)
+
+
+def _with_exact_delay(row: Student, due: datetime | None) -> Student:
+    """Replace a platform's rounded delay with the one that the dates give, if the two agree."""
+    deadlines = _deadlines(row, due)
+    if not (row.submitted and deadlines):
+        return row
+    by_dates = row.submitted.delay_after(deadlines)
+    if by_dates.overlaps(row.delay) and by_dates.least == by_dates.most:
+        return replace(row, delay=by_dates, judged_by=tuple(deadlines))
+    if row.delay == Delay.exactly(1) and not by_dates.is_late:  # for Moodle, the deadline's own minute is late
+        return replace(row, judged_by=tuple(deadlines))
+    # Gradescope's table shows no extensions. Moodle's worksheet does, so there the difference has no known reason.
+    if due and row.status and not row.platform_deadline:
+        return replace(row, delay_by_dates=by_dates)
+    return row

@@ -1,0 +1,155 @@
+"""The policy's key `due`, and the questions that the grader does not need to ask."""
+
+import json
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+
+from labgrade.base import policy
+from labgrade.base.delay import Delay, describe_hours
+from labgrade.base.errors import GradingError
+from labgrade.students.lateness import timing_on_gradescope
+from support.course.small_course import FAILS, PASSES, POLICY
+from support.course.small_course import course as course
+
+DUE = "2026-12-04 23:59 -05:00"
+IN_WORDS = "Friday, 4 December 2026, 23:59 UTC-05:00"
+DAILY = POLICY.replace("0.5", "[0.1, 0.3, 0.5]")
+GRADEBOOK = "Student,ID,SIS User ID,Section,Raft (47)\nPoints Possible,,,,10\nAda Bos,11,9000,A,"
+
+
+def grade(course, table, due=DUE):
+    course.write("policy.toml", f'{DAILY}due = "{due}"')
+    course.write("class.csv", table)
+    return course.grade("--roster=class.csv") if table else course.grade()
+
+
+def only_grade(course):
+    (g,) = course.grades().values()
+    return None if g["withheld"] else g["score"]
+
+
+def export(course, time, students=("Ada Bos",)):
+    course.write("in/submission_7/raft.py", PASSES)
+    submitters = "".join(f"  - :name: {name}\n" for name in students)
+    course.write("in/submission_metadata.yml", f"submission_7:\n  :submitters:\n{submitters}  :created_at: {time}\n")
+
+
+@pytest.mark.parametrize("value", [f'"{DUE}"', "2026-12-04T23:59:59-05:00", '"2026-12-04 23:59 UTC-0500"'])
+def test_students_are_told_the_deadline(course, value):
+    course.write("policy.toml", f"{POLICY}due = {value}")
+    assert f"The deadline is {IN_WORDS}." in policy.in_words(policy.read(Path("policy.toml")), {"Test2A": "2A"})
+
+
+@pytest.mark.parametrize("value", ['"2026-12-04 23:59"', "2026-12-04", '"2026-12-04 23:59 EST"', '"2026-02-30 12:00Z"'])
+def test_deadline_needs_a_day_a_time_and_a_zone(course, value):
+    course.write("policy.toml", f"{POLICY}due = {value}")
+    with pytest.raises(GradingError, match="offset from UTC"):
+        policy.read(Path("policy.toml"))
+
+
+@pytest.mark.parametrize("table", [GRADEBOOK, ""], ids=["Canvas", "no class list"])
+@pytest.mark.parametrize(("time", "score"), [("05 04:59:40", 10), ("05 05:00:00", 9), ("06 05:19:00", 7)])
+def test_gradescopes_time_needs_only_the_policy(course, table, time, score):
+    export(course, f"2026-12-{time} Z")
+    assert "questions" not in grade(course, table)
+    assert only_grade(course) == score
+
+
+def test_moved_deadline_changes_the_score_and_the_feedback(course):
+    export(course, "2026-12-06 05:19:00 Z")
+    grade(course, GRADEBOOK, due="2026-12-07 23:59 -05:00")
+    assert course.upload() == {"Ada Bos": "10"}
+    grade(course, GRADEBOOK)
+    line = f"1 day and 20 minutes late: 3 points are lost (30%). The deadline was {IN_WORDS}"
+    assert line in course.run("explain", "out", "ada")
+    assert line in Path("out/feedback/Ada_Bos.html").read_text()
+
+
+@pytest.mark.parametrize(
+    ("dates", "score"),
+    [(",", 9), ("2026-12-03 23:59,", 7), (",2026-12-05 09:00", 10), (",2026-12-05 08:59", 9), ("Friday,", None)],
+)
+@pytest.mark.parametrize("time", ["2026-12-05 09:00", "2026-12-05T14:00Z"])
+def test_students_own_dates_win_and_get_the_policys_zone(course, time, dates, score):
+    course.write("in/ada_bos.py", PASSES)
+    grade(course, f"Name,Submitted,Due,Extension\nAda Bos,{time},{dates}")
+    assert only_grade(course) == score
+
+
+def test_gradescopes_table_gives_its_extensions_and_a_warning(course):
+    export(course, "2026-12-06 05:19:00 Z")
+    grade(course, GRADEBOOK)
+    table = "Name,Submission ID,Submission Time,Lateness (H:M:S)\nAda Bos,7,2026-12-06 00:19:00 -0500,00:00:00"
+    assert "Canvas cannot import this file" in grade(course, table)
+    assert "questions" not in grade(course, GRADEBOOK)
+    assert course.upload() == {"Ada Bos": "10"}
+
+
+@pytest.mark.parametrize(
+    ("status", "time", "due", "score", "question"),
+    [
+        (" - 1 day late", "6 December 2026, 12:19 AM", DUE, 7, ""),
+        (" - 1 day late", "5 December 2026, 11:59 PM", DUE, 9, ""),
+        (" - 20 secs late", "4 December 2026, 11:59 PM", DUE, 9, ""),
+        (" - 1 day late", "6 December 2026, 12:19 AM", "", None, "add the deadline to the policy"),
+        (" - 1 day late", "6 December 2026, 6:19 AM", DUE, None, "time of submission in row 2"),
+        (" - 1 day late - Extension granted until: 7 December 2026, 9:00 AM", "8 December 2026, 9:05 AM", "", 7, ""),
+        (" - Extension granted until: 7 December 2026, 9:00 AM", "6 December 2026, 9:05 AM", DUE, 10, ""),
+        ("", "6 December 2026, 9:05 AM", DUE, 10, "would give another one"),
+    ],
+)
+def test_deadline_makes_moodles_delay_exact_but_never_overrules_it(course, status, time, due, score, question):
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
+    titles = "Identifier,Full name,Status,Grade,Maximum grade,Last modified (submission),Last modified (grade)"
+    printed = grade(course, f'{titles}\nParticipant 11,Ada Bos,"Submitted for grading{status}",,10,"{time}",-', due)
+    assert only_grade(course) == score
+    assert question in printed
+    assert ("questions" in printed) == bool(question)
+
+
+def test_unreadable_date_holds_back_only_its_own_row(course):
+    course.write("in/ada_bos.py", PASSES)
+    course.write("in/ben_eng.py", PASSES)
+    printed = grade(course, "Name,Due,Submitted\nAda Bos,12/4/2026,12/14/26\nBen Eng,12/4/2026,12/3/2026", due="")
+    assert "'12/14/26' under Submitted in row 2 (its year needs four digits)" in printed
+    assert course.upload() == {"Ben Eng": "10"}
+
+
+@pytest.mark.parametrize(
+    ("file", "code", "cell", "is_asked"),
+    [
+        ("bosada_LATE_11", PASSES, "", True),
+        ("bosada_LATE_11", PASSES, "EX", False),
+        ("bosada_LATE_11", FAILS, "", False),
+        ("engben_LATE_12", PASSES, "", False),
+        ("studenttest_LATE_13", PASSES, "", False),
+    ],
+    ids=["graded", "excused", "no points", "not in the course", "test student"],
+)
+def test_lateness_is_asked_only_if_it_can_change_a_grade(course, file, code, cell, is_asked):
+    course.write(f"in/{file}_5001_raft.py", code)
+    assert ("--late" in grade(course, GRADEBOOK + cell)) == is_asked
+
+
+@pytest.mark.parametrize(
+    "extensions", [("", ""), ("2026-12-07T12:00Z", ""), ("2026-12-07T12:00Z", "2026-12-06T01:00Z")]
+)
+def test_autograder_and_grade_agree_about_a_group(course, extensions):
+    time, platforms_date = "2026-12-06T05:19Z", "2026-12-20T00:00Z"
+    export(course, time, ["Ada Bos", "Ben Eng"])
+    grade(course, "Name,Extension\nAda Bos,{}\nBen Eng,{}".format(*extensions))
+    users = [{"assignment": {"due_date": date or platforms_date}} for date in extensions]
+    metadata = {"created_at": time, "assignment": {"due_date": platforms_date}, "users": users}
+    course.write("metadata.json", json.dumps(metadata))
+    timing = timing_on_gradescope(Path("metadata.json"), datetime.fromisoformat(DUE.replace(" -", "-")))
+    (g,) = course.grades().values()
+    assert (timing.late, timing.delay.hours, timing.deadline) == (True, g["hours_late"], g["deadline"])
+
+
+@pytest.mark.parametrize(
+    ("minutes", "words"), [(1, "1 minute"), (120, "2 hours"), (2999, "2 days, 1 hour and 59 minutes")]
+)
+def test_delay_is_written_in_ordinary_words(minutes, words):
+    assert describe_hours(Delay.exactly(minutes).hours) == f"{words} late"
