@@ -18,7 +18,6 @@ import pytest
 import labgob
 from conftest import REPOSITORY, needs_fork
 from kvraft._harness.scenarios.duties import ServiceDuties
-from kvraft.config import Config as ServiceConfig
 from labgrade.base import policy
 from labgrade.base.paths import GALLERY
 from labgrade.base.policy import Grading
@@ -33,14 +32,12 @@ from raft._harness.scenarios.crashes import Crashes
 from raft._harness.scenarios.delays import Delays
 from raft._harness.scenarios.random_commands import RandomCommands
 from raft._harness.scenarios.steering import RaftSteering
-from raft.config import Config as RaftConfig
 from raft.persister import Persister
 from raft.raft import LogEntry
 from shardkv._harness.groups import ShardGroup
 from shardkv._harness.scenarios.random_clients import RandomClients
 from shardkv._harness.scenarios.steering import ShardSteering
 from shardkv._harness.scenarios.walk import ShardWalk
-from shardkv.config import Config as ShardConfig
 from support.changes import REFERENCE, changed, write_raft, write_service
 from support.course.own_lab_example import write_example
 from support.fork_server import run_module
@@ -53,6 +50,7 @@ PAGES = {
 ALL = "\n".join(PAGES.values())
 FLAT = " ".join(ALL.split())
 TUTORIAL = "grading-tutorial.md"
+EXAMPLE_TEST = re.compile(r"def \w+\(make_config\):")
 
 WRONG, RIGHT = re.search(r"```diff\n-(.*)\n\+(.*)", PAGES["students.md"]).groups()
 ONE_WRONG_LINE = changed(REFERENCE, {RIGHT: WRONG})
@@ -128,10 +126,12 @@ def test_page_of_options_is_up_to_date() -> None:
     assert PAGES["options.md"] == options_page.render(), f"run {options_page.COMMAND}"
 
 
-def test_documented_methods_exist() -> None:
-    owners = {"cfg": [RaftConfig, ServiceConfig, ShardConfig], "persister": [Persister], "labgob": [labgob]}
-    for owner, method in re.findall(r"`(cfg|persister|labgob)\.(\w+)\(", PAGES["api.md"] + PAGES["scenarios.md"]):
-        assert any(hasattr(candidate, method) for candidate in owners[owner]), f"{owner}.{method}"
+@pytest.mark.parametrize(("name", "owner"), [("persister", Persister), ("labgob", labgob)])
+def test_documented_functions_for_solutions_exist(name: str, owner: object) -> None:
+    """test_docs_api.py and test_lab/test_documented_calls.py call the methods of `cfg`, each in its own lab."""
+    documented = set(re.findall(rf"\b{name}\.(\w+)\(", PAGES["api.md"]))
+    assert documented
+    assert documented <= set(dir(owner))
 
 
 @pytest.mark.parametrize(
@@ -229,13 +229,24 @@ def test_documented_policy_is_valid_and_complete(tmp_path: Path) -> None:
     assert described == set(Grading.__dataclass_fields__) - undocumented
 
 
-def test_documented_lab_test_passes(pytester: pytest.Pytester) -> None:
-    (example,) = blocks("handouts.md", "python")
-    pytester.makepyfile(test_mine=example)
-    command = [sys.executable, "-m", "pytest", "-m", "2B", "--sim", "--raft", f"{REPOSITORY}/raft/raft.py"]
-    result = pytester.run(*command, "--strict-markers", "test_mine.py", timeout=60)
-    result.assert_outcomes(passed=1)
-    assert "Warning" not in result.stdout.str()
+def test_example_tests_pass_and_reach_their_situations(lab) -> None:
+    """The examples run with the reference solutions. Those of own-lab.md need that page's lab, and run below."""
+    pages = {page: text for page, text in PAGES.items() if page != "own-lab.md"}
+    code = re.findall(r"^ *```python\n(.*?)^ *```", "\n".join(pages.values()), re.MULTILINE | re.DOTALL)
+    files = {f"test_example_{number}": block for number, block in enumerate(code) if EXAMPLE_TEST.search(block)}
+    lab.pytester.makepyfile(**files)
+    unmarked = "-Wignore:TestFollowerReturns2B has no marker"  # contributing.md adds it to a file that has the marker
+    result = lab.run_as_given(
+        *(f"{name}.py" for name in files), "--sim", "--seed=1", "--strict-markers", "-s", unmarked
+    )
+    result.assert_outcomes(passed=sum(len(EXAMPLE_TEST.findall(text)) for text in pages.values()), warnings=0)
+    result.stdout.no_re_match_line(".*this pass (shows|may show) nothing")
+
+
+def test_example_tests_of_an_own_lab_pass(lab) -> None:
+    write_example(lab.pytester.path)
+    result = lab.run_as_given("--sim", "--seed=1")
+    result.assert_outcomes(passed=len(EXAMPLE_TEST.findall(PAGES["own-lab.md"])), warnings=0)
 
 
 def test_documented_hunt_scenario_fails(pytester: pytest.Pytester) -> None:

@@ -142,8 +142,8 @@ def test_clerk_that_avoids_a_server_reaches_it_after_finish(monkeypatch):
 def test_example_of_the_manual_runs_and_says_if_its_message_is_never_sent(lab):
     page = (HOME / "docs/scenarios.md").read_text()
     example = page.partition("### One shard and its messages")[2].partition("```python\n")[2].partition("```")[0]
-    for method, is_missed in ("FetchShard", False), ("Fetch", True):
-        lab.solution(example.replace("FetchShard", method), "test_example.py")
+    for request, is_missed in ("{request}", False), ("new owner's Fetch", True):
+        lab.solution(example.replace("{request}", request), "test_example.py")
         result = lab.run_as_given("test_example.py", f"--shardkv={PLAIN}", "--sim", "--seed=1")
         result.assert_outcomes(passed=1)
         assert ("this pass may show nothing" in result.stdout.str()) == is_missed
