@@ -29,6 +29,8 @@ What callers may rely on:
 - A value in a field typed `Any` arrives equal and with its type: None, bool, int of any size, float, str, bytes, list,
   tuple, dict, set, and dataclasses that were passed to `Register`. So does a list, dict or tuple that is encoded on its
   own, such as a log of tuples, if it has only these types and is decoded as `list`, `dict`, `tuple` or `Any`.
+- If `Decode` returns registered dataclasses in such a container, it adds `keys`, `get` and `__getitem__` to their
+  classes, unless these names are taken. So code that expects dicts, such as `LogEntry(**e)`, works too.
 - Any other class, such as an Enum, must be named: `Decode(list[Status])`. With a bare `list`, the elements arrive as
   plain values, and a `LabgobWarning` names the type to write, if one type fits all elements. Only `Decode` can warn of
   this, not `decode`, and only for a value of less than 1 MB. `Decode` also warns if a dataclass has none of the fields
