@@ -1,4 +1,8 @@
-"""A class in its grades folder: the policy, the class list, and each submission with its students and its results."""
+"""A class in its grades folder: the policy, the class list, and each submission with its students and its results.
+
+A submission's data is untrusted: validate, shorten and escape it where it enters. A command may be interrupted at any
+write to the folder, which test_grade_term.py tests.
+"""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ So no thread is stalled during the end of each CYCLE. Computing takes no virtual
 the service is slow, too.
 
 A line is named by its function and its text, so a saved test still finds it after an edit has moved it. Looking at a
-line is no scheduling point, so counting the lines does not change a run.
+line is no scheduling point, so counting the lines does not change a run. A recording must repeat the same stalls.
 """
 
 from __future__ import annotations

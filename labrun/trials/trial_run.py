@@ -1,8 +1,10 @@
 """The interface of all ways to run a trial: real threads, virtual time and isolated servers.
 
-run = RealTimeRun(solutions, file, "TestReElection", seed, print)
-run.run(test)                    # raises if the trial fails
-run.findings, run.journal        # for the report
+    run = RealTimeRun(solutions, file, "TestReElection", seed, print)
+    run.run(test)                    # raises if the trial fails
+    run.findings, run.journal        # for the report
+
+A seed names random streams. Give each purpose its own stream, so that a new random choice does not affect the others.
 """
 
 from __future__ import annotations

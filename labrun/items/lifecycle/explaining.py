@@ -2,6 +2,8 @@
 
 A lab test's hidden runs start here, unless they serve the verdict. They take time, so a trial first claims their
 subject (labrun.items.lifecycle.claims). Only Ctrl-C escapes from this stage, so it cannot change the verdict.
+
+Start a hidden run inside `no_output()`, and only after `keep_unexplained` has stored the failure.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Choose the fields that the invariants judge: each has a usual name, and its values agree with the messages."""
+"""Choose the fields that the invariants judge: each has a usual name, and its values agree with the messages.
+
+If `variables` has only guessed a field's meaning, use the field to explain failures, never to report a wrong step.
+"""
 
 from __future__ import annotations
 

@@ -8,4 +8,7 @@ cheap, so that a hunt runs hundreds. The harness has the steps (kvraft._harness.
     run      execute a walk, and shrink it
     probe    find out whether a service can run on the stand-in for Raft
     stalls   the sweep of stalls: a fixed walk for each line at which a thread can stall
+
+To find more mistakes, add a general kind of step, never a step for one mistake. Measure the gain on mistakes that you
+have not seen.
 """
