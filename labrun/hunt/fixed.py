@@ -5,6 +5,9 @@ A fixed scenario is a function of `make_config`. The first line of its docstring
 function's body as a test, so the body may use no name of its module. The store of known failures keeps the name.
 
 The functions of a `Sweep` have further arguments. Each of their cases counts as a fixed scenario of its own.
+
+A scenario that misses its situation runs again with another seed. After three misses in which no server is at fault, it
+passes, and the hunt lists the situation as never reached.
 """
 
 from __future__ import annotations

@@ -7,7 +7,8 @@ A repetition proves that the earlier answers have changed nothing. But a correct
 follower waits for its service or for a stalled thread, so repetitions do not count during these faults.
 
 Between groups, a server may retry at once while the other group elects a leader or learns a configuration. So a flood
-counts there only if it lasts for a whole PERIOD.
+counts there only if it lasts for a whole PERIOD. Queries from one thread count as repetitions even if the clerk gives
+each a new sequence number.
 
 Many threads that each pause can send as much as one that does not. The message tells the two apart.
 """

@@ -2,6 +2,10 @@
 
 Each detector accepts only code that no correct program needs. So it needs no symptom in the trial, and it is silent
 where the code could have a purpose.
+
+The slips are a statement with no effect, an unused local variable with the name of a field, a thread function that
+reads a loop variable, `target=f()` instead of `target=f`, and a thread that is never started. They can accompany any
+failure except a data race. In virtual time, only lines that have run count.
 """
 
 from __future__ import annotations

@@ -9,6 +9,7 @@ The candidates, in order:
 
 The code that has decided for the first candidate follows it at once. For a helper, this is the caller that chose the
 path. For a condition, these are the helpers whose results it tests, and a line that should have changed its fields.
+A call of a setter, a method that only stores its arguments, counts as the assignment itself.
 
 A line that has never run cannot have caused the failure. So the last line on the way to it comes first, with a note.
 The report shows the first MAX_FUNCTIONS functions that have a candidate. The marks of each come from one pass.

@@ -3,6 +3,9 @@
 A step's `roles` and `receivers` are parties: the three groups, the controller and the clients, with one bit for each.
 A line finds a group's leader itself. A step that is impossible at its time, such as a Leave of the last group, has no
 lines. No step knows an RPC of the solution.
+
+A slow design must pass. So if an operation does not return at the end of a dense scenario, the scenario runs again. It
+then waits CATCHING_UP, and a second for each change of the configuration, before it shuts a group down or checks.
 """
 
 from __future__ import annotations

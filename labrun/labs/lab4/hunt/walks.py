@@ -1,4 +1,9 @@
-"""The steps of walks (labrun.labs.lab3.walks) over a controller, and over a sharded service."""
+"""The steps of walks (labrun.labs.lab3.walks) over a controller, and over a sharded service.
+
+In part 4B, the two shards with the keys move among all three groups, and groups join and leave. Most faults hit a group
+while it hands over or receives a shard. Some walks hold a message of one move until a later move of the same shard, and
+some end by shutting down a group that has handed over its shards.
+"""
 
 from __future__ import annotations
 
