@@ -38,7 +38,8 @@ SWITCH: dict[Schedule, float] = {"random": 0.1, "pct": 0.002}  # with priorities
 #
 # Python's Thread.start waits for the new thread, which was measured to take at least 140 us. So the RPCs of one Start
 # are usually answered before the next Start, and TestCount2B counts what each commit sends. Some threads start so late
-# that later RPCs overtake theirs. Their share makes the mistakes that need this fail as often as in Go (docs/go.md).
+# that later RPCs overtake theirs. Their share was fitted so that the mistakes in docs/go.md fail about as often as in a
+# simple Raft in Go, which is not in this project.
 WAKEUPS = WakeUpLatency(
     signal=(20_000, 70_000),
     timer=(50_000, 500_000),
