@@ -11,6 +11,8 @@ last operations of each clerk count. An entry without operations is unknown: it 
 
 The index knows the operations of a key/value clerk. For other operations, a subclass overrides the methods under
 "what depends on the operations".
+
+If a service's command cannot be decoded, a report cannot say whether an operation has reached the log.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Diagnoses of a service that changes a command, which Raft's log and the Raft's later messages also contain.
-
-If a command cannot be decoded, a report cannot say whether an operation has reached the log.
-"""
+"""Diagnoses of a service that changes a command, which Raft's log and the Raft's later messages also contain."""
 
 from __future__ import annotations
 
