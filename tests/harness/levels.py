@@ -124,7 +124,6 @@ EVERY_CASE_IN_CI = (
 """Slow cases that must pass before any change lands."""
 
 ONLY_IN_RELEASE = (
-    "test_tools/test_compare_modes.py::test_tool_prints_the_rates_of_both_modes",
     "test_tools/test_correct_rafts.py::test_command_shows_a_finding_with_its_cause",
     "test_tools/test_correct_rafts.py::test_generated_raft_gets_all_points",
     "test_tools/test_mutation.py::test_cause_in_a_hunt_points_to_the_changed_function",

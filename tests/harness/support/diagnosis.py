@@ -1,4 +1,4 @@
-"""Get the likely causes of a trial, and compare them with a solution's docstring (tools/check_causes.py)."""
+"""Get the likely causes of a trial, and compare them with a solution's docstring."""
 
 from __future__ import annotations
 

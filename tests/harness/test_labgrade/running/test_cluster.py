@@ -26,7 +26,7 @@ from labgrade.submissions.submission import Submission
 from labrun.trial_id import Key
 from support.course.grading import BAD, GOOD, HOSTILE, grades_of
 from support.course.sandboxed import needs_sandbox
-from tools.bench_cluster import Machines, hand_in, with_accidents
+from support.local_cluster import Machines, hand_in, with_accidents
 
 pytestmark = needs_sandbox
 
@@ -62,7 +62,6 @@ def records_of(folder: Path) -> list[dict[str, object]]:
 
 @pytest.mark.timeout(600)
 def test_lost_worker_and_scheduler_do_not_change_grades(tmp_path: Path) -> None:
-    """bench_cluster.py does the same with two hundred submissions."""
     for number, source in enumerate(ODD):
         (tmp_path / f"odd{number}.py").write_text(source)
     (tmp_path / "test_elections.py").write_text(ELECTIONS)

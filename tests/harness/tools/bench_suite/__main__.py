@@ -201,7 +201,7 @@ def median_cell(measure: Callable[[int], float], seeds: int) -> str:
 
 
 def print_tables(seeds: int) -> None:
-    """Print tables: the parts with both Rafts, labgob, and trials with long logs."""
+    """Print tables: the parts with both Rafts, and trials with long logs."""
     reference, plain = Tree(HOME), Tree(HOME, PLAIN)
     for tree in (reference, plain):
         tree.warm_up()
@@ -211,8 +211,6 @@ def print_tables(seeds: int) -> None:
             of_reference = median_cell(reference.part(part, **MODES[mode]), seeds)
             of_plain = "" if part in SNAPSHOT_PARTS else median_cell(plain.part(part, **MODES[mode]), seeds)
             print(f"| {part} | `{mode}` | {of_reference} | {of_plain} |", flush=True)
-    print(flush=True)
-    subprocess.run([sys.executable, "-m", "tests.harness.tools.bench_encoding"], cwd=HOME, check=True)
     print("\n| entries | one trial |\n| --- | --- |")
     for entries, test in (("2,000", "TestUsualLog2C"), ("20,000", "TestLongLog2C")):
         print(f"| {entries} | {median_cell(plain.test(LONG_LOG_TRIALS, test), seeds)} |", flush=True)

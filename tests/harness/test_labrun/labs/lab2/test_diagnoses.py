@@ -84,13 +84,7 @@ def test_diagnosis_matches_what_happened_in_the_run(tmp_path: Path, old: str, ne
     assert any(re.search(said, cause) for cause in found.causes), found
 
 
-# --- check_causes, and student mistakes -------------------------------------------------------------------------------
-
-
-def test_path_of_a_diagnosed_raft_may_be_relative(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (tmp_path / "myraft.py").write_text(changed(INHERITED, methods="    pass\n"))
-    monkeypatch.chdir(tmp_path)
-    assert diagnose(read(Path("myraft.py")).path, "TestInitialElection2A", seed=0) == Diagnosed("", ())
+# --- student mistakes -------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.slow

@@ -1,38 +1,20 @@
-"""Test that grading on a cluster survives killed processes, and measure the speedup.
-
-    python -m tests.harness.tools.bench_cluster [SUBMISSIONS]
-
-The cluster consists of a Dask scheduler and its workers, all running on this machine.
-
-1. Grade the submissions (200 by default) on four workers. Kill one worker after half of the trials, and stop the
-   scheduler after three quarters, which aborts the run. Then rerun the command to resume.
-2. Grade the same submissions without a cluster. `grades.csv` must be the same, byte for byte.
-3. Grade some of the submissions on four workers and on one, and compare the times.
-
-The submissions are copies of the reference Raft and of broken Rafts from the gallery, each with a unique comment.
-"""
+"""A Dask cluster on this machine, and a grading that loses a worker and the scheduler."""
 
 from __future__ import annotations
 
-import argparse
 import os
 import signal
 import subprocess
 import sys
 import time
-from collections import Counter
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any, Self
 
 from labrun import HOME
 
 BROKEN = Path(__file__).parents[1] / "staff" / "solutions" / "broken"
 KINDS = ("", "claims_to_lead_as_candidate", "", "half_the_votes_are_enough", "", "does_not_increment_term")
-HOW = ["--sim", "--trials", "2", "--confirm", "0", "--seed", "1"]
-COMPARED = 24  # submissions that are graded on four workers and on one
 
 
 class Machines:
@@ -112,7 +94,10 @@ def ended(grading: subprocess.Popen[str], status: int = 0) -> str:
 
 
 def with_accidents(folder: Path, workers: int, everybody: Sequence[str], most: int, *how: str) -> Iterator[str]:
-    """Grade into `folder/out`, as the module says, and tell what happens. `most` are the records that there will be."""
+    """Grade into `folder/out`, and yield a line about each event. `most` is the final number of records.
+
+    Kill a worker after half of the trials, and the scheduler after three quarters. Then rerun the command to resume.
+    """
     out = folder / "out"
     how = (*how, "--cluster", str(folder / "cluster.json"))
 
@@ -136,44 +121,3 @@ def with_accidents(folder: Path, workers: int, everybody: Sequence[str], most: i
     with Machines(folder, workers):
         ended(grade(everybody, out, *how))
     yield f"the same command went on from {kept} records to {records(out)}"
-
-
-@contextmanager
-def timed(what: str, submissions: int) -> Iterator[None]:
-    began = time.monotonic()
-    yield
-    seconds = time.monotonic() - began
-    print(f"{what}: {submissions} submissions in {seconds:.0f} s, {submissions / seconds:.2f} a second", flush=True)
-
-
-def bench(submissions: int) -> None:
-    with TemporaryDirectory(prefix="bench-", ignore_cleanup_errors=True) as scratch:
-        folder = Path(scratch)
-        folder.chmod(0o755)
-        everybody = hand_in(folder / "in", submissions)
-        with timed("four workers, with accidents", submissions):
-            for line in with_accidents(folder, 4, everybody, 6 * submissions, *HOW):
-                print(f"  {line}", flush=True)
-        with timed("without a cluster, -n 2", submissions):
-            ended(grade(everybody, folder / "undisturbed", *HOW, "-n", "2"))
-        disturbed, undisturbed = ((folder / out / "grades.csv").read_bytes() for out in ("out", "undisturbed"))
-        same = disturbed == undisturbed
-        scores = Counter(line.split(b",")[4].decode() for line in undisturbed.splitlines()[1:])
-        print(f"grades.csv is the same, byte for byte: {same}; how many have which score: {dict(scores)}", flush=True)
-        assert same
-        some = everybody[:COMPARED]
-        for workers in (4, 1):
-            with Machines(folder, workers) as machines, timed(f"workers: {workers}", len(some)):
-                ended(grade(some, folder / f"out{workers}", *HOW, "--cluster", str(machines.file)))
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument(
-        "submissions", nargs="?", type=int, default=200, metavar="SUBMISSIONS", help="class size (default: 200)"
-    )
-    bench(parser.parse_args().submissions)
-
-
-if __name__ == "__main__":
-    main()
