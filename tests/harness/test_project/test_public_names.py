@@ -21,8 +21,10 @@ from tools.public_names import (
     RELEASES,
     Name,
     accepts_all_calls,
+    apply_differences,
+    format_differences,
     parse_signature,
-    read_list,
+    stored_names,
     what_broke,
 )
 
@@ -56,7 +58,7 @@ Each belongs to a mechanism that no longer exists, or has another signature in t
 
 
 def names_of(release: str) -> list[Name]:
-    return list(read_list((LISTS / f"{release}.txt").read_text()))
+    return sorted(stored_names(RELEASES[: RELEASES.index(release) + 1]))
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -75,15 +77,24 @@ def test_each_list_belongs_to_a_release() -> None:
 @pytest.mark.parametrize(
     ("entry", "reason"),
     [
-        ("raft.gone:", "is missing"),
-        ("raft.config: GONE", "is missing"),
-        ("raft.config: Config .gone", "is missing"),
-        ("raft.config: Config .one(cmd,servers,retry)", "took (cmd,servers,retry), and takes (cmd, expectedServers, retry)"),
-        ("raft.config: Config .net", ""),  # only instances have it
+        ("+raft.gone:", "is missing"),
+        ("raft.config: +GONE", "is missing"),
+        ("raft.config: Config +.gone", "is missing"),
+        ("raft.config: Config +.one(cmd,servers,retry)", "took (cmd,servers,retry), and takes (cmd, expectedServers, retry)"),
+        ("raft.config: Config +.net", ""),  # only instances have it
     ],
 )  # fmt: skip
 def test_broken_name_is_noticed(entry: str, reason: str) -> None:
-    assert what_broke(list(read_list(entry))[-1]) == reason
+    (name,) = apply_differences(set(), entry)
+    assert what_broke(name) == reason
+
+
+def test_only_the_differences_between_releases_are_stored() -> None:
+    old = apply_differences(set(), "+a: +C(x) +.changed(x) +.gone() +.kept +b: +KEPT +gone:")
+    new = apply_differences(set(), "+a: +C(x) +.changed(x,y=-1) +.kept +b: +KEPT +c: +f()")
+    differences = format_differences(old, new)
+    assert differences == "a: C +.changed(x,y=-1) -.gone\n+c: +f()\n-gone:\n"
+    assert apply_differences(old, differences) == new
 
 
 @pytest.mark.parametrize(

@@ -2,10 +2,12 @@
 
     python -m tests.harness.tools.public_names COMMIT
 
-The command writes the list to tests/harness/test_project/released/names/COMMIT.txt. The list has one entry per
-module. A name with a leading dot is a member of the preceding class:
+The command writes the differences from the previous release to tests/harness/test_project/released/names/COMMIT.txt.
+The file has one entry per changed module. A name with a leading dot is a member of the preceding class:
 
-    raft.persister: Persister(observer=None) .Copy(observer=None) .RaftStateSize()
+    raft.persister: Persister +.Copy(observer=None) -.RaftStateSize
+
+`+` adds a name or replaces its signature, and `-` removes it. A module or class without a sign is unchanged.
 
 A name is public if it does not begin with `_`, and its module defines it or lists it in `__all__`. pytest hooks are
 omitted. Signatures omit annotations, and show `...` for any default other than a number, a bool, None or a one-word
@@ -27,7 +29,7 @@ import subprocess
 import sys
 import tempfile
 import textwrap
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from inspect import Parameter, Signature
 from pathlib import Path
 from types import ModuleType
@@ -175,8 +177,8 @@ def list_names(tree: Path, *, all_paths: bool) -> Iterator[str]:
 # --- stored lists ---
 
 
-def write_list(commit: str) -> None:
-    """Write the list of a commit. Another process imports the commit's code."""
+def names_in_commit(commit: str) -> set[Name]:
+    """Return the public names of a commit. Another process imports the commit's code."""
     with tempfile.TemporaryDirectory() as tree:
         archive = subprocess.run(["git", "archive", commit], stdout=subprocess.PIPE, check=True).stdout
         subprocess.run(["tar", "-x"], input=archive, cwd=tree, check=True)
@@ -184,25 +186,57 @@ def write_list(commit: str) -> None:
         program = f"from public_names import Path, list_names; print(*{call}, sep='\\n')"
         environment = os.environ | {"PYTHONPATH": str(Path(__file__).parent)}
         entries = subprocess.check_output([sys.executable, "-c", program], cwd=tree, env=environment, text=True)
-    with_names = [entry for entry in entries.splitlines() if not entry.endswith(":")]
-    only_paths = " ".join(entry for entry in entries.splitlines() if entry.endswith(":"))
-    wrapper = textwrap.TextWrapper(120, subsequent_indent="    ", break_long_words=False, break_on_hyphens=False)
-    lines = [line for entry in (*with_names, only_paths) for line in wrapper.wrap(entry)]
-    (LISTS / f"{commit}.txt").write_text("\n".join(lines) + "\n")
+    return apply_differences(set(), " ".join(f"+{word}" for word in entries.split()))
 
 
-def read_list(text: str) -> Iterator[Name]:
+def stored_names(releases: Iterable[str]) -> set[Name]:
+    """Return the public names of the last of `releases`, which must begin with the first release."""
+    names: set[Name] = set()
+    for release in releases:
+        names = apply_differences(names, (LISTS / f"{release}.txt").read_text())
+    return names
+
+
+def apply_differences(old: set[Name], differences: str) -> set[Name]:
+    """Return the names after the changes in `differences`, which is the text of a stored file."""
+    parameters = {(name.module, name.name): name.parameters for name in old}
     module = owner = ""
-    for word in text.split():
-        name, parenthesis, rest = word.partition("(")
-        if word.endswith(":"):
-            module = word.removesuffix(":")
-            yield Name(module)
-        elif word.startswith("."):
-            yield Name(module, owner + name, parenthesis + rest)
+    for word in differences.split():
+        name, parenthesis, rest = word.lstrip("+-").partition("(")
+        if name.endswith(":"):
+            module = name.removesuffix(":")
+            name = ""
+        elif name.startswith("."):
+            name = owner + name
         else:
             owner = name
-            yield Name(module, name, parenthesis + rest)
+        if word.startswith("+"):
+            parameters[module, name] = parenthesis + rest
+        elif word.startswith("-"):
+            del parameters[module, name]
+    return {Name(module, name, text) for (module, name), text in parameters.items()}
+
+
+def format_differences(old: set[Name], new: set[Name]) -> str:
+    """Return the text with which `apply_differences` turns `old` into `new`."""
+    changes = {(name.module, name.name): ("-", "") for name in old - new}
+    changes |= {(name.module, name.name): ("+", name.parameters) for name in new - old}
+    for module, name in list(changes):  # a changed name follows its module and its class
+        changes.setdefault((module, ""), ("", ""))
+        changes.setdefault((module, name.partition(".")[0]), ("", ""))
+
+    entries: list[str] = []
+    for (module, name), (sign, parameters) in sorted(changes.items()):
+        _, dot, last_part = name.rpartition(".")
+        if name:
+            entries[-1] += f" {sign}{dot}{last_part}{parameters}"
+        else:
+            entries.append(f"{sign}{module}:")
+
+    with_names = [entry for entry in entries if not entry.endswith(":")]
+    only_paths = " ".join(entry for entry in entries if entry.endswith(":"))
+    wrapper = textwrap.TextWrapper(120, subsequent_indent="    ", break_long_words=False, break_on_hyphens=False)
+    return "".join(f"{line}\n" for entry in (*with_names, only_paths) for line in wrapper.wrap(entry))
 
 
 def what_broke(old: Name) -> str:
@@ -254,8 +288,12 @@ def accepts_all_calls(new: Signature, old: Signature) -> bool:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("commit", metavar="COMMIT", help="the release's commit, as listed in RELEASES")
-    write_list(parser.parse_args().commit)
+    parser.add_argument(
+        "commit", metavar="COMMIT", choices=RELEASES, help="the release's commit, as listed in RELEASES"
+    )
+    commit = parser.parse_args().commit
+    previous = stored_names(RELEASES[: RELEASES.index(commit)])
+    (LISTS / f"{commit}.txt").write_text(format_differences(previous, names_in_commit(commit)))
 
 
 if __name__ == "__main__":
