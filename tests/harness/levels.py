@@ -128,7 +128,6 @@ ONLY_IN_RELEASE = (
     "test_tools/test_correct_rafts.py::test_generated_raft_gets_all_points",
     "test_tools/test_mutation.py::test_cause_in_a_hunt_points_to_the_changed_function",
     "test_tools/test_mutation.py::test_sample_of_changes_is_caught_or_listed",
-    "test_tools/test_mutation_variations.py::test_command_measures_a_change_of_the_sample",
     "test_tools/test_retake_pictures.py::test_picture_shows_two_leaders_of_one_term_and_the_wrong_line",
     "test_tools/test_retake_pictures.py::test_tool_writes_only_the_named_picture",
     "test_tools/test_traps.py::test_each_scenario_finds_a_mistake",

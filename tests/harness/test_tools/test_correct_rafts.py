@@ -6,7 +6,7 @@ import pytest
 
 from support.course.sandboxed import needs_sandbox
 from tools.correct_rafts import __main__ as command
-from tools.correct_rafts.generator import VARIATIONS, draw, is_available
+from tools.correct_rafts.generator import DRAWN, VARIATIONS, draw, is_available
 from tools.correct_rafts.modes import USUAL_MODES, Run, shrink
 from tools.correct_rafts.variation import MAIN_FILE, PLAIN, Variation, files_of
 
@@ -29,8 +29,8 @@ def test_generated_raft_gets_all_points():
 
 def test_each_variation_is_drawn_and_changes_the_raft():
     drawn = {variation for seed in range(200) for variation in draw(seed)}
-    assert drawn == set(filter(is_available, VARIATIONS.values()))
-    assert [variation for variation in drawn if files_of([variation])[MAIN_FILE] == PLAIN] == []
+    assert drawn == set(filter(is_available, DRAWN))
+    assert [variation for variation in VARIATIONS.values() if files_of([variation])[MAIN_FILE] == PLAIN] == []
 
 
 def test_variations_combine():

@@ -268,6 +268,15 @@ def measure(folder: Path, *args: object) -> tuple[int, str]:
     return result.returncode, result.stdout + result.stderr
 
 
+def test_command_writes_a_raft_with_a_change_and_overwrites_no_solution(tmp_path: Path) -> None:
+    status, output = measure(tmp_path, "--only=^Kill.*dead.set", "--write", tmp_path)
+    assert (status, output) == (0, f"{tmp_path / 'raft.py'}\n")
+    source = (tmp_path / "raft.py").read_text()
+    assert "self.dead.set()" not in source
+    status, output = measure(tmp_path, "--write", tmp_path)
+    assert (status, (tmp_path / "raft.py").read_text()) == (1, source), output
+
+
 def test_solution_must_pass_without_a_change(tmp_path: Path) -> None:
     (tmp_path / "broken.py").write_text("def Make(*args):\n    print()\n    raise ValueError('no Raft')\n")
     status, output = measure(tmp_path, "--raft", tmp_path / "broken.py", "--tests", "Initial")

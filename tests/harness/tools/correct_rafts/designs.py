@@ -356,3 +356,57 @@ REPLICATION = [
 ]
 
 DESIGNS = [*ELECTIONS, *REPLICATION]
+
+RELUCTANT_LEADERS = [
+    # A Call fails at once while an earlier Call to the same peer is under way, as if the network had lost it.
+    Variation(
+        "one-call",
+        top="""
+            class OneCallEnd:
+                MAX_WAIT = 0.3  # s; the lab's tests need a leader that gives up a Call to a disconnected server
+
+                def __init__(self, end):
+                    self.end = end
+                    self.lock = threading.Lock()
+                    self.awaited = None
+                    self.began = 0.0
+
+                def Call(self, method, args, reply):
+                    if isinstance(args, RequestVoteArgs):
+                        return self.end.Call(method, args, reply)
+                    with self.lock:
+                        if self.awaited is not None and time.monotonic() < self.began + self.MAX_WAIT:
+                            return False
+                        self.awaited = reply
+                        self.began = time.monotonic()
+                    has_arrived = self.end.Call(method, args, reply)
+                    with self.lock:
+                        if self.awaited is reply:
+                            self.awaited = None
+                    return has_arrived
+        """,
+        first={"__init__": "peers = [OneCallEnd(end) for end in peers]"},
+        patterns={r"MIN_TIMEOUT = 0\.3": "MIN_TIMEOUT = 0.5"},  # longer than MAX_WAIT and a heartbeat
+    ),
+    # The leader first sends a heartbeat at the snapshot's index. A follower that accepts it needs no snapshot.
+    Variation(
+        "snapshot-after-refusal",
+        first={
+            "send_snapshot": """
+                index = args.LastIncludedIndex
+                heartbeat = AppendEntriesArgs(args.Term, self.me, index, args.LastIncludedTerm, [], index)
+                reply = AppendEntriesReply()
+                if not self.peers[peer].Call("Raft.AppendEntries", heartbeat, reply):
+                    return
+                with self.mu:
+                    if not self.still_leads(peer, heartbeat, reply):
+                        return
+                    if reply.Success:
+                        self.acknowledge(peer, index)
+                        return
+            """
+        },
+    ),
+    Variation("entries-with-heartbeats", methods="def announce(self):\n    pass"),
+]
+"""Leaders that send less than a hunt's patterns expect. Tests and `--with` select them by name; no seed draws them."""

@@ -6,7 +6,7 @@ import importlib.util
 from collections.abc import Collection
 from random import Random
 
-from .designs import DESIGNS
+from .designs import DESIGNS, RELUCTANT_LEADERS
 from .fields import NAMES, STRUCTURES, UNREAD_FIELDS
 from .styles import STYLES
 from .variation import Variation
@@ -14,7 +14,8 @@ from .variation import Variation
 FAMILIES = ((DESIGNS, 5), (STRUCTURES, 3), (UNREAD_FIELDS, 4), (STYLES, 8), (NAMES, 6))
 """Each with the most variations that a Raft gets from it. Names come last, because the others use the plain names."""
 
-VARIATIONS = {variation.name: variation for family, _ in FAMILIES for variation in family}
+DRAWN = [variation for family, _ in FAMILIES for variation in family]
+VARIATIONS = {variation.name: variation for variation in (*RELUCTANT_LEADERS, *DRAWN)}
 
 
 def draw(seed: int) -> list[Variation]:

@@ -8,11 +8,6 @@
     results          the results on disk
     report           the table, and the changes that pass
     explanations     where the likely causes point
-    variations       other names (renaming), times (retiming) or designs (redesigning) for a Raft
-    variation_check  whether a variation has its effect on a Raft
-    varied_sample    a command: the share of a fixed sample of changes that is caught under each variation
-    reach            a command: the share of situations that hunts reach in each correct Raft
-    arguments        types of the commands' arguments
 
 `python -m tests.harness.tools.mutation --help` shows the usage.
 """

@@ -4,8 +4,6 @@
     python -m tests.harness.tools.mutation --service kvraft
     python -m tests.harness.tools.mutation --raft tests/harness/staff/solutions/styles/pool.py --sample 40
     python -m tests.harness.tools.mutation --only 'RequestVote .*early' --show
-    python -m tests.harness.tools.mutation --vary slow-elections --sample 40
-    python -m tests.harness.tools.mutation --vary names --write varied    # only write the varied Raft
 
 Rerun an interrupted command to resume. The exit status is 1 if a change survives and is not listed in `judged/`, or
 if a listed change no longer exists or no longer survives.
@@ -19,21 +17,33 @@ import difflib
 import re
 import sys
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from random import Random
 
+from labrun.command_line.options import Amount
 from labrun.solution.locate import SolutionError
 
 from . import explanations, report
-from .arguments import amount_or_zero, regex
 from .judgements import read_judgements
 from .measurement import Measurement
 from .results import FOLDER, Result, Results
 from .steps import UnchangedFails
 from .subject import SHIPPED, Subject
-from .variation_check import CannotVary, check_variation
-from .variations import VARIATIONS
+
+
+def amount_or_zero(text: str) -> Amount | None:
+    if text == "0":
+        return None
+    if amount := Amount.parse(text):
+        return amount
+    raise argparse.ArgumentTypeError(f"write seconds (60) or a number of scenarios (500x), not {text!r}")
+
+
+def regex(text: str) -> re.Pattern[str]:
+    try:
+        return re.compile(text)
+    except re.error as e:
+        raise argparse.ArgumentTypeError(f"{text!r} is no regular expression: {e}") from None
 
 
 def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
@@ -42,7 +52,6 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     solution.add_argument("--raft", default=str(SHIPPED), help="the Raft to change (default: the reference Raft)")
     solution.add_argument("--service", help="the key/value service to change")
     add = parser.add_argument
-    add("--vary", choices=VARIATIONS, help="also vary the Raft's names, timing or design")
     add("--sample", type=int, metavar="N", help="run a fixed sample of N changes")
     add("--only", type=regex, default="", metavar="REGEX", help="only run changes whose name matches REGEX")
     add("--tests", type=regex, default="", metavar="REGEX", help="only run lab tests whose name matches REGEX")
@@ -77,10 +86,7 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
         metavar="FOLDER",
         help="write the solution to FOLDER, and exit; with --only, first apply the matching change",
     )
-    options = parser.parse_args(argv)
-    if options.vary and (options.service or options.causes):
-        parser.error("--vary cannot be combined with --service or --causes")
-    return options
+    return parser.parse_args(argv)
 
 
 def choose(subject: Subject, options: argparse.Namespace) -> list[str]:
@@ -110,8 +116,6 @@ def write(subject: Subject, only: re.Pattern[str], folder: Path) -> None:
 def main(argv: Sequence[str] | None = None) -> int:
     options = parse_arguments(argv)
     subject = Subject.find(options.service or options.raft, is_service=bool(options.service))
-    subject = replace(subject, variation=VARIATIONS.get(options.vary))
-    check_variation(subject)
     if options.write:
         write(subject, options.only, options.write)
         return 0
@@ -124,7 +128,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     def is_outdated(result: Result) -> bool:
         return result.name in names and result.stage == options.again and result.finding.step not in ("crash", "lab")
 
-    results = Results(options.results / f"{subject.label}.jsonl", subject.mutants)
+    results = Results(options.results / f"{subject.name}.jsonl", subject.mutants)
     if options.again:
         results.forget(is_outdated)
     tests = list(filter(options.tests.search, subject.tests))
@@ -142,5 +146,5 @@ def main(argv: Sequence[str] | None = None) -> int:
 if __name__ == "__main__":
     try:
         sys.exit(main())
-    except (SolutionError, CannotVary, UnchangedFails) as e:
+    except (SolutionError, UnchangedFails) as e:
         sys.exit(str(e))

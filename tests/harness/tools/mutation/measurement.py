@@ -37,26 +37,6 @@ class Measurement:
             if max(map(steps.count, steps)) > len(self.seeds) // 2:
                 return
 
-    def catch(self, name: str) -> None:
-        """Find out only whether a majority of the seeds catches a change: the first finding ends a seed, unexplained.
-
-        The hunt comes first, because it is faster for a change that passes the lab's tests.
-        """
-        mutant, verdicts = self.subject.mutants[name], []
-        for seed in self.seeds:
-            if self.results.get(name, seed, "hunt") is None:
-                finding = run_hunt(self.subject, mutant, self._baseline(self.seeds[0]), seed, self.hunt, explain=False)
-                self.results.add(name, seed, "hunt", self.hunt.word, finding)
-            if self.results.step(name, [seed]) == "none" and self.results.get(name, seed, "tests") is None:
-                finding = run_tests(self.subject, mutant, self._baseline(seed), seed, explain=False)
-                self.results.add(name, seed, "tests", f"{len(self.tests)} tests", finding)
-            verdicts.append(self.results.step(name, [seed]) != "none")
-            if max(map(verdicts.count, verdicts)) > len(self.seeds) // 2:
-                return
-
-    def is_caught(self, name: str) -> bool:
-        return self.results.step(name, self.seeds) not in (None, "none")
-
     def _measure_with(self, name: str, seed: int, amount: Amount | None) -> None:
         mutant, extent = self.subject.mutants[name], f"{len(self.tests)} tests"
         tests = self.results.get(name, seed, "tests")

@@ -23,13 +23,9 @@ COLUMNS = {
 def table(measurement: Measurement, names: Sequence[str]) -> list[str]:
     """Return a Markdown table that counts the measured changes by the step that catches them."""
     counts = Counter(column for name in names if (column := _column(measurement, name)))
-    row = [measurement.subject.label, counts.total(), *(counts[column] for column in COLUMNS)]
-    return markdown(["solution", "changes", *COLUMNS.values()], [row])
-
-
-def markdown(heads: Sequence[str], rows: Sequence[Sequence[object]]) -> list[str]:
-    """Return the lines of a Markdown table."""
-    return [f"| {' | '.join(map(str, row))} |" for row in (heads, ["---"] * len(heads), *rows)]
+    row = [measurement.subject.name, counts.total(), *(counts[column] for column in COLUMNS)]
+    heads = ["solution", "changes", *COLUMNS.values()]
+    return [f"| {' | '.join(map(str, cells))} |" for cells in (heads, ["---"] * len(heads), row)]
 
 
 def _column(measurement: Measurement, name: str) -> str | None:

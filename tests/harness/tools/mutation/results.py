@@ -11,26 +11,13 @@ from typing import Literal, get_args
 import msgspec
 
 from labrun import HOME
-from labrun.lab_files import PACKAGES
 
 from .steps import STEPS, Finding, Step
 from .subject import Mutant
 
 FOLDER = HOME / ".pytest_cache/mutation"
-LAB_SOURCES = (
-    *(f"{package}/**/*.py" for package in PACKAGES),
-    "tests/test_*.py",
-    "tests/harness/staff/solutions/**/*.py",
-    "tests/harness/tools/mutation/*.py",
-)
 
 Stage = Literal["tests", "hunt"]
-
-
-def folder_for_this_lab(parent: Path) -> Path:
-    """Return a folder for results. It is another one after each edit of the lab, of its solutions or of this tool."""
-    files = sorted(file for pattern in LAB_SOURCES for file in HOME.glob(pattern))
-    return parent / f"lab-{zlib.crc32(b''.join(file.read_bytes() for file in files)):08x}"
 
 
 @dataclass(frozen=True)

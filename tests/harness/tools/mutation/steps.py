@@ -107,22 +107,19 @@ def warm_up(subject: Subject) -> None:
     gc.freeze()
 
 
-def run_tests(
-    subject: Subject, mutant: Mutant, baselines: Sequence[Baseline], seed: int, *, explain: bool = True
-) -> Finding:
+def run_tests(subject: Subject, mutant: Mutant, baselines: Sequence[Baseline], seed: int) -> Finding:
     """Run the lab's tests on a mutant until one fails, or until their time is over. Return the best finding.
 
     A trial that never reaches the change is left out, because it would repeat the trial of the unchanged solution.
-    Without `explain`, a warning ends the tests as well, and the finding has no causes.
     """
     tests = [baseline.test for baseline in _reaching(mutant, baselines)]
 
     def run(copy: Copy) -> Iterator[Finding]:
         signal.setitimer(signal.ITIMER_PROF, sum(baseline.cpu for baseline in baselines) + MAX_EXTRA_TIME)
         for test in tests:
-            finding = _run_test(copy, test, seed, explain=explain)
+            finding = _run_test(copy, test, seed, explain=True)
             yield replace(finding, cpu=time.process_time())
-            if finding.step in ("crash", "lab") or (finding.step != "none" and not explain):
+            if finding.step in ("crash", "lab"):
                 return
 
     with subject.copy({mutant.file: mutant.change.source}) as copy:
@@ -133,14 +130,12 @@ def run_tests(
     return best
 
 
-def run_hunt(
-    subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], seed: int, amount: Amount, *, explain: bool = True
-) -> Finding:
+def run_hunt(subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], seed: int, amount: Amount) -> Finding:
     """Hunt in the parts whose tests reach the change, and in the last part. The parts share the `amount`."""
     reached = {baseline.test[-2:] for baseline in _reaching(mutant, baselines)} | {subject.parts[-1]}
     parts = [part for part in subject.parts if part in reached]
     with subject.copy({mutant.file: mutant.change.source}) as copy:
-        return in_fork(_hunt(copy, parts, seed, amount, explain=explain))[0]
+        return in_fork(_hunt(copy, parts, seed, amount, explain=True))[0]
 
 
 def _reaching(mutant: Mutant, baselines: Iterable[Baseline]) -> Iterator[Baseline]:
@@ -164,7 +159,7 @@ def _run_test(copy: Copy, test: str, seed: int, *, explain: bool = False) -> Fin
             return _failure(step, trial, caught, e)
     warned = [
         *trial.rules.warnings.values(),
-        *(hint for hint in trial.rules.hints if not hint.startswith(copy.true_hints)),
+        *trial.rules.hints,
         *([trial.findings.busy_loop.message(trial.source())] if trial.findings.busy_loop else []),
         *(line.strip() for line in lines if LAB_WARNING in line),
         *(f"{warning.category.__name__}: {warning.message}" for warning in caught),

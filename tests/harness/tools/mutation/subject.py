@@ -19,7 +19,6 @@ from labrun.solution.locate import Solution, find
 from labrun.solution.solutions import Solutions
 
 from .changes import Change, find_changes
-from .variations import Variation
 
 SERVICE_TESTS_FOR_RAFTS = ("TestSpeed3A", "TestSnapshotSize3B")
 """Tests of lab 3 that demand more of a Raft than lab 2: it must send at once, and trim its log after single entries."""
@@ -42,7 +41,6 @@ class Subject:
 
     solution: Solution
     is_service: bool
-    variation: Variation | None = None  # of a Raft. It is applied after a change, so the changes keep their names
 
     @classmethod
     def find(cls, what: str, *, is_service: bool) -> Subject:
@@ -51,14 +49,9 @@ class Subject:
 
     @property
     def name(self) -> str:
-        """The name for its judgements: "raft", "kvraft", "ticker"."""
+        """The name for its judgements and results: "raft", "kvraft", "ticker"."""
         file = self.solution.file
         return file.parent.name if file.stem in ("__init__", "server") else file.stem
-
-    @property
-    def label(self) -> str:
-        """The name with the variation, for its results: "raft", "raft-names"."""
-        return f"{self.name}-{self.variation.name}" if self.variation else self.name
 
     @property
     def parts(self) -> list[str]:
@@ -87,9 +80,9 @@ class Subject:
         }
 
     def write(self, changed: Mapping[Path, str], folder: Path) -> Path:
-        """Write the varied solution into a folder, with other contents in the `changed` files. Return its place."""
+        """Write the solution into a folder, with other contents in the `changed` files. Return its place."""
         root, sources = self.solution.root, {**self.sources, **changed}
-        for file, source in (self.variation.apply(sources) if self.variation else sources).items():
+        for file, source in sources.items():
             path = folder / file.relative_to(root)
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(source)
@@ -101,9 +94,7 @@ class Subject:
         with tempfile.TemporaryDirectory(prefix="mutant-") as temporary:
             place = str(self.write(changed, Path(temporary, "changed")))
             raft, service = (str(SHIPPED), place) if self.is_service else (place, "kvraft")
-            yield Copy(
-                find(raft, HOME), find(service, HOME, SERVICE), self.variation.true_hints if self.variation else ()
-            )
+            yield Copy(find(raft, HOME), find(service, HOME, SERVICE))
 
 
 @dataclass(frozen=True)
@@ -112,7 +103,6 @@ class Copy:
 
     raft: Solution
     service: Solution
-    true_hints: tuple[str, ...]  # the beginnings of hints that are due to the variation, and not to a change
 
     def solutions_for(self, test: str) -> Solutions:
         """Return the Raft, with the service if a test or a part needs one."""

@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from conftest import REPOSITORY, Lab
+from conftest import Lab
 from labrun.command_line.options import Amount
 from labrun.hunt import search
 from labrun.hunt.execute import Target, execute
@@ -27,13 +27,14 @@ from support.changes import INHERITED, REFERENCE, changed, write_raft
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
 from support.solutions import solutions
-from tools.mutation import reach
-from tools.mutation.variations import VARIATIONS
+from tools.correct_rafts.generator import VARIATIONS, named
+from tools.correct_rafts.variation import MAIN_FILE, files_of
 
 SLOW_ELECTIONS = {"ELECTION_TIMEOUT = (0.4, 0.8)": "ELECTION_TIMEOUT = (1.0, 2.0)"}
 FAST_HEARTBEATS = {"HEARTBEAT = 0.12": "HEARTBEAT = 0.05"}
 OTHER_NAMES = {"RequestVote": "Elect", "AppendEntries": "Push", "InstallSnapshot": "Transfer"}
 NEVER_GIVES_UP = {"MAX_WAIT = 0.3": "MAX_WAIT = 100"}  # in the variation one-call
+ALL_PATTERNS = [*PLANS["2D"].patterns, *PLANS["2D"].boundaries, *PLANS["2D"].ungraded]
 BEGINNING = (Step("await_leader"), Step("assign_roles"))
 
 
@@ -42,15 +43,23 @@ def target_with(folder: Path, changes: dict[str, str], part: str = "2D", *, sour
 
 
 def redesigned(folder: Path, design: str, changes: dict[str, str] | None = None) -> Target:
-    """Return a sample Raft, or the reference Raft in a variation and with some replacements in its source."""
+    """Return a sample Raft, or the plain Raft with a variation and some replacements in its source."""
     if design not in VARIATIONS:
         return Target(solutions(SOLUTIONS / f"{design}.py"), "2D")
-    source = VARIATIONS[design].apply({Path(): (REPOSITORY / "raft/raft.py").read_text()})[Path()]
+    source = files_of(named([design]))[MAIN_FILE]
     return target_with(folder, changes or {}, source=source)
 
 
 def runs_of(target: Target, pattern: Pattern, count: int) -> Iterator[Outcome]:
     return (execute(target, target.plan.from_pattern(Random(k), pattern), k) for k in range(count))
+
+
+def assert_reached_without_an_alarm(target: Target, pattern: Pattern) -> None:
+    for outcome in runs_of(target, pattern, 12):
+        assert (outcome.message, outcome.warnings) == ("", {}), pattern.situation
+        if pattern.has_reached(outcome):
+            return
+    pytest.fail(f"never reached: {pattern.situation}")
 
 
 # --- timers and names ---
@@ -108,13 +117,8 @@ def test_stored_scenario_keeps_its_pauses(tmp_path: Path) -> None:
 @pytest.mark.parametrize("changes", [SLOW_ELECTIONS, FAST_HEARTBEATS | OTHER_NAMES], ids=["slow", "fast, renamed"])
 def test_each_pattern_reaches_its_situation_without_an_alarm(tmp_path: Path, changes: dict[str, str]) -> None:
     target = target_with(tmp_path, changes)
-    for pattern in [*PLANS["2D"].patterns, *PLANS["2D"].boundaries, *PLANS["2D"].ungraded]:
-        for outcome in runs_of(target, pattern, 12):
-            assert (outcome.message, outcome.warnings) == ("", {}), pattern.situation
-            if pattern.has_reached(outcome):
-                break
-        else:
-            pytest.fail(f"never reached: {pattern.situation}")
+    for pattern in ALL_PATTERNS:
+        assert_reached_without_an_alarm(target, pattern)
 
 
 def test_pattern_that_misses_its_situation_is_repeated_at_once() -> None:
@@ -155,7 +159,7 @@ def test_hunt_names_the_situations_that_it_never_reached(lab: Lab) -> None:
 @pytest.mark.parametrize(
     ("design", "changes", "lacks"),
     [
-        ("batches", {}, set()),
+        ("entries-with-heartbeats", {}, set()),
         ("one-call", {}, {PIPELINING}),
         ("one-call", NEVER_GIVES_UP, {PIPELINING, OVERTAKING}),
         ("right/prevote_by_method", {}, {LONE_TERMS}),
@@ -180,14 +184,18 @@ def test_situation_that_the_design_rules_out_is_not_missed(lab: Lab) -> None:
 )
 def test_snapshots_reach_a_follower_in_any_design(tmp_path: Path, design: str, changes: dict[str, str]) -> None:
     situations = re.compile(r"^a snapshot (reaches|arrives)|gets (a|an old|the) snapshot")
-    result = reach.measure(redesigned(tmp_path, design, changes), situations, tries=12, seed=1)
-    assert (result.missed, result.alarms) == ([], [])
-    assert len(result.reached) >= 18
+    target = redesigned(tmp_path, design, changes)
+    patterns = {p.situation: p for p in target.possible(ALL_PATTERNS) if situations.search(p.situation)}
+    assert len(patterns) >= 18
+    for pattern in patterns.values():
+        assert_reached_without_an_alarm(target, pattern)
 
 
 def test_mistake_shows_if_the_leader_sends_snapshots_only_after_a_refusal(tmp_path: Path) -> None:
-    keeps_old_term = "self.discardUpTo(index, self.log[0].Term if self.log[1:] else term)"
-    target = redesigned(tmp_path, "snapshot-after-refusal", {"self.discardUpTo(index, term)": keeps_old_term})
+    keeps_old_term = {
+        "self.reset_log(index, term,": "self.reset_log(index, self.log[0].Term if self.log[1:] else term,"
+    }
+    target = redesigned(tmp_path, "snapshot-after-refusal", keeps_old_term)
     assert any(outcome.kind for outcome in runs_of(target, pattern_for(Boundary("log end", 0)), 10))
 
 
@@ -203,8 +211,9 @@ def test_losses_that_a_wait_has_needed_are_kept_when_pauses_replace_it(tmp_path:
     waited = execute(target, Scenario("2D", 3, steps), 1)
     paused = execute(target, Scenario("2D", 3, waited.timed_steps), 1)
     assert not waited.has_missed_a_state
-    (loss,) = (line for line in waited.lines if "lose" in line)
-    assert loss in paused.lines
+    for outcome in (waited, paused):  # the two runs may elect different leaders
+        (leader,) = re.findall(r"cfg.rafts\[(\d)\].Start", "\n".join(outcome.lines))
+        assert [line for line in outcome.lines if "lose" in line] == [f'cfg.delays.lose([{leader}], "AppendEntries")']
 
 
 # --- mistakes at the boundaries of snapshots ---
