@@ -101,12 +101,6 @@ def test_isolated_servers_pass(test: str) -> None:
 
 
 @pytest.mark.slow
-def test_isolated_server_ignores_a_reply_that_arrives_after_kill() -> None:
-    """With this seed, such a reply reaches server 2 during clean-up."""
-    run("TestChallenge2Partial", kind=IsolatedRun, seed=3)
-
-
-@pytest.mark.slow
 @needs_fork
 def test_hang_lists_the_same_threads_with_isolated_servers(tmp_path: Path) -> None:
     file = tmp_path / "test_hang.py"

@@ -12,6 +12,7 @@ import warnings
 from collections.abc import Callable, Iterator
 from contextlib import nullcontext
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -23,12 +24,15 @@ from labrun.isolated.judge import run as isolated_run
 from labrun.isolated.judge import server_proxy, shared_clock
 from labrun.isolated.judge.judge import Judge
 from labrun.isolated.judge.run import IsolatedRun, RealTimeIsolatedRun
-from labrun.isolated.protocol.turns import Begin
+from labrun.isolated.protocol import frames as wire
+from labrun.isolated.protocol.turns import NEVER, Begin, Go
 from labrun.isolated.server import virtual_server
 from labrun.solution import load, locate
 from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
+from labsim import World
+from labsim.scheduler.core import SECOND
 from raft.config import LabFailure
 
 pytestmark = needs_fork
@@ -235,6 +239,29 @@ def test_process_that_a_server_has_started_ends_with_it(
         run(f"cfg.rafts[1].Start({textwrap.dedent(statements)!r})", kind=kind)
     assert select.select([pipe], [], [], 5)[0] == [pipe]  # no process has the other end open
     os.close(pipe)
+
+
+def test_server_ignores_a_reply_that_arrives_after_kill() -> None:
+    """The judge hands over a reply that arrives at 2 s. Kill returns at 1 s, and ends the Call without a reply."""
+    call = SimpleNamespace(id=7)
+    turn = Go(until=NEVER, messages=[(2 * SECOND, wire.Done(call.id, b"late"))])
+    judge = SimpleNamespace(send=lambda idle: None, receive=iter([turn, Go(until=NEVER, messages=[])]).__next__)
+    answers = []
+
+    def serve(world: World) -> None:
+        threading = world.import_module("threading")
+        turns = world.scheduler.outside = virtual_server.Turns(world.scheduler, threading, judge, now=0)
+        threading.Thread(target=lambda: answers.append(turns.ask(call))).start()
+        world.scheduler.sleep(SECOND)
+        turns.retire()
+        turns.send_soon(wire.Done(8, b""))  # a handler ends, so the process looks for messages once more
+        assert turns._arriving, "the reply must still be on its way"
+        world.scheduler.sleep(2 * SECOND)
+        assert not turns._arriving
+
+    with World("seed", fresh=[]) as world:
+        world.run(serve, world)
+    assert answers == [wire.Done(call.id, None)]
 
 
 def test_thread_that_ignores_kill_is_reported(run: Run) -> None:
