@@ -429,12 +429,13 @@ def test_hunt_prefers_variants_of_scenarios_with_rare_situations(monkeypatch: py
 
 
 def test_commands_of_a_scenario_are_unique_and_limited() -> None:
-    scenario = Scenario("2B", 3, (Step("wait", pause=1000), *[Step("start_everywhere", commands=4)] * 20))
+    starts = [Step("start_commands", commands=4), Step("start_everywhere", commands=1)] * 20
+    scenario = Scenario("2B", 3, (Step("wait", pause=1000), *starts))
     lines = [line for line in execute(target("2B"), scenario, 1).lines if "Start" in line]
     ranges = [line.partition("range(")[2].partition(")")[0].split(", ") for line in lines if "range(" in line]
     commands = [x for first, end in ranges for x in range(int(first), int(end))]
     commands += [int(line.partition("Start(")[2][:3]) for line in lines if "range(" not in line]
-    assert len(commands) == len(set(commands)) <= plan("2B").max_commands
+    assert len(commands) == len(set(commands)) == plan("2B").max_commands
 
 
 def test_shrunk_scenarios_are_smaller() -> None:
@@ -449,6 +450,7 @@ def test_shrunk_scenarios_are_smaller() -> None:
 def test_shrinking_goes_on_at_its_position_and_then_tries_the_earlier_reductions() -> None:
     scenario = Scenario("2C", 5, (Step("crash1"), Step("disconnect"), Step("start1")))
     reductions = list(smaller(scenario, plan("2C")))
+    assert len(reductions) > 3, "the order needs reductions on both sides of the position"
     candidates = candidates_for(Outcome(scenario, 7, False), plan("2C"), seeds=2, start=3)
     positions = [*range(3, len(reductions)), 0, 1, 2]
     assert list(candidates) == [(position, reductions[position], seed) for position in positions for seed in (7, 8)]

@@ -6,6 +6,7 @@ import contextlib
 import gc
 import itertools
 import json
+import math
 import os
 import re
 import shutil
@@ -29,6 +30,7 @@ import pytest
 import labgob
 from conftest import REPOSITORY
 from labsim import Deadlock, Endless, Patience, SimulationError, Spin, Stuck, Unsupported, World
+from labsim.scheduler import spin_watchdog
 from labsim.scheduler.core import EVENT_COST_NS, SECOND, Scheduler, WakeUpLatency
 from labsim.trace import compare
 
@@ -723,8 +725,30 @@ def test_slow_import_does_not_raise_spin(program: Open) -> None:
         assert world.run(module.main) == "loaded"
 
 
+def test_thread_that_ends_just_before_spin_does_no_harm(program: Open, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The thread ends after the watchdog has decided to stop it, and before the watchdog acts."""
+    has_decided, has_ended, has_acted = (threading.Event() for _ in range(3))
+    stop = spin_watchdog._Watchdog._stop
+    interrupted: list[int] = []
+
+    def stop_late(*args: Any) -> None:
+        has_decided.set()
+        has_ended.wait(30)
+        stop(*args)
+        has_acted.set()
+
+    with program("def main(may_end):\n    while not may_end(): pass", spin=0.1) as (world, module):
+        monkeypatch.setattr(spin_watchdog._Watchdog, "_stop", stop_late)
+        monkeypatch.setattr(spin_watchdog, "interrupt_repeatedly", interrupted.append)
+        world.run(module.main, has_decided.is_set)
+        has_ended.set()
+        assert has_acted.wait(30)
+        assert interrupted == []
+        assert world.run(lambda: "alive") == "alive"
+
+
 @pytest.mark.slow
-def test_thread_that_ends_just_before_spin_does_no_harm(program: Open) -> None:
+def test_no_interrupt_leaves_a_world_on_either_side_of_the_spin_limit(program: Open) -> None:
     source = """
         def main(seconds, now):
             end = now() + seconds
@@ -732,15 +756,16 @@ def test_thread_that_ends_just_before_spin_does_no_harm(program: Open) -> None:
             time.sleep(1)
     """
     outcomes = []
-    for i in range(40):
+    near_the_limit = [0.008 + i * 0.0003 for i in range(40)]
+    for seconds in (0, 0.001, 0.002, *near_the_limit, math.inf):
         try:
             with program(source, spin=0.008) as (world, module):
-                world.run(module.main, 0.008 + i * 0.0003, time.perf_counter)
+                world.run(module.main, seconds, time.perf_counter)
             outcomes.append("ended")
         except Spin:
             outcomes.append("spin")
-        sum(len("x") for _ in range(1000))
-    assert set(outcomes) <= {"ended", "spin"}
+        sum(len("x") for _ in range(1000))  # a stray Interrupt would be raised here
+    assert set(outcomes) == {"ended", "spin"}
 
 
 @pytest.mark.slow
