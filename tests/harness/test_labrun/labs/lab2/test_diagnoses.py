@@ -92,9 +92,9 @@ def test_diagnosis_matches_what_happened_in_the_run(tmp_path: Path, old: str, ne
 def test_delayed_heartbeats_are_not_diagnosed_as_wrong_timeouts(test: str) -> None:
     """While all workers of its pool wait, a leader sends heartbeats as rarely as with wrong timeouts."""
     raft = read(SOLUTIONS / "student_mistakes/has_too_few_workers.py")
-    for seed in range(6):
-        trial = diagnose(raft.path, test, seed)
-        assert verdict(raft, trial) != "wrong", trial
+    trials = [diagnose(raft.path, test, seed) for seed in range(6)]
+    assert any(trial.message for trial in trials), "only a failure can get a wrong diagnosis"
+    assert [trial for trial in trials if verdict(raft, trial) == "wrong"] == []
 
 
 def test_replies_without_term_give_a_hint() -> None:

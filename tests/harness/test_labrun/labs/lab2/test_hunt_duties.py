@@ -16,7 +16,7 @@ from labrun.hunt.execute import Target, execute
 from labrun.hunt.plan import Outcome
 from labrun.hunt.search import Hunt
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, Scenario, Step, all_but
-from labrun.labs.lab2.hunt.phrases import NEW_LEADER, applied, beats
+from labrun.labs.lab2.hunt.phrases import NEW_LEADER, applied, beats, replies, stored
 from labrun.scoring import ExtendedRules
 from labrun.trials.examination import Examination
 from labrun.trials.virtual_time import Window
@@ -207,8 +207,19 @@ def test_correct_design_does_its_duties(lab: Lab, design: str) -> None:
 
 def test_entries_of_older_terms_need_not_be_applied_without_a_command() -> None:
     """Only the first leader has applied the entry. Its successor may commit it only with an entry of its own term."""
-    steps = (*BEGINNING, Step("start_commands", pause=10), Step("crash_and_restart", roles=LEADER), NEW_LEADER)
+    steps = (
+        *BEGINNING,
+        replies(all_but(LEADER), LEADER),
+        Step("start_commands", roles=LEADER),
+        stored(all_but(LEADER)),
+        Step("drop_requests", roles=LEADER, receivers=all_but(LEADER)),  # no follower learns of the commit
+        Step("release"),
+        applied(LEADER),
+        Step("disconnect", roles=LEADER),
+        NEW_LEADER,
+    )
     outcome = execute(Target(solutions(), "2C"), scenario("2C", steps), 1)
+    assert not outcome.has_missed_a_state
     assert (outcome.message, duties_in(outcome.lines)[0]) == ("", "check_applied()")
 
 

@@ -111,8 +111,8 @@ def test_hunt_lists_a_wrong_step_and_passes(lab):
 
 def test_commit_is_not_judged_by_replies_that_the_lab_cannot_read(tmp_path):
     edits = {
-        "Success: bool = False": 'Answer: str = ""',
-        "Success = True": 'Answer = "yes"',
+        "Success: bool = False": "Answer: float = 0.0",
+        "Success = True": "Answer = 0.5 + len(args.Entries)",  # the lab would learn the meaning of a constant
         "reply.Success": "reply.Answer",
     }
     assert list(symptoms(write_raft(tmp_path, changed(REFERENCE, edits)), "2B", patterns.minority, 5, seeds=1)) == []

@@ -293,15 +293,18 @@ def test_refusal_of_the_first_request_is_not_taken_for_a_vote(tmp_path):
 
 
 def test_default_that_a_leader_counts_is_no_refusal(tmp_path):
+    """Only the second entry gets the default, so the value 1 looks like the only success."""
     patterns = {
         "Success: bool = False": "Code: int = 0",
-        r"reply\.Success = True": "reply.Code = 0 if args.Entries else 1",
+        r"reply\.Success = True": "reply.Code = 0 if args.PrevLogIndex == 1 and args.Entries else 1",
         r"reply\.Success": "reply.Code >= 0",
     }
     refuses_first = Variation("default accepts entries", patterns=patterns, first={"AppendEntries": "reply.Code = -1"})
     trial = observe_trial(write_raft(tmp_path, [refuses_first]), "TestBasicAgree2B", 1)
     assert (trial.failure, trial.monitor.findings) == (None, [])
-    assert not any(call.yes is False for call, code in answers_with("Code", trial) if code == 0)
+    readings = [call.yes for call, code in answers_with("Code", trial) if code == 0]
+    assert readings
+    assert False not in readings
 
 
 def test_unreadable_status_is_named_even_if_it_has_the_papers_name(tmp_path):

@@ -93,14 +93,17 @@ def TestCrashInShrinkingSave2C(make_config):
     with make_config(3) as cfg:
         assert cfg.crashes.in_save([leave_longer_log(cfg)], 2, shrinking=True)
         cfg.one(3, 3, True)
+        cfg.sleep(1)  # a restart just before the end is not judged
 
 def TestCrashAfterSave2C(make_config):
-    with make_config(3) as cfg, cfg.scenario as scenario:
+    with make_config(3) as cfg:
         leader, follower, _ = roles(cfg)
+        cfg.delays.delay_requests([leader], [follower], 0.1)  # or the Save could precede the wait for it
         cfg.rafts[leader].Start(2)
-        scenario.crash_after_save(follower)
-        scenario.heal()
+        cfg.scenario.crash_after_save(follower)  # outside `with cfg.scenario`, a wait in vain fails the test
+        cfg.scenario.heal()
         cfg.one(3, 3, True)
+        cfg.sleep(1)
 
 def TestNewLeaderAndShortLog2B(make_config):
     with make_config(3) as cfg:
@@ -157,6 +160,9 @@ def TestLeaderLeaves2A(make_config):
 """
 
 FORGOTTEN_VOTE = Variation("forgets its vote", last={"__init__": "self.votedFor = NOBODY"})
+FORGOTTEN_TERM = Variation("forgets its term", last={"__init__": "self.currentTerm = 0"})
+# The lab does not judge a restart if the crashed instance has saved once more.
+NO_SAVE_AFTER_KILL = Variation("saves nothing after Kill", first={"persist": "if self.killed():\n    return"})
 SNAPSHOT_WITHOUT_TERM = Variation(
     "sends no term with a snapshot",
     methods="""
@@ -262,7 +268,9 @@ def test_name_of_a_field_may_begin_with_its_object(inspect, field, is_judged):
 
 @pytest.mark.parametrize("test", ["TestCrashInShrinkingSave2C", "TestCrashAfterSave2C"])
 def test_log_that_is_saved_before_its_assignment_is_not_lost(inspect, test):
-    assert inspect(test, "saves-before-assigning").findings == ()
+    assert inspect(test, "saves-before-assigning", NO_SAVE_AFTER_KILL).findings == ()
+    findings, _ = inspect(test, "saves-before-assigning", NO_SAVE_AFTER_KILL, FORGOTTEN_TERM)
+    assert "term not restored" in [finding.kind for finding in findings], "the lab must judge this restart"
 
 
 def test_heartbeat_may_succeed_unchecked_unless_its_leader_counts_it(inspect):

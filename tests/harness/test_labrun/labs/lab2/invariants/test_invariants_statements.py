@@ -168,6 +168,28 @@ def test_late_requests_and_reactions_are_correct(design, lines, tmp_path, monkey
     assert steps_in(target, "changing_leaders") == []
 
 
+def test_former_leader_may_send_an_entry_that_it_has_replaced(tmp_path, monkeypatch):
+    call = '`if not self.peers[peer].Call("Raft.AppendEntries", args, reply):` in Raft.send_entries'
+    was_stalled = []
+
+    def late_request(make_config):
+        with make_config(3) as cfg:
+            cfg.one(1, 3, True)
+            leader = cfg.checkOneLeader()
+            with cfg.stalls.holding(leader, call):
+                index, _, _ = cfg.rafts[leader].Start(2)
+                cfg.scenario.wait_for_leader([server for server in range(3) if server != leader])
+                assert cfg.one(3, 3, True) == index
+            was_stalled.append(cfg.stalls.is_stalling)
+            cfg.stalls.stop()
+            cfg.sleep(0.5)
+
+    target = target_for("2D", write_raft(tmp_path, []))
+    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: late_request)
+    assert steps_in(target, "late_request") == []
+    assert set(was_stalled) == {True}
+
+
 def test_former_candidate_may_describe_a_later_log(tmp_path, monkeypatch):
     target = with_stalls(write_raft(tmp_path, named(["late-vote-requests"])), "with self.mu:  # late", monkeypatch)
     assert [step for seed in range(4) for step in steps_in(target, "changing_leaders", seed)] == []
