@@ -99,17 +99,6 @@ class Browser:
                 os.close(ours)
                 os.close(come)
 
-    def processor_seconds(self) -> float:
-        """Return the CPU time of all running processes of Chromium. Linux only."""
-        pids, seconds = [self._process.pid], 0.0
-        for pid in pids:
-            with contextlib.suppress(OSError):
-                fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-                seconds += (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-                children = Path(f"/proc/{pid}/task").glob("*/children")
-                pids += [int(child) for file in children for child in file.read_text().split()]
-        return seconds
-
     def tell(self, method: str, session: str = "", **parameters: Any) -> Any:
         """Send a command and return its result. Raises AssertionError for an error, or if no answer comes."""
         self._number += 1
