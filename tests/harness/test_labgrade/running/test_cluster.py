@@ -25,8 +25,8 @@ from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import Submission
 from labrun.trial_id import Key
 from support.course.grading import BAD, GOOD, HOSTILE, grades_of
+from support.course.local_cluster import Machines, hand_in, with_accidents
 from support.course.sandboxed import needs_sandbox
-from support.local_cluster import Machines, hand_in, with_accidents
 
 pytestmark = needs_sandbox
 

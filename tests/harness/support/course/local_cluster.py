@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any, Self
 
 from labrun import HOME
+from support.paths import BROKEN
 
-BROKEN = Path(__file__).parents[1] / "staff" / "solutions" / "broken"
 KINDS = ("", "claims_to_lead_as_candidate", "", "half_the_votes_are_enough", "", "does_not_increment_term")
 
 
