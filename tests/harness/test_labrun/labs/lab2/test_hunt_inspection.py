@@ -109,15 +109,6 @@ def test_hunt_lists_a_wrong_step_and_passes(lab):
     result.stdout.fnmatch_lines(["wrong step at my.py:*: * stayed a candidate *"])
 
 
-def test_commit_is_not_judged_by_replies_that_the_lab_cannot_read(tmp_path):
-    edits = {
-        "Success: bool = False": "Answer: float = 0.0",
-        "Success = True": "Answer = 0.5 + len(args.Entries)",  # the lab would learn the meaning of a constant
-        "reply.Success": "reply.Answer",
-    }
-    assert list(symptoms(write_raft(tmp_path, changed(REFERENCE, edits)), "2B", patterns.minority, 5, seeds=1)) == []
-
-
 def test_scenario_whose_inspection_breaks_does_not_look_clean(monkeypatch, tmp_path):
     monkeypatch.setattr("labrun.labs.lab2.invariants.INVARIANTS", [Invariant(lambda server: 1 / 0, False)])
     (found,) = symptoms(write_raft(tmp_path, REFERENCE), "2B", patterns.minority, seeds=1)

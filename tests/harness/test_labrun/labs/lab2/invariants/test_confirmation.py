@@ -114,6 +114,15 @@ def TestNewLeaderAndShortLog2B(make_config):
         cfg.connect(follower)
         cfg.sleep(2)
 
+def TestCommitAfterRefusal2B(make_config):
+    with make_config(3) as cfg:
+        leader, follower, _ = roles(cfg)
+        cfg.disconnect(follower)
+        cfg.one(2, 2, True)
+        cfg.disconnect(leader)
+        cfg.connect(follower)
+        cfg.one(3, 2, True)
+
 def TestFloodAfterHeartbeat2B(make_config):
     with make_config(3) as cfg:
         leader, follower, other = roles(cfg)
@@ -264,6 +273,16 @@ def test_name_of_a_field_may_begin_with_its_object(inspect, field, is_judged):
     )
     findings, unchecked = inspect("TestSnapshot2D", "", in_an_object)
     assert (findings, not unchecked) == ((), is_judged)
+
+
+def test_commit_is_not_judged_by_replies_that_the_lab_cannot_read(inspect):
+    """The lab would learn a single value for success, so the trial has two, and a refusal."""
+    edits = {
+        "Success: bool = False": 'Answer: str = ""',
+        "Success = True": 'Answer = "new" if args.Entries else "alive"',
+        "reply.Success": "reply.Answer",
+    }
+    assert inspect("TestCommitAfterRefusal2B", "", Variation("answers in words", edits=edits)).findings == ()
 
 
 @pytest.mark.parametrize("test", ["TestCrashInShrinkingSave2C", "TestCrashAfterSave2C"])
