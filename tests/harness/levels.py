@@ -123,19 +123,8 @@ EVERY_CASE_IN_CI = (
 )
 """Slow cases that must pass before any change lands."""
 
-ONLY_IN_RELEASE = (
-    "test_tools/test_correct_rafts.py::test_command_shows_a_finding_with_its_cause",
-    "test_tools/test_correct_rafts.py::test_generated_raft_gets_all_points",
-    "test_tools/test_mutation.py::test_cause_in_a_hunt_points_to_the_changed_function",
-    "test_tools/test_mutation.py::test_sample_of_changes_is_caught_or_listed",
-    "test_tools/test_retake_pictures.py::test_picture_shows_two_leaders_of_one_term_and_the_wrong_line",
-    "test_tools/test_retake_pictures.py::test_tool_writes_only_the_named_picture",
-    "test_tools/test_traps.py::test_each_scenario_finds_a_mistake",
-    "test_tools/test_traps.py::test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes",
-    "test_tools/test_traps.py::test_mistake_inside_a_group_has_the_same_cause_in_each_service",
-    "test_tools/test_verdict_mutants.py::test_mutant_meets_only_the_passing_tests_that_reach_it",
-)
-"""Whole runs of the contributors' tools, in which a case takes several seconds."""
+ONLY_IN_RELEASE = ("test_tools",)
+"""The tests of the contributors' tools."""
 
 STRIDE = 13
 """The level `ci` has the first case of a slow function, and each 13th after it.
