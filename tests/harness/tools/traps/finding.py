@@ -77,6 +77,8 @@ def _run_scenario(target: Target, name: str, seed: int) -> Sighting:
         hunt.try_fixed([function for function in target.plan.fixed if function.__name__ == name])
     if hunt.found:
         return Sighting(Result(hunt.found.outcome.message), hunt.found.outcome.seed, True, hunt.found.outcome.scenario)
+    if hunt.last is None:  # the hunt says that it cannot check this sweep for the solution
+        return Sighting(Result("", is_reached=False), seed, has_failed=False)
     is_reached = all(tries.is_reached for tries in hunt.fixed.values())
     warnings = [f"warning: {kind}" for kind in hunt.warnings]
     steps = [symptom for symptom in symptoms if symptom.startswith(("proved", "warning"))]
