@@ -159,7 +159,7 @@ class Planner:
         if not (situations and is_ready and time_left >= MIN_HUNT):
             return None
         trial = Key(hunt_of(part.name), self.results.first_seed)
-        recorded = self.results.recorded.get(part.name, {})
+        recorded = self.results.of_part(part).recorded
         return Job(part, HUNT, (trial,), time_left, fixed=tuple(situations), recorded=recorded)
 
     # --- the first round ---
@@ -379,11 +379,11 @@ class Planner:
             effort = self.results.effort(check, test)
             trials.append(Key(test, 0 if test in part.scenarios else effort.next_seed))
             effort.next_seed += 1
-        recorded = self.results.recorded.get(part.name, {})
+        recorded = self.results.of_part(part).recorded
         return Job(part, check, tuple(trials), seconds, is_first_hunt=is_first_hunt, recorded=recorded)
 
     def _job_seconds(self, time_left: float) -> float:
-        used = sum(effort.seconds for efforts in self.results.efforts.values() for effort in efforts.values())
+        used = sum(of_check.seconds for of_check in self.results.checks.values())
         return min(max(JOB_SHARE * used, MIN_JOB), MAX_JOB, time_left)
 
     def cost(self, part: Part, check: Check, test: str) -> float:

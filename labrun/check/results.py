@@ -6,7 +6,7 @@ and be gone by then. The next check repeats the entry's trial instead (labrun.ch
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import get_args
 
@@ -23,7 +23,10 @@ from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome
 
 FAILURES_OF_UNWRITTEN = 2  # of its first test; a single failure may be a rare one
-MAX_KEPT = 20  # unchecked rules of a part
+MAX_UNCHECKED_RULES = 20  # of a part
+
+TestName = str
+Situation = str  # the sentence that describes what a scenario sets up
 
 
 @dataclass
@@ -47,6 +50,41 @@ class Passes:
 
 
 @dataclass
+class CheckResults:
+    """The trials of one check, such as the tests with the race detector."""
+
+    tally: Tally = field(default_factory=Tally)  # a trial's number is its seed
+    efforts: dict[TestName, Effort] = field(default_factory=dict)
+
+    @property
+    def seconds(self) -> float:
+        return sum(effort.seconds for effort in self.efforts.values())
+
+
+@dataclass
+class PartResults:
+    """The situations that the hunts of one part have tried, and the rules that its trials could not check."""
+
+    generated: dict[Situation, Tries] = field(default_factory=dict)  # summed over all hunts
+    fixed: dict[Situation, Tries] = field(default_factory=dict)  # of the fixed scenarios that have run
+    cases: dict[Situation, list[Situation]] = field(default_factory=dict)  # of each sweep, once a hunt has listed them
+    unchecked_rules: list[str] = field(default_factory=list)  # each with its reason
+    recorded: dict[str, Answer] = field(default_factory=dict)  # for Job.recorded; the cache does not keep it
+
+    def add_tries(self, coverage: Mapping[Situation, Tries]) -> None:
+        for situation, tries in coverage.items():
+            total = self.generated.setdefault(situation, Tries())
+            total.count += tries.count
+            if tries.is_reached:
+                total.is_reached = True
+
+    def add_unchecked_rules(self, rules: Iterable[str]) -> None:
+        for rule in rules:
+            if rule not in self.unchecked_rules and len(self.unchecked_rules) < MAX_UNCHECKED_RULES:
+                self.unchecked_rules.append(rule)
+
+
+@dataclass
 class Results:
     """The entries of this check, and the trials of all checks of one version of a solution."""
 
@@ -54,25 +92,26 @@ class Results:
     first_seed: int
     runs: int = 0  # of --check
     seconds: float = 0.0  # that these have taken
-    addresses: dict[str, str] = field(default_factory=dict)  # of the tests, by their names
-    tallies: dict[str, Tally] = field(default_factory=dict)  # by check; a trial's number is its seed
-    efforts: dict[str, dict[str, Effort]] = field(default_factory=dict)  # by check and test
+    addresses: dict[TestName, str] = field(default_factory=dict)
+    checks: dict[str, CheckResults] = field(default_factory=dict)  # by their names
+    parts: dict[str, PartResults] = field(default_factory=dict)  # by their names
     entries: list[Entry] = field(default_factory=list)  # the first one with each key
-    recorded: dict[str, dict[str, Answer]] = field(default_factory=dict)  # by part; see Job
-    unchecked_rules: dict[str, list[str]] = field(default_factory=dict)  # by part, with the reasons
-    coverage: dict[str, dict[str, Tries]] = field(default_factory=dict)  # by part and situation, of all hunts
-    fixed: dict[str, dict[str, Tries]] = field(default_factory=dict)  # the same for the fixed scenarios that have run
-    cases: dict[str, dict[str, list[str]]] = field(default_factory=dict)  # by part: those of its sweep; see Hunt
     polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most
     passes: dict[str, Passes] = field(default_factory=dict)  # by the digest of a known failure
     data: dict[str, str] = field(default_factory=dict)  # a digest of each other file that the code names, by its path
     outputs: set[str] = field(default_factory=set)  # those that have changed during a check, such as a log
 
+    def of_check(self, check: Check) -> CheckResults:
+        return self.checks.setdefault(check.name, CheckResults())
+
+    def of_part(self, part: Part) -> PartResults:
+        return self.parts.setdefault(part.name, PartResults())
+
     def tally(self, check: Check) -> Tally:
-        return self.tallies.setdefault(check.name, Tally())
+        return self.of_check(check).tally
 
     def effort(self, check: Check, test: str) -> Effort:
-        return self.efforts.setdefault(check.name, {}).setdefault(test, Effort(self.first_seed))
+        return self.of_check(check).efforts.setdefault(test, Effort(self.first_seed))
 
     def trials(self, check: Check, test: str) -> int:
         """Return the number of a test's trials with a verdict, or of a hunt's scenarios."""
@@ -80,7 +119,7 @@ class Results:
 
     def add_entries(self, part: Part, check: Check, outcome: Outcome) -> list[Entry]:
         """Return the entries of a trial, a hunt or a scenario, and keep the new ones."""
-        self.recorded.setdefault(part.name, {}).update(outcome.recorded)
+        self.of_part(part).recorded.update(outcome.recorded)
         if outcome.record.cause == "load" or self._is_reported(part, check, outcome):
             return []
         entries = list(entries_of(outcome, part, check))
@@ -90,7 +129,8 @@ class Results:
 
     def count(self, part: Part, check: Check, outcome: Outcome) -> None:
         """Count a trial or a whole hunt. The verdict replaces an earlier pass with the same seed."""
-        record, tally = outcome.record, self.tally(check)
+        record = outcome.record
+        tally = self.tally(check)
         if record.passed and outcome.reported_rules:
             record = record.changed(outcome="failed", cause="paper")
         record = record.changed(broken_rules=(*record.broken_rules, *outcome.reported_rules))
@@ -102,31 +142,32 @@ class Results:
             effort.duration = max(effort.duration, record.seconds or 0.0)
             effort.scenarios += outcome.scenarios
             effort.failures += outcome.failures
+            self.of_part(part).add_tries(outcome.coverage)
             self._add_limits(part, outcome)
-            if not record.passed:
+            if not record.passed:  # so the withdrawn failures count again
                 tally.verdicts[record.test] = effort.withdrawn | tally.verdicts[record.test]
                 effort.withdrawn = {}
 
-    def fixed_in(self, part: Part) -> dict[str, Tries]:
-        return self.fixed.setdefault(part.name, {})
+    def fixed_in(self, part: Part) -> dict[Situation, Tries]:
+        return self.of_part(part).fixed
 
-    def all_fixed(self, part: Part) -> list[str]:
+    def all_fixed(self, part: Part) -> list[Situation]:
         """Return the situations of a part's fixed scenarios. Only a hunt knows the cases of a sweep."""
-        cases = self.cases.get(part.name, {})
+        cases = self.of_part(part).cases
         return [case for situation in part.fixed for case in cases.get(situation, [situation])]
 
     def count_fixed(self, part: Part, outcome: Outcome) -> None:
         """Note the fixed scenarios that a job has run."""
-        self.cases.setdefault(part.name, {}).update(outcome.cases)
+        self.of_part(part).cases.update(outcome.cases)
         situations = self.all_fixed(part)
         for situation, tries in outcome.coverage.items():
             if tries.count and situation in situations:
                 self.fixed_in(part)[situation] = tries
-        self._add_limits(part, msgspec.structs.replace(outcome, coverage={}))
+        self._add_limits(part, outcome)
 
     def withdraw_fixed(self, part: Part) -> None:
         """Let the fixed scenarios that have failed in an earlier check run again."""
-        self.fixed[part.name] = {
+        self.of_part(part).fixed = {
             situation: tries for situation, tries in self.fixed_in(part).items() if not tries.has_failed
         }
 
@@ -139,12 +180,7 @@ class Results:
 
     def _add_limits(self, part: Part, outcome: Outcome) -> None:
         """Note what a trial or a hunt could not check, and what has slowed it down."""
-        unchecked = [*self.unchecked_rules.get(part.name, ()), *outcome.record.unchecked]
-        self.unchecked_rules[part.name] = list(dict.fromkeys(unchecked))[:MAX_KEPT]
-        for situation, tries in outcome.coverage.items():
-            total = self.coverage.setdefault(part.name, {}).setdefault(situation, Tries())
-            total.count += tries.count
-            total.is_reached |= tries.is_reached
+        self.of_part(part).add_unchecked_rules(outcome.record.unchecked)
         if outcome.polling and outcome.polling.speedup > (self.polling.speedup if self.polling else 0):
             self.polling = outcome.polling
 
@@ -156,7 +192,10 @@ class Results:
         return part.is_whole and trials.failed == trials.known > 0
 
     def is_unwritten(self, part: Part) -> bool:
-        """Only new seeds count, because a seed that has failed before may show a rare mistake."""
+        """Whether a part's first test fails so reliably that the student has probably not begun the part.
+
+        Only new seeds count, because a seed that has failed before may show a rare mistake.
+        """
         if not self.may_be_unwritten(part):
             return False
         new_seeds = range(self.first_seed, self.effort(TESTS, part.tests[0]).next_seed)
@@ -164,7 +203,12 @@ class Results:
 
     def reached(self, parts: Sequence[Part]) -> Sequence[Part]:
         """Return the parts up to the first one that is not written yet. The later ones build on it."""
-        return parts[: next((n + 1 for n, part in enumerate(parts) if self.is_unwritten(part)), None)]
+        reached = []
+        for part in parts:
+            reached.append(part)
+            if self.is_unwritten(part):
+                break
+        return reached
 
     def entries_in(self, part: Part) -> list[Entry]:
         """Return a part's entries: the worst first, then those of cheaper checks, and then by their tests."""
@@ -207,11 +251,12 @@ class Results:
 
     def withdraw_failures(self, check: Check, test: str) -> None:
         """Set aside the failures that earlier checks have counted. They count again if the test fails again."""
-        verdicts, effort = self.tally(check).verdicts.get(test, {}), self.effort(check, test)
+        verdicts = self.tally(check).verdicts.get(test, {})
+        effort = self.effort(check, test)
         failed = {seed: verdict for seed, verdict in verdicts.items() if verdict in FAILURES}
         if check == HUNT and (failed or effort.failures):
             verdicts.clear()
-            self.efforts[check.name][test] = Effort(effort.next_seed)
+            self.of_check(check).efforts[test] = Effort(effort.next_seed)
         elif failed:
             effort.seconds *= 1 - len(failed) / len(verdicts)
             effort.withdrawn |= failed
@@ -238,4 +283,5 @@ def load(cache: pytest.Cache | None, key: str, fresh: Results) -> Results:
 
 def save(cache: pytest.Cache | None, key: str, results: Results) -> None:
     if cache is not None:
-        cache.set(key, msgspec.to_builtins(replace(results, entries=[], recorded={}), str_keys=True))
+        parts = {name: replace(part, recorded={}) for name, part in results.parts.items()}
+        cache.set(key, msgspec.to_builtins(replace(results, entries=[], parts=parts), str_keys=True))

@@ -368,7 +368,7 @@ def failed_in_check(student: Path) -> list[str]:
     cache, store = {"key": json.loads(file.read_text())}, KnownFailures(student)
     OldFailures(cache, store, student, lambda part: [Path("raft.py")]).move_for_check("key", [])
     results = check_results.load(cache, "key", check_results.Results("today's", 5))
-    assert (results.tallies, results.entries) == ({}, [])
+    assert (results.checks, results.entries) == ({}, [])
     return [function_in(failure.test) for failure in store.of(name_solution([Path("raft.py")], student))]
 
 

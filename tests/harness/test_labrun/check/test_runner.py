@@ -81,7 +81,7 @@ def test_no_core_is_idle() -> None:
 def test_checks_share_the_remaining_time_by_their_weights_and_tests_share_it_equally() -> None:
     machine = Machine(lambda check, test, seed: {"elapsed": 2} if "Z" in test else {})
     machine.check(1000)
-    used = {check: sum(e.seconds for e in machine.results.efforts[check.name].values()) for check in VIRTUAL}
+    used = {check: machine.results.of_check(check).seconds for check in VIRTUAL}
     for check in VIRTUAL:
         assert used[check] / check.weight == pytest.approx(used[HUNT] / HUNT.weight, rel=0.1)
     short, long = (machine.results.trials(TESTS, test) for test in ("TestX2C", "TestZ2C"))
