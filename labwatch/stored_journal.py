@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Annotated, Any, TypeVar
@@ -28,6 +29,12 @@ Count = Annotated[int, msgspec.Meta(ge=0, le=MAX_SERVERS)]
 
 _Struct = TypeVar("_Struct")
 _CLASSES = {name: kind for kind, name in j.KINDS.items()}
+# Up to version 1.9, a note had no topic. These were the beginnings of the notes on each topic.
+_OLD_NOTE = re.compile(
+    r"(?P<begin>begin )|(?P<start>start \d)|(?P<crash>crash \d)|(?P<connect>connect \d)|(?P<disconnect>disconnect \d)|"
+    r"(?P<agreement>one\()|(?P<result>wait:|check\w+:)|(?P<detail>add .*: servers |\d+: log )|"
+    r"(?P<failure>FAILED)|(?P<end>the test ends here)|(?P<thread>    )"
+)
 
 
 class _Line(msgspec.Struct):
@@ -64,6 +71,7 @@ class _Line(msgspec.Struct):
     check: int = 0
     step: str = ""
     text: str = ""
+    topic: str | None = None
     background: bool = False
     thread: str = ""
     what: str = ""
@@ -106,6 +114,9 @@ def read_events(decoded_lines: Iterable[Any], unsent: Unsent) -> list[j.Event]:
         time = max(time, min(line.t, MAX_TIME))
         if line.reply is not None or kind is j.Delivered:
             line.reply = _encoded(line.reply)
+        if kind is j.Noted and line.topic is None:
+            old_note = _OLD_NOTE.match(line.text)
+            line.topic = old_note.lastgroup if old_note else ""
         if kind is j.Sent:
             args_class, reply_class = classes[line.method]
             request = Request("", line.method, args_class, _encoded(line.args), reply_class, line.call)

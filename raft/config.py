@@ -116,7 +116,7 @@ class Config(shared.Config, RaftGroup):
                         )
                 if leaders:
                     leader = leaders[max(leaders)][0]
-                    self._note(f"checkOneLeader: {leader} of {states}")
+                    self._note(f"checkOneLeader: {leader} of {states}", "result")
                     check.result = f"server {leader} leads term {max(leaders)}"
                     return leader
             self.fail(
@@ -128,7 +128,7 @@ class Config(shared.Config, RaftGroup):
         self.check()
         with self._checks.begin("checkTerms") as check:
             terms = {i: term for i, (term, _) in self._states().items()}
-            self._note(f"checkTerms: {terms}")
+            self._note(f"checkTerms: {terms}", "result")
             if len(set(terms.values())) > 1:
                 self.fail("servers disagree on term", f"{terms}")
             term = next(iter(terms.values()), -1)
@@ -140,7 +140,7 @@ class Config(shared.Config, RaftGroup):
         self.check()
         with self._checks.begin("checkNoLeader"):
             states = self._states()
-            self._note(f"checkNoLeader: {states}")
+            self._note(f"checkNoLeader: {states}", "result")
             for i, (term, leads) in states.items():
                 if leads:
                     self.fail(
@@ -190,7 +190,7 @@ class Config(shared.Config, RaftGroup):
             count, command = self._count_applied(index)
             if count < n:
                 self.fail(f"only {count} decided for index {index}; wanted {n}", self._applied_facts(index))
-            self._note(f"wait: index {index}, applied by {counted(count, 'server')}")
+            self._note(f"wait: index {index}, applied by {counted(count, 'server')}", "result")
             check.result = f"applied by {counted(count, 'server')}"
             return command
 

@@ -30,7 +30,7 @@ from labrpc.harness.stacks.thread_report import describe_deadlock, describe_hang
 from labrpc.harness.stacks.thread_shortage import explain_thread_shortage, is_thread_shortage
 from labrpc.harness.stacks.threads import Stacks, ThreadExit, describe_exception, innermost_line, server_at
 from labrpc.harness.trial import TIME_LIMIT as TIME_LIMIT
-from labrpc.harness.trial import BaseTrial, Figures, LogLine, LogLineKind, Stalls
+from labrpc.harness.trial import BaseTrial, Figures, LogLine, LogLineKind, Note, Stalls
 from labrpc.harness.without_kill import Crasher, threads_of
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -277,7 +277,7 @@ class Cluster:
         if len(self._groups) == 1:
             self._observer.began_trial(group.n)
         else:
-            self._note(f"add {group._name}: servers {list(group._numbers)}")
+            self._note(f"add {group._name}: servers {list(group._numbers)}", "detail")
         self._observer.added_group(group._numbers, group._name)
         return group
 
@@ -286,7 +286,7 @@ class Cluster:
     def _note(self, event: str, kind: LogLineKind = "", server: int | None = None) -> None:
         """Add a line to the log, and show it to the observer."""
         self._log(event, kind, server)
-        self._observer.noted(event)
+        self._observer.noted(Note(event, kind))
 
     def _log(self, event: str, kind: LogLineKind, server: int | None = None) -> None:
         self._trial.events.append(LogLine(self.seconds(), event, kind, server))

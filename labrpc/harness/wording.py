@@ -1,6 +1,12 @@
 """Shorten, escape, count and list things for messages.
 
 Text from a solution may have any size and content, so it passes through `shown` or `one_line` where it enters.
+A user sees four ways to shorten a text:
+
+    shown        keeps the beginning of a message. `one_line` and `whole_path` call it for names and for paths
+    cut          keeps both ends of a log
+    short_repr   keeps the beginning of a value, and gives its length, which tells long commands apart
+    short_end    keeps the end of a value that Appends have extended, and gives its length
 
 The modules that pytest loads in every project import this one inside their functions: a project may have a `labrpc` of
 its own.
@@ -39,11 +45,6 @@ def whole_path(path: str) -> str:
     return one_line(path, MAX_PATH)
 
 
-def clipped(text: str, limit: int) -> str:
-    """Return the first `limit` characters of a text, with dots for the rest."""
-    return text if len(text) <= limit else f"{text[:limit]}..."
-
-
 def cut(text: str, most: int) -> str:
     """Remove the middle of a text that is longer than `most` characters."""
     if len(text) <= most:
@@ -52,13 +53,12 @@ def cut(text: str, most: int) -> str:
     return f"{text[:half]}\n... {len(text) - 2 * half} characters left out ...\n{text[-half:]}"
 
 
-def short_text(text: str) -> str:
-    """Return the text of a value; of a long one, its beginning and its length."""
-    return text if len(text) <= MAX_VALUE else f"{text[:20]}... of {len(text)} characters"
-
-
-def short_repr(value: object) -> str:
-    return repr(short_text(value)) if isinstance(value, str) else short_text(repr(value))
+def short_repr(value: object, show: Callable[[object], str] = repr) -> str:
+    """Return a value as `show` writes it; of a long value, its beginning and its length."""
+    text = value if isinstance(value, str) else show(value)
+    if len(text) > MAX_VALUE:
+        text = f"{text[:20]}... of {len(text)} characters"
+    return show(text) if isinstance(value, str) else text
 
 
 def short_end(text: str) -> str:

@@ -15,13 +15,13 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from labrpc.harness.stacks.source_files import name_of
-from labrpc.harness.wording import clipped, joined
+from labrpc.harness.wording import joined, shown
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import SLIP, Finding, detects
 from labwatch.source import Source
 from labwatch.source.index import N
 
-MAX_CODE = 30  # characters of a quoted expression
+MAX_CODE = 34  # characters of a quoted expression
 TARGET_POSITIONS = {"Thread": 1, "Timer": 1, "submit": 0}  # of the function among the arguments
 WAITS = ("join", "result", "wait")
 
@@ -259,4 +259,4 @@ def _in_functions(source: Source, cls: type[N]) -> list[N]:
 
 
 def _code(node: ast.expr) -> str:
-    return clipped(ast.unparse(node), MAX_CODE)
+    return shown(ast.unparse(node), MAX_CODE)

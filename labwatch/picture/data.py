@@ -12,7 +12,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from labrpc.harness.wording import clipped
+from labrpc.harness.wording import shown
 from labwatch import journal as j
 from labwatch.messages import decoded
 from labwatch.stored_journal import MAX_SERVERS, MAX_TIME, Count, Server
@@ -229,7 +229,7 @@ class PictureData:
         self.protocol = narrator.protocol
         self.narration = narrate(narrator, events, [group.numbers for group in self.groups])
         self.marks: list[Mark] = []
-        self.story: list[tuple[int, int, str]] = []  # number, time, text
+        self.story: list[tuple[int, int, str, str]] = []  # number, time, text, topic
         self.checks: list[Check] = []
         self._open_checks: dict[int, Check] = {}
         self.network: list[tuple[int, str, bool]] = []  # time, mode, yes
@@ -280,7 +280,7 @@ class PictureData:
                 (
                     client,
                     kind,
-                    clipped(value, MAX_TEXT),
+                    shown(value, MAX_TEXT),
                     _from_header(called),
                     NEVER if returned is None else _from_header(returned),
                     place,
@@ -296,7 +296,7 @@ class PictureData:
         if tracks is None:
             return None
         rows = [
-            Track(row.name, [(_from_header(time), clipped(value, MAX_TEXT)) for time, value in row.values], row.note)
+            Track(row.name, [(_from_header(time), shown(value, MAX_TEXT)) for time, value in row.values], row.note)
             for row in tracks.rows[:MAX_TRACKS]
         ]
         return Tracks(tracks.title, rows)
@@ -315,13 +315,13 @@ class PictureData:
         if self._differs:
             found.append(self._differs)
         if head.history and (error := head.history.error) is not None:
-            text = f"no order of the operations on key {clipped(head.history.key, MAX_TEXT)!r} continues here"
+            text = f"no order of the operations on key {shown(head.history.key, MAX_TEXT)!r} continues here"
             found.append(Alarm("history", _from_header(error), text, detail=head.history.explanation))
         if head.message and not head.interrupted and not any(alarm.kind == head.cause for alarm in found):
             failed = self.failed
             if failed is None:  # the failure is not from a check of the test
                 failed = min((alarm.time for alarm in found), default=self.end)
-            short = clipped(head.title or head.message.partition("\n")[0], MAX_TITLE)
+            short = shown(head.title or head.message.partition("\n")[0], MAX_TITLE)
             found.append(Alarm("failure", failed, short, detail="" if self._facts == short else self._facts))
         return sorted(found, key=lambda alarm: alarm.time)
 
@@ -383,7 +383,7 @@ class PictureData:
         sent, arrow = call.sent, self.narration.arrow(call)
         fate = "delivered" if call.delivered else ""
         if call.lost:
-            fate = clipped(call.lost.why, MAX_TEXT) or "lost"
+            fate = shown(call.lost.why, MAX_TEXT) or "lost"
         return Message(
             n=sent.number,
             server=sent.server if sent.server >= 0 else len(self.lanes),
@@ -415,12 +415,12 @@ class PictureData:
 
     def _see_took(self, e: j.Took) -> None:
         if e.leads:
-            self._mark(e, e.server, "accepted", f"Start({clipped(str(e.command), MAX_TEXT)}): index {e.index}")
+            self._mark(e, e.server, "accepted", f"Start({shown(str(e.command), MAX_TEXT)}): index {e.index}")
 
     def _see_applied(self, e: j.Applied) -> None:
         if type(e.index) is not int:
             return
-        command = clipped(str(e.command), MAX_TEXT)
+        command = shown(str(e.command), MAX_TEXT)
         mark = self._mark(e, e.server, "applied", f"{e.index}: {command}")
         group = max(first for first in self._firsts if first <= e.server)
         first, before = self._applied.setdefault((group, e.index), (mark, command))
@@ -446,20 +446,20 @@ class PictureData:
         self._mark(e, e.server, "saved", f"saved {e.state} bytes{snapshot}")
 
     def _see_printed(self, e: j.Printed) -> None:
-        text = clipped(e.text, MAX_TEXT)
+        text = shown(e.text, MAX_TEXT)
         if e.server is None:
-            self.story.append((e.number, _time(e), f"prints: {text}"))
+            self.story.append((e.number, _time(e), f"prints: {text}", ""))
         else:
             self._mark(e, e.server, "printed", text)
 
     def _see_stalled(self, e: j.Stalled) -> None:
         if e.server is not None:
-            self._mark(e, e.server, "stalled", f"stalls for {e.seconds:.3f} s before {clipped(e.place, MAX_TEXT)}")
+            self._mark(e, e.server, "stalled", f"stalls for {e.seconds:.3f} s before {shown(e.place, MAX_TEXT)}")
 
     def _see_died(self, e: j.Died) -> None:
-        text = clipped(f"{e.thread} died: {e.what}, {e.where}", 2 * MAX_TEXT)
+        text = shown(f"{e.thread} died: {e.what}, {e.where}", 2 * MAX_TEXT)
         if e.server is None:
-            self.story.append((e.number, _time(e), text))
+            self.story.append((e.number, _time(e), text, ""))
         else:
             self._mark(e, e.server, "died", text)
 
@@ -470,7 +470,7 @@ class PictureData:
             self.failed = _time(e)
 
     def _see_check(self, e: j.Check) -> None:
-        text, time = clipped(e.text, MAX_TEXT), _time(e)
+        text, time = shown(e.text, MAX_TEXT), _time(e)
         if e.step == "began":
             self.checks.append(Check(e.number, text, time, time))
             self._open_checks[e.check] = self.checks[-1]
@@ -482,13 +482,12 @@ class PictureData:
                 del self._open_checks[e.check]
 
     def _see_noted(self, e: j.Noted) -> None:
-        lists_threads = bool(self.story) and self.story[-1][2].startswith("the test ends here")  # says the harness
-        if lists_threads and e.text.startswith("    "):
-            self.threads.append(clipped(_with_short_paths(e.text.strip()), MAX_TEXT))
+        if e.topic == "thread":
+            self.threads.append(shown(_with_short_paths(e.text.strip()), MAX_TEXT))
             return
-        if e.text.startswith(("FAILED", "the test ends here")) and self.failed is None:
+        if e.topic in ("failure", "end") and self.failed is None:
             self.failed = _time(e)
-        self.story.append((e.number, _time(e), clipped(e.text, MAX_TEXT)))
+        self.story.append((e.number, _time(e), shown(e.text, MAX_TEXT), e.topic))
 
 
 def _in_a_row(groups: list[Group]) -> list[Group]:

@@ -570,21 +570,24 @@ class Painter {
     const { c, theme, layout, trial } = this;
     const rows = Array.from({ length: ROW.storyRows }, () => []);
     const notes = [];
-    const hasBar = (text) => trial.checkRows && /^(one\(|wait:|check\w+:)/.test(text);
-    trial.story.forEach(([, time, text]) => {
-      if (time >= this.begin && time <= this.end && !hasBar(text) && !/^(FAILED|the test ends here)/.test(text))
-        notes.push([this.x(time), text]);
+    const hasBar = (topic) => trial.checkRows && ["agreement", "result"].includes(topic);
+    trial.story.forEach(([, time, text, topic]) => {
+      if (time >= this.begin && time <= this.end && !hasBar(topic) && !["failure", "end"].includes(topic))
+        notes.push([this.x(time), shortly(text, topic), weight(topic)]);
     });
-    const before = trial.story.findLast(([, time, text]) => time < this.begin && weight(text) && !hasBar(text));
-    if (before) notes.push([layout.gutter, `‹ ${seconds(before[1], 1)}  ${shortly(before[2])}`]);
+    const before = trial.story.findLast(([, time, , topic]) => time < this.begin && weight(topic) && !hasBar(topic));
+    if (before) {
+      const [, time, text, topic] = before;
+      notes.push([layout.gutter, `‹ ${seconds(time, 1)}  ${shortly(text, topic)}`, weight(topic)]);
+    }
     c.font = `11px ${FONT}`;
     c.strokeStyle = theme.line;
     c.lineWidth = 1;
     const ticks = new Path2D();
     for (const [x] of notes) segment(ticks, [x, layout.story, x, layout.checks - 3]);
     c.stroke(ticks);
-    for (const [x, text] of notes.sort((a, b) => weight(b[1]) - weight(a[1]))) {
-      const short = this.fitted(shortly(text), Math.min(220, layout.width - x - 8));
+    for (const [x, text, priority] of notes.sort(([, , a], [, , b]) => b - a)) {
+      const short = this.fitted(text, Math.min(220, layout.width - x - 8));
       const box = [x - 1, x + this.textWidth(short) + 8];
       const row = rows.find((taken) => taken.every((t) => t[0] > box[1] || t[1] < box[0]));
       if (!row) continue;
@@ -594,7 +597,7 @@ class Painter {
       c.fillRect(x, y - 6, box[1] - box[0] - 4, 12);
       c.fillStyle = theme.muted;
       c.fillRect(x - 0.75, y - 5, 1.5, 10);
-      c.fillStyle = weight(text) ? theme.ink : theme.muted;
+      c.fillStyle = priority ? theme.ink : theme.muted;
       c.fillText(short, x + 4, y);
     }
   }
@@ -995,13 +998,13 @@ function stepTicks(view, layout) {
 }
 
 // The priority of a note of the test: 0 or 1. Notes with 1 are placed first.
-function weight(text) {
-  return /^(start|connect|begin|add .*: servers|\d+: log) /.test(text) ? 0 : 1;
+function weight(topic) {
+  return ["start", "connect", "begin", "detail"].includes(topic) ? 0 : 1;
 }
 
-function shortly(text) {
+function shortly(text, topic) {
   if (/^\w+\(\{/.test(text)) return text.replace(/: \[.*?(\]|$)/g, ": …"); // a call with a dict of lists
-  return text.startsWith("check") ? text.replace(/( of|:) \{.*$/, "") : text;
+  return topic === "result" ? text.replace(/( of|:) \{.*$/, "") : text;
 }
 
 // The texts for the band of a role, the longest first.

@@ -37,7 +37,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from labrpc.harness.wording import clipped, one_line
+from labrpc.harness.wording import one_line
 from labwatch import journal as j
 from labwatch.released_names import narrator_for
 from labwatch.state.recording import Change
@@ -48,8 +48,9 @@ from labwatch.views.narrator import Narrator, fields_of_reply, method_name
 NARROW = 20  # the minimum width of a column in characters
 TOGETHER = 0.01  # s. Equal messages of one server to several peers within this time share a row.
 INSTANT = 0.01  # s. A check that takes less time has only the row with its result.
-MAX_COMMAND, MAX_ROW = 16, 400  # characters
-HIDDEN_NOTES = re.compile(r"(start|crash|connect|disconnect) \d+$|the test ends here|    ")  # shown otherwise
+MAX_COMMAND = 20  # characters
+MAX_ROW = 400  # characters
+HIDDEN_TOPICS = {"start", "crash", "connect", "disconnect", "end", "thread"}  # of notes that are shown otherwise
 
 LOST = {
     "disabled": "lost",
@@ -246,7 +247,7 @@ class _RowBuilder:
     # --- the test, and the student's code ---
 
     def _see_noted(self, e: j.Noted) -> None:
-        if not HIDDEN_NOTES.match(e.text):
+        if e.topic not in HIDDEN_TOPICS:
             self._add(e, None, f"-- {_in_row(e.text)}")
 
     def _see_check(self, e: j.Check) -> None:
@@ -348,7 +349,7 @@ def _describe_outcome(call: Call, narration: Narrator[Any]) -> str:
 
 
 def _short(value: Any) -> str:
-    return clipped(_in_row(repr(value)), MAX_COMMAND)
+    return one_line(repr(value), MAX_COMMAND)
 
 
 def _in_row(text: str) -> str:

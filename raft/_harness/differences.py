@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from labrpc.harness.wording import short_repr, short_text
+from labrpc.harness.wording import short_repr
 
 CONTEXT = 40  # characters on each side of a difference
 NEIGHBOURS = 3  # entries on each side of an index
@@ -13,7 +13,7 @@ NEIGHBOURS = 3  # entries on each side of an index
 
 def describe_command(value: Any) -> str:
     """Return a command as Go prints it in the lab's messages. Long ones, as in TestRPCBytes2B, are shortened."""
-    return short_text("<nil>" if value is None else str(value))
+    return "<nil>" if value is None else short_repr(value, str)
 
 
 def describe_commands(commands: Mapping[int, Any]) -> str:

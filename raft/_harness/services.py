@@ -14,6 +14,7 @@ from typing import Any, cast
 
 import labgob
 from labrpc.harness.observer import Observer
+from labrpc.harness.trial import LogLineKind
 from raft._harness.differences import around_index, describe_command
 from raft._harness.observed_raft import is_killed
 from raft._harness.received_values import read_message
@@ -37,7 +38,7 @@ class Services:
     snapshot_interval   the number of commands between two snapshots in part 2D, None in the other parts
     fail                called with an error and its facts. The service continues after an error, because a Raft whose
                         messages nobody receives would show other errors than its own
-    note                called with a line for the trial's log
+    note                called with a line for the trial's log, and its kind
     """
 
     def __init__(
@@ -45,7 +46,7 @@ class Services:
         n: int,
         snapshot_interval: int | None,
         fail: Callable[[str, str], None],
-        note: Callable[[str], None],
+        note: Callable[[str, LogLineKind], None],
         observer: Observer,
     ) -> None:
         self.max_index = 0  # the highest index that any server has applied
@@ -152,8 +153,8 @@ class Services:
             self.max_index = max(self.max_index, m.CommandIndex)
             if differing is not None and not self._has_shown_logs:
                 self._has_shown_logs = True
-                self._note(f"{i}: log {around_index(service.log, m.CommandIndex)}")
-                self._note(f"{differing}: log {around_index(other_log, m.CommandIndex)}")
+                self._note(f"{i}: log {around_index(service.log, m.CommandIndex)}", "detail")
+                self._note(f"{differing}: log {around_index(other_log, m.CommandIndex)}", "detail")
         return error
 
     def _make_snapshot(self, service: Service, index: int) -> bytes:

@@ -11,7 +11,7 @@ import labgob
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
 from labrpc.harness.stacks.thread_report import ThreadSummary
-from labrpc.harness.wording import counted, describe_fields, named_servers, short_text
+from labrpc.harness.wording import counted, describe_fields, named_servers, short_repr
 from shardkv._harness.groups import ShardGroup
 from shardkv.api import Config, key2shard
 
@@ -73,7 +73,7 @@ def _describe_answer(call: ClerkCall) -> str:
     except labgob.LabgobError:
         fields = None
     if fields and isinstance(fields, dict):
-        return f"answered {short_text(describe_fields(fields))}"
+        return f"answered {short_repr(describe_fields(fields), str)}"
     return "sent an empty reply"
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from labrpc.harness.wording import clipped
+from labrpc.harness.wording import shown
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.model.message_text import describe_log_end, describe_reply, describe_request, field_of_entry
@@ -20,7 +20,7 @@ from labwatch.state.recording import Change
 from labwatch.trial_model import handlers_of
 from labwatch.views.narrator import Arrow, LogLayout, Narrator, method_name, microseconds
 
-MAX_COMMAND = 16  # characters
+MAX_COMMAND = 20  # characters
 MAX_TERM = 2**53  # a browser cannot represent larger numbers
 STYLES = {"vote": "vote", "append": "entries", "install": "snapshot", "other": "other"}  # of arrows, by kind of method
 
@@ -249,4 +249,4 @@ def _describe_role(role: Role, term: int) -> str:
 
 
 def _short(command: Any) -> str:
-    return clipped(repr(command), MAX_COMMAND)
+    return shown(repr(command), MAX_COMMAND)

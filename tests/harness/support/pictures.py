@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 
 from labrpc import Loss, Request
+from labrpc.harness.trial import Note
 from labrun.labs.lab2.model.server_roles import Stretch
 from labrun.labs.lab2.narrator import RaftNarrator
 from labwatch.journal import Event
@@ -86,14 +87,14 @@ def two_votes() -> PictureTrial:
     fake = PictureTrial(
         servers=5, test="TestManyElections2A", seed=7, mode="virtual", repeat="pytest -m 2A --sim --seed 7"
     )
-    fake.journal.noted("begin Test (2A): multiple elections")
+    fake.journal.noted(Note("begin Test (2A): multiple elections", "begin"))
     fake.elects(1, 6, [0, 2, 3, 4], [])
     fake.now += 0.3
     fake.journal.connected(1, False)
     fake.now += 0.4
     first = fake.elects(2, 7, [0, 3], [1, 4])
     fake.state(2, 7, True)
-    fake.journal.noted("checkOneLeader: 2 of {0: (7, False), 2: (7, True)}")
+    fake.journal.noted(Note("checkOneLeader: 2 of {0: (7, False), 2: (7, True)}", "result"))
     fake.journal.connected(2, False)
     fake.now += 0.15
     second = fake.elects(4, 7, [0, 3], [1, 2])
@@ -166,7 +167,7 @@ def many_messages(count: int, servers: int = 7) -> list[str]:
         to = 1 + k % (servers - 1)
         call = fake.sends(0, to, "AppendEntries", Term=1, PrevLogIndex=k, Entries=[{"Term": 1, "Command": k}])
         fake.answers(call, Term=1, Success=k % 7 > 0)
-    fake.journal.noted("FAILED only 0 decided")
+    fake.journal.noted(Note("FAILED only 0 decided", "failure"))
     fake.journal.ended_trial()
     return fake.lines()
 

@@ -137,22 +137,22 @@ def test_config_calls_replies_and_saves_are_recorded(journal: Journal, cfg: Conf
     state_digests = [event.pop("state_digest") for event in events if event["kind"] == "saved"]
     assert state_digests[0] != state_digests[-1]
     assert events == [
-        {"kind": "noted", "text": "disconnect 1"},
+        {"kind": "noted", "text": "disconnect 1", "topic": "disconnect"},
         {"kind": "connect", "server": 1, "incarnation": 1, "yes": False},
         {"kind": "asked"} | first,
         {"kind": "said"} | first | {"term": 3, "leads": False},
-        {"kind": "noted", "text": "checkTerms: {0: 3}"},
+        {"kind": "noted", "text": "checkTerms: {0: 3}", "topic": "result"},
         {"kind": "took"} | first | {"command": "x", "index": -1, "term": 3, "leads": False},
         {"kind": "took"} | first | {"command": "nonsense", "index": None, "term": None, "leads": None},
         {"kind": "took"} | first | {"command": "<list 1>", "index": -1, "term": 3, "leads": False},
         {"kind": "saved"} | first | {"state": 4, "snapshot": 0},
         {"kind": "saved"} | first | {"state": 4, "snapshot": 0},
         {"kind": "applied"} | first | {"index": 1, "command": "c"},
-        {"kind": "noted", "text": "wait: index 1, applied by 1 server"},
+        {"kind": "noted", "text": "wait: index 1, applied by 1 server", "topic": "result"},
         {"kind": "crash"} | first,
-        {"kind": "noted", "text": "crash 0"},
+        {"kind": "noted", "text": "crash 0", "topic": "crash"},
         {"kind": "start"} | second,
-        {"kind": "noted", "text": "start 0"},
+        {"kind": "noted", "text": "start 0", "topic": "start"},
         {"kind": "saved"} | first | {"state": 8, "snapshot": 0},
     ]
 
@@ -181,7 +181,7 @@ def test_ctrl_c_is_no_failure(journal: Journal, cfg: Config) -> None:
     with pytest.raises(KeyboardInterrupt), cfg:
         raise KeyboardInterrupt
     events = events_since(journal, 0)
-    assert {"kind": "noted", "text": "interrupted by Ctrl-C"} in events
+    assert {"kind": "noted", "text": "interrupted by Ctrl-C", "topic": ""} in events
     assert "failed" not in {event["kind"] for event in events}
 
 

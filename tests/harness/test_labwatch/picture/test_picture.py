@@ -14,6 +14,7 @@ import pytest
 
 import labgob
 from conftest import REPOSITORY
+from labrpc.harness.trial import Note
 from labwatch.journal import Said, Took
 from labwatch.picture import MAX_DATA, ours, page
 from labwatch.picture.data import MAX_TEXT, Attempt
@@ -250,11 +251,11 @@ def test_broken_rule_becomes_an_alarm_at_its_messages():
 
 def test_failure_alarm_has_the_time_of_the_failure():
     fake = PictureTrial(message="expected one leader, got none: at 5.0 s\nand more")
-    fake.journal.noted("checkOneLeader: ...")
-    fake.journal.noted("FAILED expected one leader")
+    fake.journal.noted(Note("checkOneLeader: ...", "result"))
+    fake.journal.noted(Note("FAILED expected one leader", "failure"))
     noted = fake.last_event
-    fake.journal.noted("the test ends here: LabFailure; its threads are")
-    fake.journal.noted("    server 0 ticker: in Raft.ticker, raft.py:7")
+    fake.journal.noted(Note("the test ends here: LabFailure; its threads are", "end"))
+    fake.journal.noted(Note("    server 0 ticker: in Raft.ticker, raft.py:7", "thread"))
     fake.journal.ended_trial()
     trial = fake.data()
     [alarm] = trial.alarms
@@ -304,7 +305,7 @@ def test_output_and_dead_threads_become_marks_of_the_server():
         (1, "printed", "I lead"),
         (2, "died", "ticker died: KeyError: 3, raft.py:9"),
     ]
-    assert [text for _, _, text in trial.story] == ["prints: who says this?"]
+    assert [text for _, _, text, _ in trial.story] == ["prints: who says this?"]
 
 
 def test_long_texts_end_with_an_ellipsis():
@@ -313,7 +314,7 @@ def test_long_texts_end_with_an_ellipsis():
     fake.journal.noted("x" * 400)
     fake.journal.checked(1, "began", "x" * 400)
     trial = fake.data()
-    assert {trial.marks[0].text, trial.story[0][2], trial.checks[0].name} == {"x" * MAX_TEXT + "..."}
+    assert {trial.marks[0].text, trial.story[0][2], trial.checks[0].name} == {"x" * (MAX_TEXT - 4) + " ..."}
 
 
 def test_incomplete_journal_is_drawn_from_its_first_event():

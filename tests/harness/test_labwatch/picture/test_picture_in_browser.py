@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from kvraft._harness.history import Operation, describe
+from labrpc.harness.trial import Note
 from labwatch.picture import ours, page, write
 from support import browser
 from support.browser import Browser, Page
@@ -110,7 +111,7 @@ def test_page_opens_at_last_two_elections_if_a_server_leads(chromium, tmp_path):
     for term in (1, 2, 3):
         fake.elects(term % 3, term, [(term + 1) % 3], [])
         fake.now += 0.5
-    fake.journal.noted("FAILED only 0 decided")
+    fake.journal.noted(Note("FAILED only 0 decided", "failure"))
     fake.journal.ended_trial()
     write(tmp_path / "page.html", page(fake.lines()))
     shown = chromium.open(tmp_path / "page.html")
@@ -122,7 +123,7 @@ def test_page_says_if_the_test_failed_only_by_a_paper_rule(chromium, tmp_path):
     write(tmp_path / "page.html", page(fake.lines()))
     more = "document.getElementById('more').textContent"
     assert chromium.open(tmp_path / "page.html").value(more).startswith("The lab's own test passed")
-    fake.journal.noted("FAILED of something else")
+    fake.journal.noted(Note("FAILED of something else", "failure"))
     write(tmp_path / "page.html", page(fake.lines()))
     assert chromium.open(tmp_path / "page.html").value(more) == ""
 
@@ -220,8 +221,8 @@ def test_interrupted_trial_opens_with_the_check_that_was_running(chromium, tmp_p
     fake = PictureTrial(message="interrupted by Ctrl-C", interrupted=True)
     fake.journal.checked(1, "began", "one(7) on 3 servers")
     fake.now += 0.1
-    fake.journal.noted("the test ends here: KeyboardInterrupt; its threads are")
-    fake.journal.noted("    server 0 ticker: in Raft.ticker, my.py:7")
+    fake.journal.noted(Note("the test ends here: KeyboardInterrupt; its threads are", "end"))
+    fake.journal.noted(Note("    server 0 ticker: in Raft.ticker, my.py:7", "thread"))
     fake.journal.ended_trial()
     write(tmp_path / "page.html", page(fake.lines()))
     shown = chromium.open(tmp_path / "page.html")
@@ -419,8 +420,8 @@ def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
     for server in (0, 1):
         fake.journal.printed(server, text)
     fake.journal.noted(text)
-    fake.journal.noted(f"the test ends here: {text}; its threads are")
-    fake.journal.noted(f"    {text}")
+    fake.journal.noted(Note(f"the test ends here: {text}; its threads are", "end"))
+    fake.journal.noted(Note(f"    {text}", "thread"))
     fake.apply(0, 1, text)
     file = tmp_path / "hostile.html"
     write(file, page(fake.lines()))

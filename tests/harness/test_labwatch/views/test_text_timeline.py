@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from labrpc import Loss
+from labrpc.harness.trial import Note
 from labwatch import Journal
 from labwatch.views.text_timeline import columns, painted
 from support.fake_trial import FakeTrial
@@ -81,7 +82,7 @@ def test_timeline_shows_election_and_counts_heartbeats(trial: ColumnTrial) -> No
     for _ in range(4):
         trial.heartbeat(1, 0, 1)
         trial.heartbeat(1, 2, 1, "disabled")
-    trial.journal.noted("checkTerms: {0: 1, 1: 1}")
+    trial.journal.noted(Note("checkTerms: {0: 1, 1: 1}", "result"))
     assert trial.lines() == [
         "|                             |CANDIDATE of term 1, asks    |",
         "|                             |  for votes -> 0: yes, 2:    |",
@@ -125,7 +126,7 @@ def test_timeline_shows_replication_and_applied_commands(trial: ColumnTrial) -> 
 def test_timeline_shows_disconnected_and_crashed_servers(trial: ColumnTrial) -> None:
     trial.journal.connected(0, False)
     trial.journal.crashed(1)
-    trial.journal.noted("crash 1")
+    trial.journal.noted(Note("crash 1", "crash"))
     trial.journal.started(1, 2, ["x", "y", "z"])
     assert trial.lines() == [
         ":CUT OFF                      |                             |",
