@@ -23,8 +23,9 @@ def notes_on_reopened(differences: Sequence[Difference], out: str) -> list[str]:
     for each in reopened:
         if not (each.was_offered or each.was_kept):
             notes.append(
-                f"{each.student}'s score of {each.score} has been in no upload. To put it on the reopened attempt, "
-                f"which automatic attempts would use up: `{PROGRAM} accept {out} {each.name}`"
+                f"{each.student}'s score of {each.score} has not been in any upload. Enter it in Moodle's gradebook, "
+                "or put it on the reopened attempt, which automatic attempts would use up: "
+                f"`{PROGRAM} accept {out} {each.name}`"
             )
     return notes
 
@@ -40,10 +41,10 @@ def questions_about_attempts(differences: Sequence[Difference], out: str) -> lis
     if asked := [each for each in differences if each.state == "old files"]:
         names = " ".join(each.name for each in asked)
         questions.append(
-            f"no row for {listed(_students(asked))}: the worksheet has a new attempt, but the graded files are those "
-            f"of the attempt before\n"
+            f"no row for {listed(_students(asked))}: the worksheet has a new attempt, but the graded files are from "
+            f"before it\n"
             f"Download the submissions again, and grade them: `{PROGRAM} grade SUBMISSIONS --out {out}`\n"
-            f"If the same files were handed in again: `{PROGRAM} accept {out} {names}`"
+            f"If the graded files are the right ones: `{PROGRAM} accept {out} {names}`"
         )
     return questions
 

@@ -102,7 +102,7 @@ def _question_about_list(asked: Sequence[Difference], out: str) -> str:
     lines.append(f"To keep the gradebook's grade: `{PROGRAM} keep {out} {names}`")
     if len(asked) > 1:
         lines.append("To answer for some students, pass their NAMEs instead of --listed")
-    return "\n".join([*lines, "The feedback is also withheld until you answer"])
+    return "\n".join([*lines, _about_feedback(asked)])
 
 
 def _question_apart(asked: Sequence[Difference], out: str) -> str:
@@ -117,7 +117,12 @@ def _question_apart(asked: Sequence[Difference], out: str) -> str:
     lines += _doubts_about_gradebook(asked, out)
     lines.append(f"To keep the gradebook's grade: `{PROGRAM} keep {out} {' '.join(each.name for each in asked)}`")
     lines.append(f"To upload the lab's score: `{PROGRAM} accept {out} {name}`")
-    return "\n".join([*lines, "The feedback is also withheld until you answer"])
+    return "\n".join([*lines, _about_feedback(asked)])
+
+
+def _about_feedback(asked: Sequence[Difference]) -> str:
+    exception = ", except for a group's page" if any(each.is_shared for each in asked) else ""
+    return f"The feedback is also withheld until you answer{exception}"
 
 
 def _why_apart(difference: Difference) -> str:

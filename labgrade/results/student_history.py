@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Literal, NewType, TypeVar
 
+from labgrade.platforms.common import Status
 from labgrade.results.differences import State, Waiting, is_higher
 from labgrade.students.score_column import ScoreColumn
 from labgrade.students.student import Student
@@ -32,10 +33,22 @@ def make_last(items: list[T], item: T) -> None:
 
 
 @dataclass(frozen=True)
-class PreviousAttempt:
-    """The last attempt before the current one for which the lab had a score."""
+class Files:
+    """A student's files in one download."""
 
-    files: str = ""  # the digest of its submission
+    digest: str
+    download: str  # the name of its folder
+
+    @classmethod
+    def of(cls, submission: Submission) -> Files:
+        return cls(submission.digest, submission.path.parent.name)
+
+
+@dataclass(frozen=True)
+class PreviousAttempt:
+    """The last attempt before the current one whose files the grader has had."""
+
+    files: Files | None = None  # the last ones that the grader had before the current attempt was handed in
     score: float | None = None  # in the last upload; None if there was none, or the staff has overruled it
     was_kept: bool = False  # whether the staff has kept another grade for it
 
@@ -56,7 +69,7 @@ class StudentHistory:
     # The attempt
     attempt_times: list[str] = field(default_factory=list)  # the times of submission that gradebooks have had
     earlier_attempt_times: list[str] = field(default_factory=list)  # the same before this attempt
-    files: str = ""  # the digest of the submission that has got a score for this attempt
+    files: Files | None = None  # that the student has handed in for this attempt
     previous: PreviousAttempt = field(default_factory=PreviousAttempt)
 
     @property
@@ -76,23 +89,36 @@ class StudentHistory:
             history.offered = self.offered
         return history
 
-    def see_files(self, submission: Submission, student: Student, time: str) -> Waiting | None:
-        """Note to which attempt the graded files belong. Return None for the last attempt, or else why the row waits.
+    def see_files(self, submission: Submission, status: Status) -> None:
+        """Note to which attempt the graded files belong, given the status of the student's last attempt."""
+        if submission.is_newer_than_list and (self.files or status != "submitted"):
+            return  # they may belong to an attempt that the class list lacks
+        if status == "reopened" or (status == "draft" and self.previous.files):
+            self.previous = replace(self.previous, files=Files.of(submission))
+        elif status == "submitted" and not self._has_only_old_files(submission):
+            if self.previous.files and not self.files:
+                self.answer = None  # it was about the old files
+            self.files = Files.of(submission)
 
-        `time` is the time of submission in the student's row.
-        """
-        is_reopened = student.status == "reopened"
-        if time in self.earlier_attempt_times or (is_reopened and submission.is_newer_than_list):
+    def _has_only_old_files(self, submission: Submission) -> bool:
+        """Whether the student has begun another attempt, and no download since then has had her files."""
+        if self.files or not self.previous.files:
+            return False
+        if submission.is_from_staff:
+            return True
+        if self.previous.was_kept:  # handing in the same files again must not undo the staff's grade
+            return submission.digest == self.previous.files.digest
+        return Files.of(submission) == self.previous.files
+
+    def why_waiting(self, submission: Submission, status: Status, time: str) -> Waiting | None:
+        """Say why a row with this status and time of submission must not get the submission's score; None if it may."""
+        if time in self.earlier_attempt_times:
             return "old list"
-        if is_reopened:
-            self.previous = replace(self.previous, files=submission.digest)
-            return "reopened"
-        if student.status == "submitted" and self.previous.files and not self.files:
-            if submission.digest == self.previous.files:
-                return None if self.offered else "old files"  # a score is offered only after an `accept`
-            self.answer = None  # it was about the old files
-        if not (self.files and submission.is_newer_than_list):  # those may belong to an attempt that the list lacks
-            self.files = submission.digest
+        if status == "reopened":
+            return "old list" if submission.is_newer_than_list else "reopened"
+        is_confirmed = bool(self.offered)  # old files get into an upload only after an `accept`
+        if status == "submitted" and self._has_only_old_files(submission) and not is_confirmed:
+            return "old files"
         return None
 
     def see_grade(self, grade: str, column: ScoreColumn) -> None:

@@ -109,14 +109,13 @@ class UploadHistory:
             is_called_cleared = (
                 difference and difference.state == "open" and not (difference.grade or difference.was_kept)
             )
-            if is_called_cleared and roster.platform.is_attempt_ungraded(roster, student.row):
-                history.attempt_times = []  # that version has not noticed the new attempt, which therefore begins now
-                continue
             if not history.attempt_times:
                 history.attempt_times = [_time_of_attempt(student, roster)]
-            submission = submissions.get(student)
-            if submission and not submission.is_newer_than_list and (history.offered or difference):
-                history.files = submission.digest
+            if student in submissions:
+                history.see_files(submissions[student], student.status)
+            if is_called_cleared and roster.platform.is_attempt_ungraded(roster, student.row):
+                # That version has not noticed the new attempt, nor stored whether its files have been downloaded.
+                self._begin_attempt(key_of(student)).earlier_attempt_times.clear()
 
     def store(self, out: Path) -> None:
         write_own_file(out, UPLOADS, self)
@@ -137,11 +136,11 @@ class UploadHistory:
     ) -> dict[Student, str]:
         """Return those of the `cells` that may be uploaded, note them as offered, and update `differences`.
 
-        `submissions` has the submission from which each student's score comes.
+        `submissions` has each student's submission, even if it has no score yet.
         """
         self.platform = roster.platform.name or self.platform or ""
         self.follow_renamed(roster)
-        self._see_gradebook(roster, column, matches)
+        self._see_gradebook(roster, column, submissions)
         self.differences = {}
         uploaded = {}
         for student, cell in cells.items():
@@ -174,14 +173,14 @@ class UploadHistory:
             if old_key in table:
                 table[key] = table.pop(old_key)
 
-    def _see_gradebook(self, roster: Roster, column: ScoreColumn, matches: Matches) -> None:
+    def _see_gradebook(self, roster: Roster, column: ScoreColumn, submissions: Mapping[Student, Submission]) -> None:
         """Bring each student's history up to date with the grade and the attempt in a gradebook."""
         arrived = self._arrived_rows(roster, column)
         for student in roster.students:
             key = key_of(student)
+            submission = submissions.get(student)
             if key not in self.students:
-                names = matches.submissions[student.who]
-                offered = self.submissions.get(names[0], []) if names else []
+                offered = self.submissions.get(submission.name, []) if submission else []
                 self.students[key] = StudentHistory(offered=list(offered))
             history = self.students[key]
 
@@ -193,6 +192,8 @@ class UploadHistory:
                 if is_ungraded:
                     history = self._begin_attempt(key)
                 history.attempt_times.append(time)
+            if submission:
+                history.see_files(submission, student.status)
 
             grade = column.grade(student)
             history.see_grade(grade, column)
@@ -240,7 +241,7 @@ class UploadHistory:
         if history.answered_score != score:
             history.answered_score = None
 
-        waiting = history.see_files(submission, student, _time_of_attempt(student, roster))
+        waiting = history.why_waiting(submission, student.status, _time_of_attempt(student, roster))
         is_answered = history.answer is not None and history.was_answered(grade, score)
         if waiting and not is_answered:
             return waiting
@@ -271,7 +272,7 @@ class UploadHistory:
             last_grade=last_grade,
             is_repeated=state == "open" and history.was_answered(grade, score),
             was_kept=history.has_kept(grade) or (state in get_args(Waiting) and history.previous.was_kept),
-            was_offered=history.previous.score == score or column.is_equal(grade, score),
+            was_offered=score in (history.previous.score, *history.offered) or column.is_equal(grade, score),
             why_skipped=column.why_skipped(student, score),
         )
 

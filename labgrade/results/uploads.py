@@ -38,7 +38,7 @@ from labgrade.store.folder_lock import mark_results_written
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
 from labgrade.students.lateness import questions_about_lateness
 from labgrade.students.matches import Matches, joined_names
-from labgrade.students.open_questions import questions_about_groups
+from labgrade.students.open_questions import open_question, questions_about_groups
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labgrade.students.student import Student
@@ -98,7 +98,10 @@ class ClassResults:
     @functools.cached_property
     def without_grade(self) -> set[str]:
         """The submissions whose scores would reach no gradebook. The grader asks nothing about these scores."""
-        names = {*self.reopened, *self.matches.strangers, *_excused(self).uncounted}
+        names = {*self.reopened, *_excused(self).uncounted}
+        for name in self.matches.strangers:
+            if not open_question(self.submissions[name], self.matches, ""):  # its answer may name the student
+                names.add(name)
         names |= {name for name, g in self.grades.items() if is_of_test_student(g)}
         names |= {each.submission for each in self.differences if each.is_waiting}
         names -= {each.submission for each in self.differences if each.state == "replaced"}
@@ -478,8 +481,9 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
         yield f"the files of {listed(names)} are gone, and their scores still count: `remove` any that should not"
     if results.grading.late_penalty:
         submissions = []
+        unasked = results.without_grade.difference(results.reopened)  # an extension may change an earlier grade
         for name, grade in results.grades.items():
-            if (grade.score or grade.penalty) and not grade.withheld and name not in results.without_grade:
+            if (grade.score or grade.penalty) and not grade.withheld and name not in unasked:
                 submissions.append(results.submissions[name])
         yield from questions_about_lateness(
             submissions, results.matches, results.grading.late_penalty, folder, results.grading.deadline

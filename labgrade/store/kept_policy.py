@@ -51,7 +51,10 @@ def describe_new_policy(out: Path, grading: Grading, tests: Mapping[str, str]) -
 def unconfirmed_parts(
     folder: GradesFolder, grading: Grading, tests: Mapping[str, str], roster: Roster | None
 ) -> list[str]:
-    """Return the parts of `tests` that would change scores which the staff may have uploaded without these parts."""
+    """Return the added parts that would change scores which the staff may have uploaded without these parts.
+
+    Dropping such a part again does not confirm anything: its download may have replaced the first assignment's files.
+    """
     try:
         _, tests_before = read_grading(folder.out)
     except GradingError:
@@ -61,8 +64,8 @@ def unconfirmed_parts(
     has_column = grading.assignment or (roster and ScoreColumn(roster, "").index < len(roster.titles))
     if not (folder.unconfirmed_parts or (has_upload and has_column)):
         return []
-    confirmed = set(tests_before.values()) - set(folder.unconfirmed_parts)
-    return sorted(set(tests.values()) - confirmed)
+    further_parts = set(tests.values()) - set(tests_before.values())
+    return sorted(further_parts.union(folder.unconfirmed_parts))
 
 
 def question_about_parts(folder: GradesFolder, grading: Grading, roster: Roster | None) -> str:
@@ -71,6 +74,14 @@ def question_about_parts(folder: GradesFolder, grading: Grading, roster: Roster 
     if not parts:
         return ""
     out = shown_path(folder.out)
+    confirm = f"`{PROGRAM} return {shlex.quote(out)} --add-parts`"
+    _, tests = read_grading(folder.out)
+    if set(tests.values()).isdisjoint(parts):
+        return (
+            f"the upload waits, because the files that you graded for {grading.syllabus.in_words(parts)} may have "
+            "replaced this assignment's files. If they were another download, grade this assignment with a new --out\n"
+            f"If the files in {out} are the right ones: {confirm}"
+        )
     words = ["grade", "SUBMISSIONS", "--out", f"{out}-{parts[-1]}", "--policy", "POLICY", "-m", grading.parts]
     if roster:
         words += ["--roster", "CLASS_LIST"]
@@ -80,5 +91,5 @@ def question_about_parts(folder: GradesFolder, grading: Grading, roster: Roster 
         f"the upload waits, because {grading.syllabus.in_words(parts)} would change grades that you may have uploaded. "
         "Is this a new assignment?\n"
         f"Usually it is, and needs a new --out: `{PROGRAM} {shlex.join(words)}`\n"
-        f"If the grades of the same assignment should change: `{PROGRAM} return {shlex.quote(out)} --add-parts`"
+        f"If the grades of the same assignment should change: {confirm}"
     )

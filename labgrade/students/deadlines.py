@@ -25,18 +25,18 @@ def rows_of(s: Submission, matches: Matches, due: datetime | None) -> list[Stude
     for row in rows:
         if row.is_judged_by_platform:
             judged.append(_with_exact_delay(row, due))
-        elif due and not _has_verdict_of_gradescope(s):
+        elif due and not _keeps_own_deadline(s, row):
             judged.append(_with_deadline(row, due))
         else:
             judged.append(row)
     return judged
 
 
-def _has_verdict_of_gradescope(s: Submission) -> bool:
-    """Whether Gradescope's table of grades, as an earlier class list, has judged these files by another deadline."""
-    if not (s.receipt and s.receipt.time and s.known_timing):
+def _keeps_own_deadline(s: Submission, row: Student) -> bool:
+    """Whether an earlier class list has judged these files by the student's own deadline, and this list has none."""
+    if row.has_deadline_columns or row.platform_deadline:
         return False
-    return not s.known_timing.deadline and s.known_timing.time != s.receipt.time.isoformat()
+    return s.known_timing is not None and not s.known_timing.is_by_policy
 
 
 def _deadlines(row: Student, due: datetime | None) -> list[datetime]:
@@ -50,7 +50,8 @@ def _deadlines(row: Student, due: datetime | None) -> list[datetime]:
 
 
 def _with_deadline(row: Student, due: datetime) -> Student:
-    row = replace(row, deadlines=tuple(_deadlines(row, due)), has_due_date=True)
+    deadlines = tuple(_deadlines(row, due))
+    row = replace(row, deadlines=deadlines, has_due_date=True, is_judged_by_policy=deadlines == (due,))
     if not (row.submitted and row.deadlines):
         return row
     delay = row.submitted.delay_after(row.deadlines)
@@ -64,7 +65,7 @@ def _with_exact_delay(row: Student, due: datetime | None) -> Student:
         return row
     by_dates = row.submitted.delay_after(deadlines)
     if by_dates.overlaps(row.delay) and by_dates.least == by_dates.most:
-        return replace(row, delay=by_dates, judged_by=tuple(deadlines))
+        return replace(row, delay=by_dates, judged_by=tuple(deadlines), is_judged_by_policy=deadlines == [due])
     if row.delay == Delay.exactly(1) and not by_dates.is_late:  # for Moodle, the deadline's own minute is late
         return replace(row, judged_by=tuple(deadlines))
     # Gradescope's table shows no extensions. Moodle's worksheet does, so there the difference has no known reason.

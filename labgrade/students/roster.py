@@ -137,7 +137,7 @@ class Roster:
         cells = dict.fromkeys(cell for x in self.students for cell in (*x.unread_deadlines, *x.unread_times))
         if not cells:
             return []
-        return [f"{self.file}: cannot read {listed(list(cells))}; write dates like 2026-12-31 23:59"]
+        return [f"{self.file}: cannot read {listed(list(cells), show=shown)}; write dates like 2026-12-31 23:59"]
 
     def _decode(self, data: bytes) -> str:
         if data.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
@@ -213,6 +213,7 @@ class Roster:
             unread_deadlines=unread_deadlines,
             unread_times=unread_times,
             submitted=submitted,
+            has_deadline_columns=not {"due", "extension"}.isdisjoint(self.columns.values()),
             has_own_due_date=any(self._read_dates(row, "due")),
             is_judged_by_platform=delay is not None and not judged_by,
             platform_deadline=self.platform.own_deadline(self, row),

@@ -58,6 +58,7 @@ class Timing:
     delay: Delay = UNKNOWN_DELAY  # if the files are late
     time_of_delay: str = ""  # of these files, if a list has shown a later attempt since, which `time` then has
     deadline: str = ""  # from which the delay is measured, in words; "" if it is unknown
+    is_by_policy: bool = False  # whether that deadline is the policy's, and not one of the student's own
 
 
 @dataclass(frozen=True, slots=True)

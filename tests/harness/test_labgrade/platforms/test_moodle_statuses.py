@@ -104,7 +104,7 @@ def test_extension_and_its_withdrawal_change_the_lateness(course: SmallCourse) -
     grade(course, worksheet(LATE))
     for status, points in (f"{IN_TIME} - {EXTENSION}", "10"), (LATE, "5"):
         assert ("questions" in pass_list(course, worksheet(status)), labs_score(course)) == (False, points)
-    assert "questions" not in pass_list(course, worksheet(f"Reopened - {EXTENSION}", 19))
+    assert "counts as late, but Ada Bos has an extension" in pass_list(course, worksheet(f"Reopened - {EXTENSION}", 19))
     assert labs_score(course) == "5"
 
 

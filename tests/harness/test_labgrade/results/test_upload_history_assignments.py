@@ -72,9 +72,7 @@ def add_part(course, monkeypatch, *options):
     return course.run("grade", *map(str, Path("in").iterdir()), "--out=out", "-m2A or 2B", *options)
 
 
-@pytest.mark.parametrize(
-    "answer", ["grade in/* --out out --add-parts", "return out --add-parts", "grade in/* --out out -m 2A"]
-)
+@pytest.mark.parametrize("answer", ["grade in/* --out out --add-parts", "return out --add-parts"])
 def test_further_part_is_graded_and_only_the_upload_waits(canvas, monkeypatch, answer):
     question = f"{NEW_OUT} --roster CLASS_LIST --column 'NEW TITLE=Score'`"
     files = [Path("out/scores.csv"), Path("out/feedback.zip")]
@@ -87,6 +85,12 @@ def test_further_part_is_graded_and_only_the_upload_waits(canvas, monkeypatch, a
     assert "questions" not in canvas.run("return", "out")
     assert all(map(Path.exists, files))
     assert canvas.upload() == {}  # her 7 is still kept
+
+
+def test_dropping_the_further_part_does_not_upload_the_scores_of_its_files(canvas, monkeypatch):
+    add_part(canvas, monkeypatch)
+    assert "may have replaced this assignment's files" in canvas.follow("grade in/* --out out -m 2A")
+    assert not Path("out/scores.csv").exists()
 
 
 def test_further_part_needs_no_answer_if_it_gets_a_column_of_its_own(course, monkeypatch):
@@ -140,7 +144,7 @@ def test_overruled_score_does_not_go_to_a_new_attempt_before_its_files(moodle):
 
 def test_new_attempt_with_the_same_files_gets_its_row_after_one_answer(moodle):
     moodle.run("accept", "out", "Ada Bos")
-    assert "the graded files are those of the attempt before" in pass_worksheet(moodle, "", SECOND, "-")
+    assert "the graded files are from before it" in pass_worksheet(moodle, "", SECOND, "-")
     moodle.run("accept", "out", "--listed")
     assert not moodle.upload()
     assert not moodle.corrections()
@@ -178,12 +182,32 @@ def test_only_new_files_get_a_row_after_a_reopening(
 def test_corrected_score_goes_to_a_reopened_attempt_only_by_name_and_only_once(course):
     download_new_files(course)
     pass_worksheet(course, "", FIRST, "-")
-    assert "in no upload" not in pass_worksheet(course, "", REOPENED, "-", "Reopened")
-    assert "score of 5 has been in no upload" in course.run("return", "out", "--late=Ada Bos")
+    assert "in any upload" not in pass_worksheet(course, "", REOPENED, "-", "Reopened")
+    assert "score of 5 has not been in any upload" in course.run("return", "out", "--late=Ada Bos")
     course.run("accept", "out", "Ada Bos")
     assert course.upload()
-    assert "in no upload" not in pass_worksheet(course, "", SECOND, "-", "Reopened")
+    assert "in any upload" not in pass_worksheet(course, "", SECOND, "-", "Reopened")
     assert not course.upload()
+
+
+@pytest.mark.parametrize("status", ["Reopened", "Draft (not submitted)"])
+def test_files_from_before_the_submission_count_only_after_another_download(course, status):
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", FAILS)
+    pass_worksheet(course, "", FIRST, "-")
+    download_new_files(course)
+    pass_worksheet(course, "", REOPENED, "-", status)
+    assert "Download the submissions again" in pass_worksheet(course, "", SECOND, "-")
+    course.write("again/Ada Bos_11_assignsubmission_file/raft.py", f"{PASSES}# better", hours_ago=-2)
+    assert "questions" not in course.grade(files="again/*")
+    assert course.upload()
+
+
+def test_correction_does_not_stand_for_the_files_of_a_new_attempt(course):
+    download_new_files(course)
+    for time in FIRST, SECOND:
+        pass_worksheet(course, "", time, "-")
+    course.write("repaired.py", PASSES)
+    assert "Download the submissions again" in course.run("regrade", "out", "Ada Bos", "--file=repaired.py")
 
 
 def test_worksheet_from_before_the_reopening_gives_no_row(course):
@@ -274,16 +298,16 @@ def test_classmates_grade_shows_only_that_this_attempts_grade_was_cleared(course
     assert ("may have cleared" in printed) == is_cleared
 
 
-@pytest.mark.parametrize(("answer", "has_row"), [("", True), ("keep", False)])
-def test_upgrade_ends_only_an_open_question_about_an_ungraded_attempt(course, answer, has_row):
+@pytest.mark.parametrize(("answer", "is_new"), [("", True), ("keep", False)])
+def test_upgrade_asks_for_the_files_of_an_attempt_that_was_called_cleared(course, answer, is_new):
     download_new_files(course)
     pass_worksheet(course, "10.00", FIRST, GRADED)
     assert "may have cleared" in pass_worksheet(course, "", FIRST, "-")  # as version 1.8 asked for any attempt
     if answer:
         course.run(answer, "out", "Ada Bos")
     as_version_1_8()
-    assert "questions" not in course.run("return", "out")
-    assert bool(course.upload()) == has_row
+    assert ("the worksheet has a new attempt" in course.run("return", "out")) == is_new
+    assert not course.upload()
 
 
 def test_upgrade_keeps_a_grade_from_a_reopened_attempt(moodle):

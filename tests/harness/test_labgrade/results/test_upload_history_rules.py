@@ -35,11 +35,9 @@ class Term:
         for name, student in zip(NAMES, roster.students[: len(scores)], strict=False):
             matches.students[name], matches.submissions[student.who] = [student], [name]
         cells = dict(zip(roster.students, map(str, scores), strict=False))
+        files = {student: Submission(Path(name), name) for student, name in zip(cells, NAMES, strict=False)}
         return [
-            student.name
-            for student in self.history.plan_upload(
-                roster, cells, ScoreColumn(roster, ""), matches, dict.fromkeys(cells, FILES)
-            )
+            student.name for student in self.history.plan_upload(roster, cells, ScoreColumn(roster, ""), matches, files)
         ]
 
     def play(self, story):

@@ -78,6 +78,13 @@ def test_students_own_dates_win_and_get_the_policys_zone(course, time, dates, sc
     assert only_grade(course) == score
 
 
+def test_extension_outlasts_a_class_list_without_its_column(course):
+    export(course, "2026-12-06 05:19:00 Z")
+    for table, score in ("Name,Extension\nAda Bos,2026-12-07", 10), (GRADEBOOK, 10), ("Name,Extension\nAda Bos,", 7):
+        grade(course, table)
+        assert only_grade(course) == score
+
+
 def test_gradescopes_table_gives_its_extensions_and_a_warning(course):
     export(course, "2026-12-06 05:19:00 Z")
     grade(course, GRADEBOOK)

@@ -76,7 +76,12 @@ def answer_all(truth: RandomCourse, printed: str, course: SmallCourse, files: st
         printed = course.grade(files=files) if command == ["grade"] else course.run(*command)
         printed = f"\n{PARTNERS}:\n{listed} {section(printed, PARTNERS)}\n\n{printed}"
         assert_right_or_asked(truth, printed, course)
-    assert uploaded(truth) == truth.scores(), printed
+    reopened = {x.id for work in truth.works if is_reopened(work, truth) for x in work.people}
+    assert uploaded(truth) == {id: score for id, score in truth.scores().items() if id not in reopened}, printed
+
+
+def is_reopened(work: Work, truth: RandomCourse) -> bool:
+    return truth.has_worksheet and work.status == "reopened"
 
 
 def is_named_like_its_sender(work: Work) -> bool:
@@ -112,6 +117,8 @@ def assert_right_or_asked(truth: RandomCourse, printed: str, course: SmallCourse
     assert scores.items() <= right.items(), printed
     asked, shared = section(printed, "questions"), section(printed, PARTNERS)
     for name, work in work_of(truth, course).items():
+        if is_reopened(work, truth):
+            continue
         for person in (x for x in work.people if x.id not in scores):
             assert name in asked or truth.listed_name(person) in asked or "no submission has a score yet" in asked, (
                 printed
@@ -123,7 +130,8 @@ def assert_right_or_asked(truth: RandomCourse, printed: str, course: SmallCourse
 def answer(truth: RandomCourse, printed: str, course: SmallCourse) -> list[str]:
     """The command with which the staff, who know the truth, answer the first question that holds back a score."""
     works = work_of(truth, course)
-    for question in section(printed, "questions").splitlines():
+    notes = section(course.run("status", "out"), "notes on the upload").splitlines() if truth.has_worksheet else []
+    for question in [*section(printed, "questions").splitlines(), *(note for note in notes if "no score yet" in note)]:
         if "Run `grade` again" in question:
             return ["grade"]
         if found := re.search(r"recognised as '(\w+)'", question):
