@@ -52,7 +52,8 @@ def _describe_grader() -> list[str]:
     blocks = [
         "## labgrade",
         f"Run `python -m labgrade COMMAND`, with one of these commands: {links}.",
-        "Options override the [policy](grading.md#the-policy). The defaults below apply if the policy does not set a value.",
+        "Options override the [policy](grading.md#the-policy). The defaults below apply if neither the policy nor "
+        "the grades folder's saved settings have a value.",
         _format_actions(action for action in parser._actions if action is not commands),
     ]
     for name, command in commands.choices.items():
