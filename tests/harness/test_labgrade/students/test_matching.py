@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import random
 import re
+import shlex
 from pathlib import Path
 
 import pytest
@@ -141,8 +142,8 @@ def answer(truth: RandomCourse, printed: str, course: SmallCourse) -> list[str]:
             return ["return", "out", *(f"--status={text}={x}" for x, text in truth.language.statuses.items())]
         if found := re.search(r"([^\s,]+).* no score yet: the attempt was reopened", question):
             return ["return", "out", "--late" if works[found[1]].late else "--on-time", found[1]]
-        if found := re.search(r" (accept out \S+)`", question):
-            return found[1].split()
+        if found := re.search(r" (accept out [^`]+)`", question):
+            return shlex.split(found[1])
         if found := re.search(r"yet: (.*) may be from .* assign out (\S+) USER` with ([^,]*)", question):
             work = next(work for work in truth.works if work.file.endswith(found[1]))
             number, start = str(work.sender.number), work.file.partition(f"_{work.upload}_")[0]
