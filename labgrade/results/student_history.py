@@ -33,22 +33,10 @@ def make_last(items: list[T], item: T) -> None:
 
 
 @dataclass(frozen=True)
-class Files:
-    """A student's files in one download."""
-
-    digest: str
-    download: str  # the name of its folder
-
-    @classmethod
-    def of(cls, submission: Submission) -> Files:
-        return cls(submission.digest, submission.path.parent.name)
-
-
-@dataclass(frozen=True)
 class PreviousAttempt:
     """The last attempt before the current one whose files the grader has had."""
 
-    files: Files | None = None  # the last ones that the grader had before the current attempt was handed in
+    files: str = ""  # the digest of the last files that the grader had before the current attempt was handed in
     score: float | None = None  # in the last upload; None if there was none, or the staff has overruled it
     was_kept: bool = False  # whether the staff has kept another grade for it
 
@@ -69,7 +57,7 @@ class StudentHistory:
     # The attempt
     attempt_times: list[str] = field(default_factory=list)  # the times of submission that gradebooks have had
     earlier_attempt_times: list[str] = field(default_factory=list)  # the same before this attempt
-    files: Files | None = None  # that the student has handed in for this attempt
+    files: str = ""  # the digest of the files that the student has handed in for this attempt
     previous: PreviousAttempt = field(default_factory=PreviousAttempt)
 
     @property
@@ -94,21 +82,17 @@ class StudentHistory:
         if submission.is_newer_than_list and (self.files or status != "submitted"):
             return  # they may belong to an attempt that the class list lacks
         if status == "reopened" or (status == "draft" and self.previous.files):
-            self.previous = replace(self.previous, files=Files.of(submission))
+            self.previous = replace(self.previous, files=submission.digest)
         elif status == "submitted" and not self._has_only_old_files(submission):
             if self.previous.files and not self.files:
                 self.answer = None  # it was about the old files
-            self.files = Files.of(submission)
+            self.files = submission.digest
 
     def _has_only_old_files(self, submission: Submission) -> bool:
-        """Whether the student has begun another attempt, and no download since then has had her files."""
+        """Whether the student has begun another attempt, and the graded files are still those from before it."""
         if self.files or not self.previous.files:
             return False
-        if submission.is_from_staff:
-            return True
-        if self.previous.was_kept:  # handing in the same files again must not undo the staff's grade
-            return submission.digest == self.previous.files.digest
-        return Files.of(submission) == self.previous.files
+        return submission.is_from_staff or submission.digest == self.previous.files
 
     def why_waiting(self, submission: Submission, status: Status, time: str) -> Waiting | None:
         """Say why a row with this status and time of submission must not get the submission's score; None if it may."""

@@ -11,7 +11,7 @@ from datetime import datetime
 
 from labgrade.base.delay import Delay
 from labgrade.students.matches import Matches
-from labgrade.students.roster_dates import in_zone
+from labgrade.students.roster_dates import Submitted, in_zone
 from labgrade.students.student import Student
 from labgrade.submissions.submission import Submission
 
@@ -25,18 +25,23 @@ def rows_of(s: Submission, matches: Matches, due: datetime | None) -> list[Stude
     for row in rows:
         if row.is_judged_by_platform:
             judged.append(_with_exact_delay(row, due))
-        elif due and not _keeps_own_deadline(s, row):
+        elif due and not _keeps_own_deadline(s, row, due):
             judged.append(_with_deadline(row, due))
         else:
             judged.append(row)
     return judged
 
 
-def _keeps_own_deadline(s: Submission, row: Student) -> bool:
-    """Whether an earlier class list has judged these files by the student's own deadline, and this list has none."""
-    if row.has_deadline_columns or row.platform_deadline:
+def _keeps_own_deadline(s: Submission, row: Student, due: datetime) -> bool:
+    """Whether the student's own deadline from an earlier class list still judges these files.
+
+    It does, unless the row has a new deadline, or the policy's deadline is better for the student.
+    """
+    known = s.known_timing
+    if known is None or known.is_by_policy or row.deadlines or row.platform_deadline:
         return False
-    return s.known_timing is not None and not s.known_timing.is_by_policy
+    submitted = Submitted(s.receipt.time, s.receipt.time) if s.receipt and s.receipt.time else row.submitted
+    return submitted is None or not known.delay.exceeds(submitted.delay_after([due]))
 
 
 def _deadlines(row: Student, due: datetime | None) -> list[datetime]:

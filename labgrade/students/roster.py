@@ -213,7 +213,6 @@ class Roster:
             unread_deadlines=unread_deadlines,
             unread_times=unread_times,
             submitted=submitted,
-            has_deadline_columns=not {"due", "extension"}.isdisjoint(self.columns.values()),
             has_own_due_date=any(self._read_dates(row, "due")),
             is_judged_by_platform=delay is not None and not judged_by,
             platform_deadline=self.platform.own_deadline(self, row),

@@ -46,7 +46,6 @@ class Student:
     name_cell: str = ""  # the column Name alone, which earlier releases took for the whole name
     delay: Delay = UNKNOWN_DELAY  # if the student is late
     submitted: Submitted | None = None  # `time`, if it can be read
-    has_deadline_columns: bool = False  # whether the class list has a column Due or Extension
     has_own_due_date: bool = False  # whether the column Due has a cell, even an unreadable one
     is_judged_by_platform: bool = False  # whether `late` and `delay` are the platform's verdict
     is_judged_by_policy: bool = False  # whether the student's deadline is the policy's

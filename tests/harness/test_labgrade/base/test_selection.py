@@ -74,7 +74,7 @@ def verdicts_of_check(suite: Suite, records: list[Record]) -> dict[str, bool]:
         run_module("pytest", *suite.files, RAFT, f"--check={seconds}", "-n1")
         saved = json.loads(next(Path(".pytest_cache/v/lab/check").iterdir()).read_text())
         assert list(saved["addresses"].values()) == list(names)
-        verdicts = saved["tallies"]["tests"]["verdicts"]
+        verdicts = saved["checks"]["tests"]["tally"]["verdicts"]
         if len(verdicts) == len(names):
             break
     return {names[saved["addresses"][test]]: set(trials.values()) == {"passed"} for test, trials in verdicts.items()}

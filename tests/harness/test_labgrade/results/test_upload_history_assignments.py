@@ -191,14 +191,16 @@ def test_corrected_score_goes_to_a_reopened_attempt_only_by_name_and_only_once(c
 
 
 @pytest.mark.parametrize("status", ["Reopened", "Draft (not submitted)"])
-def test_files_from_before_the_submission_count_only_after_another_download(course, status):
+def test_files_from_before_the_submission_need_an_answer_in_any_folder(course, status):
     course.write("in/Ada Bos_11_assignsubmission_file/raft.py", FAILS)
     pass_worksheet(course, "", FIRST, "-")
     download_new_files(course)
     pass_worksheet(course, "", REOPENED, "-", status)
     assert "Download the submissions again" in pass_worksheet(course, "", SECOND, "-")
     course.write("again/Ada Bos_11_assignsubmission_file/raft.py", f"{PASSES}# better", hours_ago=-2)
-    assert "questions" not in course.grade(files="again/*")
+    assert "If the graded files are the right ones" in course.grade(files="again/*")
+    assert not course.upload()
+    course.run("accept", "out", "Ada Bos")
     assert course.upload()
 
 

@@ -78,11 +78,20 @@ def test_students_own_dates_win_and_get_the_policys_zone(course, time, dates, sc
     assert only_grade(course) == score
 
 
-def test_extension_outlasts_a_class_list_without_its_column(course):
+@pytest.mark.parametrize(
+    ("table", "due", "score"),
+    [
+        (GRADEBOOK, DUE, 9),
+        ("Name,Extension\nAda Bos,", DUE, 9),
+        (f"Name,Extension\nAda Bos,{DUE}", DUE, 7),
+        (GRADEBOOK, "2026-12-08 23:59 -05:00", 10),
+    ],
+)
+def test_extension_lasts_until_another_date_replaces_it(course, table, due, score):
     export(course, "2026-12-06 05:19:00 Z")
-    for table, score in ("Name,Extension\nAda Bos,2026-12-07", 10), (GRADEBOOK, 10), ("Name,Extension\nAda Bos,", 7):
-        grade(course, table)
-        assert only_grade(course) == score
+    grade(course, "Name,Extension\nAda Bos,2026-12-05")
+    assert "questions" not in grade(course, table, due)
+    assert only_grade(course) == score
 
 
 def test_gradescopes_table_gives_its_extensions_and_a_warning(course):
