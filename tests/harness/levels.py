@@ -123,8 +123,14 @@ EVERY_CASE_IN_CI = (
 )
 """Slow cases that must pass before any change lands."""
 
-ONLY_IN_RELEASE = ("test_tools",)
-"""The tests of the contributors' tools."""
+ONLY_IN_RELEASE = (
+    "test_tools",
+    "test_labrun/labs/test_labs_correct_rafts.py::test_generated_raft_gets_all_points",
+    "test_labrun/labs/test_labs_traps.py::test_each_scenario_finds_a_mistake",
+    "test_labrun/labs/test_labs_traps.py::test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes",
+    "test_labrun/labs/test_labs_traps.py::test_mistake_inside_a_group_has_the_same_cause_in_each_service",
+)
+"""The tests of the contributors' tools, and a few tests in which each case runs such a tool for several seconds."""
 
 STRIDE = 13
 """The level `ci` has the first case of a slow function, and each 13th after it.

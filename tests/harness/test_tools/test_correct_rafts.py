@@ -1,30 +1,14 @@
-"""Tests that generated Rafts pass in every mode without a finding, and that the generator notices one."""
-
-import itertools
+"""Tests of the generator of correct Rafts, and that it notices a finding."""
 
 import pytest
 
-from support.course.sandboxed import needs_sandbox
 from tools.correct_rafts import __main__ as command
 from tools.correct_rafts.generator import DRAWN, VARIATIONS, draw, is_available
-from tools.correct_rafts.modes import USUAL_MODES, Run, shrink
+from tools.correct_rafts.modes import Run, shrink
 from tools.correct_rafts.variation import MAIN_FILE, PLAIN, Variation, files_of
 
-SEEDS = range(1, 5)
 LATE_SAVE = Variation("late-save", edits={"args.CandidateId\n            self.persist()": "args.CandidateId"})
 STRAY_TRACEBACK = Variation("stray-traceback", imports="import atexit", top="atexit.register(lambda: 1 / 0)")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("mode", "seed"), list(itertools.product(USUAL_MODES, SEEDS)))
-def test_generated_raft_has_no_fault(mode, seed):
-    faults = Run(mode, seed).faults(draw(seed))
-    assert faults == [], f"shrink it: python -m tests.harness.tools.correct_rafts --first {seed} --seeds 1"
-
-
-@needs_sandbox
-def test_generated_raft_gets_all_points():
-    assert Run("sandbox", 6).faults(draw(6)) == []
 
 
 def test_each_variation_is_drawn_and_changes_the_raft():
