@@ -445,7 +445,7 @@ def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
     assert shown.complaints == []
     assert len(shown.requests) == 1
     assert shown.value("document.querySelectorAll('script, img').length") == elements
-    assert shown.value("document.getElementById('verdict').textContent") == sent
+    assert shown.value("document.getElementById('verdict').textContent") == sent.replace("\u2028", r"\u2028")
 
 
 # --- lab 3 ---
