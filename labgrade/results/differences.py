@@ -32,6 +32,7 @@ class Difference:
     is_repeated: bool = False  # whether the staff has already answered a question with these numbers
     was_kept: bool = False  # whether the staff has kept this grade before, `last_grade`, or one for the attempt before
     was_offered: bool = False  # whether an upload has had this score for the attempt before
+    is_outdated: bool = False  # whether the student has handed in again since the grade was given
     why_skipped: str = ""  # if the platform's import may skip a row with the lab's score
 
     @property

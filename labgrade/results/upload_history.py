@@ -147,7 +147,9 @@ class UploadHistory:
             score = _number(cell)
             state = self._decide_row(student, score, submissions[student], roster, column)
             if state:
-                self.differences[key_of(student)] = self._difference(student, score, state, column, matches)
+                difference = self._difference(student, score, state, column, matches)
+                is_outdated = roster.platform.is_attempt_ungraded(roster, student.row)
+                self.differences[key_of(student)] = replace(difference, is_outdated=is_outdated)
             if state in (None, "replaced"):
                 uploaded[student] = cell
         self._note_old_answers()  # version 1.6 stored no difference for an accepted score

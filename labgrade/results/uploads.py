@@ -225,7 +225,8 @@ def _summary_of_changes(before: WrittenScores | None, now: WrittenScores | None,
 def _before_uploading(out: Path, results: ClassResults, agenda: Agenda, upload: _Upload) -> list[str]:
     """Return the one line, if there is any, with the step before the upload.
 
-    A new class list ends an answer that lowers a grade, unless the upload has come first.
+    A new class list ends an answer that lowers a grade, unless the upload has come first. An outdated grade needs
+    no such answer.
     """
     folder, roster = shlex.quote(str(out)), results.roster
     if agenda.questions:
@@ -237,7 +238,7 @@ def _before_uploading(out: Path, results: ClassResults, agenda: Agenda, upload: 
     if not (roster and roster.platform) or upload.has_new_list:
         return []
     title, name = roster.platform.title, roster.platform.list_name
-    if lowered := [each.student for each in results.differences if each.is_lowered]:
+    if lowered := [each.student for each in results.differences if each.is_lowered and not each.is_outdated]:
         return [
             f"upload the lower grade of {listed(lowered)} before you pass a new {name}; if you have done so, pass a "
             "new one now, so that the next upload overwrites nothing"

@@ -177,6 +177,8 @@ def test_only_new_files_get_a_row_after_a_reopening(
     download_new_files(course)
     pass_worksheet(course, grade, SECOND, time_of_grade, late)
     assert course.upload(score=2) == {"Participant 11": "5"}
+    course.run("return", "out", "--roster=class.csv")
+    assert "first pass a new grading worksheet" in course.run("return", "out")  # or a second upload costs an attempt
 
 
 def test_corrected_score_goes_to_a_reopened_attempt_only_by_name_and_only_once(course):
