@@ -8,13 +8,13 @@ from typing import Any
 
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import MAX_FACTS, Fact
-from labwatch.findings.finding import CONTEXT, STAGE, Finding, detects
+from labwatch.findings.finding import CONTEXT, SHARED_OBJECT, STAGE, Finding, detects
 from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
 from labwatch.state.recording import Alias, Change
 from labwatch.state.values import Path, path_text
 
 
-@detects("shared object", CONTEXT)
+@detects(SHARED_OBJECT, CONTEXT)
 def shared_object(trial: AnyModel) -> Iterator[Finding]:
     """Two fields, two servers or two items of a list had an object in common, which was then changed."""
     if trial.state is None:

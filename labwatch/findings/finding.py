@@ -59,6 +59,7 @@ CONSEQUENCES: dict[Family, Iterable[Family]] = {
 STRICT = "this rule is stricter than safety"
 """A caveat for a rule that the protocol requires, although a server can break it without a wrong result."""
 
+SHARED_OBJECT = "shared object"  # the kind of a finding about one object in two fields
 EXCEPTION = "exception"
 """The kind of the finding with the line that has raised the exception of a failure."""
 

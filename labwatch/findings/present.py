@@ -10,7 +10,7 @@ from typing import TypeVar
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time, own_facts
-from labwatch.findings.finding import EXCEPTION, Detector, Family, Finding
+from labwatch.findings.finding import EXCEPTION, SHARED_OBJECT, Detector, Family, Finding
 from labwatch.findings.highlights import find_highlights
 from labwatch.findings.links import in_order_of_evidence, link_of
 from labwatch.findings.locate import functions_of, locate
@@ -175,6 +175,11 @@ def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation
 def _all_facts(findings: Sequence[Finding], trial: AnyModel) -> Iterator[Fact]:
     """Yield the facts of some findings, the most telling one first."""
     yield from _facts_with_heading(findings)
+    if any(map(_is_exception, findings)):
+        # A shared object has no sentence. So the report would not mention it if the exception's facts filled the list.
+        for finding in findings:
+            if finding.kind == SHARED_OBJECT:
+                yield from finding.facts
     for finding in findings:
         yield from locate(finding, trial)
 
