@@ -33,7 +33,7 @@ READS_WITHOUT_THE_LOG = {
             index, term, is_leader =""",
     "if READS_IN_HANDLER": "self.committed_term = term\n            if READS_IN_HANDLER",
 }
-NO_TIMEOUTS = {"if waited >= TIMEOUT:": "if False:", "timeout=CLERK_TIMEOUT": ""}
+NO_TIMEOUTS = {"if waited >= TIMEOUT:": "if False:", "timeout=CLERK_TIMEOUT": "timeout=None"}
 LIST_OF_OPERATIONS = {
     "Done: dict[int, int] = field(default_factory=dict)": "Done: list[tuple[int, int]] = field(default_factory=list)",
     "op.Number > self.state.Done.get(op.Clerk, 0)": "(op.Clerk, op.Number) not in self.state.Done",

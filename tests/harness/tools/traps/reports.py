@@ -58,6 +58,8 @@ def fault_of(screen: str, planted: Planted, design: str, solution: Path) -> str:
     text = " ".join(screen.split())
     if "internal error" in text:
         return "has an internal error"
+    if "NameError" in text:
+        return "has a NameError, so the edit has planted another mistake"
     own_files = _sources(solution)
     places = [(file, int(number)) for file, number in PLACE.findall(text) if not file.startswith("test_")]
     if foreign := sorted({file for file, _ in places} - own_files.keys()):
