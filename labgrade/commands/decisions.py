@@ -122,7 +122,7 @@ def _store_answer(
     mark_results_behind(folder.out)
     history.store(folder.out)
     for difference in differences.values():
-        grade = one_line(difference.grade) or "no grade"
+        grade = difference.grade_to_replace
         kept = f"{grade} stays" if difference.grade else "the grade stays empty"
         outcome = kept if answer == "kept" else f"the lab's {difference.score} replaces {grade}{difference.caveat}"
         folder.news.append(f"{difference.student}: {outcome}")

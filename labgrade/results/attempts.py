@@ -15,18 +15,29 @@ from labrpc.harness.wording import listed
 
 
 def notes_on_reopened(differences: Sequence[Difference], out: str) -> list[str]:
-    """Name the students with a reopened attempt, and those among them whose score no earlier attempt has got."""
+    """Name the students with a reopened attempt, and those among them whose closed attempt may lack its score."""
     reopened = [each for each in differences if each.state == "reopened"]
     if not reopened:
         return []
     notes = [f"no row for a reopened attempt, until the student hands in again: {listed(_students(reopened))}"]
+    changed = []
     for each in reopened:
-        if not (each.was_offered or each.was_kept):
+        if each.was_kept:
+            continue
+        if not each.was_offered:
             notes.append(
                 f"{each.student}'s score of {each.score} has not been in any upload. Enter it in Moodle's gradebook, "
                 "or put it on the reopened attempt, which automatic attempts would use up: "
                 f"`{PROGRAM} accept {out} {each.name}`"
             )
+        elif each.other_scores:
+            other_scores = " or ".join(f"{score:g}" for score in each.other_scores)
+            changed.append(f"{each.student} ({each.score}, not {other_scores})")
+    if changed:
+        notes.append(
+            "these scores have changed, and the worksheet does not show which one the closed attempt has got. If you "
+            f"uploaded before the change, enter the new score in Moodle's gradebook: {'; '.join(changed)}"
+        )
     return notes
 
 
@@ -44,7 +55,8 @@ def questions_about_attempts(differences: Sequence[Difference], out: str) -> lis
             f"no row for {listed(_students(asked))}: the worksheet has a new attempt, but the graded files are from "
             f"before it\n"
             f"Download the submissions again, and grade them: `{PROGRAM} grade SUBMISSIONS --out {out}`\n"
-            f"If the graded files are the right ones: `{PROGRAM} accept {out} {names}`"
+            f"If you have just done so, the same files were handed in again. To count them, as late or punctual as "
+            f"they were the first time: `{PROGRAM} accept {out} {names}`"
         )
     return questions
 

@@ -31,7 +31,8 @@ class Difference:
     last_grade: str = ""  # if the gradebook has gone back to an earlier grade: the grade that it had in between
     is_repeated: bool = False  # whether the staff has already answered a question with these numbers
     was_kept: bool = False  # whether the staff has kept this grade before, `last_grade`, or one for the attempt before
-    was_offered: bool = False  # whether an upload has had this score for the attempt before
+    was_offered: bool = False  # whether the gradebook has this score, or an upload for this or the previous attempt
+    other_scores: tuple[float, ...] = ()  # that uploads have had for the previous attempt
     is_outdated: bool = False  # whether the student has handed in again since the grade was given
     why_skipped: str = ""  # if the platform's import may skip a row with the lab's score
 
@@ -59,6 +60,10 @@ class Difference:
         last_grade = f" (another download had {one_line(self.last_grade)})" if self.last_grade else ""
         grade = one_line(self.grade) or "no grade"
         return f"the gradebook has {grade}{last_grade}, and the lab's score is {self.score}"
+
+    @property
+    def grade_to_replace(self) -> str:
+        return one_line(self.grade) or "the empty grade"
 
     @property
     def caveat(self) -> str:
@@ -146,7 +151,7 @@ def _doubts_about_gradebook(asked: Sequence[Difference], out: str) -> list[str]:
 def replacements(differences: Sequence[Difference]) -> list[str]:
     """Return a line for each grade that the upload replaces."""
     replaced = [each for each in differences if each.state == "replaced"]
-    return [f"{each.student}: {one_line(each.grade) or 'no grade'} by {each.score}{each.caveat}" for each in replaced]
+    return [f"{each.student}: {each.grade_to_replace} by {each.score}{each.caveat}" for each in replaced]
 
 
 def line_for_students(differences: Sequence[Difference]) -> str:

@@ -37,7 +37,7 @@ class PreviousAttempt:
     """The last attempt before the current one whose files the grader has had."""
 
     files: str = ""  # the digest of the last files that the grader had before the current attempt was handed in
-    score: float | None = None  # in the last upload; None if there was none, or the staff has overruled it
+    scores: tuple[float, ...] = ()  # the lab's scores that it may have got, oldest first; no worksheet shows which
     was_kept: bool = False  # whether the staff has kept another grade for it
 
 
@@ -68,8 +68,8 @@ class StudentHistory:
         """Return the history with which the student's next attempt begins. It has no grades and no answers."""
         history = StudentHistory(previous=self.previous)
         if self.attempt_times and (self.files or self.offered):
-            score = self.offered[-1] if self.offered else None
-            history.previous = PreviousAttempt(self.files or self.previous.files, score, self.answer == "kept")
+            files = self.files or self.previous.files
+            history.previous = PreviousAttempt(files, tuple(self.offered), was_kept=self.answer == "kept")
         for time in (*self.earlier_attempt_times, *self.attempt_times):
             if time.strip("-"):
                 history.earlier_attempt_times.append(time)
@@ -78,14 +78,17 @@ class StudentHistory:
         return history
 
     def see_files(self, submission: Submission, status: Status) -> None:
-        """Note to which attempt the graded files belong, given the status of the student's last attempt."""
+        """Note to which attempt the graded files belong, given the status of the student's last attempt.
+
+        The first files of a further attempt end the staff's answer, because that answer was about the old files.
+        """
         if submission.is_newer_than_list and (self.files or status != "submitted"):
             return  # they may belong to an attempt that the class list lacks
         if status == "reopened" or (status == "draft" and self.previous.files):
             self.previous = replace(self.previous, files=submission.digest)
         elif status == "submitted" and not self._has_only_old_files(submission):
             if self.previous.files and not self.files:
-                self.answer = None  # it was about the old files
+                self.answer = None
             self.files = submission.digest
 
     def _has_only_old_files(self, submission: Submission) -> bool:
@@ -94,14 +97,21 @@ class StudentHistory:
             return False
         return submission.is_from_staff or submission.digest == self.previous.files
 
+    def has_accepted_old_files(self, submission: Submission) -> bool:
+        """Whether the staff has let older files count for this attempt. Only an `accept` offers their score."""
+        return self._has_only_old_files(submission) and bool(self.offered)
+
     def why_waiting(self, submission: Submission, status: Status, time: str) -> Waiting | None:
         """Say why a row with this status and time of submission must not get the submission's score; None if it may."""
         if time in self.earlier_attempt_times:
             return "old list"
         if status == "reopened":
             return "old list" if submission.is_newer_than_list else "reopened"
-        is_confirmed = bool(self.offered)  # old files get into an upload only after an `accept`
-        if status == "submitted" and self._has_only_old_files(submission) and not is_confirmed:
+        if (
+            status == "submitted"
+            and self._has_only_old_files(submission)
+            and not self.has_accepted_old_files(submission)
+        ):
             return "old files"
         return None
 

@@ -106,14 +106,12 @@ class UploadHistory:
             if history is None:
                 continue
             difference = self.differences.get(key_of(student))
-            is_called_cleared = (
-                difference and difference.state == "open" and not (difference.grade or difference.was_kept)
-            )
+            is_in_question = difference and difference.state == "open" and not difference.was_kept
             if not history.attempt_times:
                 history.attempt_times = [_time_of_attempt(student, roster)]
             if student in submissions:
                 history.see_files(submissions[student], student.status)
-            if is_called_cleared and roster.platform.is_attempt_ungraded(roster, student.row):
+            if is_in_question and roster.platform.is_attempt_ungraded(roster, student.row):
                 # That version has not noticed the new attempt, nor stored whether its files have been downloaded.
                 self._begin_attempt(key_of(student)).earlier_attempt_times.clear()
 
@@ -274,7 +272,8 @@ class UploadHistory:
             last_grade=last_grade,
             is_repeated=state == "open" and history.was_answered(grade, score),
             was_kept=history.has_kept(grade) or (state in get_args(Waiting) and history.previous.was_kept),
-            was_offered=score in (history.previous.score, *history.offered) or column.is_equal(grade, score),
+            was_offered=score in (*history.previous.scores, *history.offered) or column.is_equal(grade, score),
+            other_scores=tuple(other for other in history.previous.scores if other != score),
             why_skipped=column.why_skipped(student, score),
         )
 
@@ -296,7 +295,19 @@ class UploadHistory:
     def had_score_before(self, student: Student) -> bool:
         """Whether an upload has had a score for an attempt before the student's last one."""
         history = self.students.get(key_of(student))
-        return history is not None and history.previous.score is not None
+        return history is not None and bool(history.previous.scores)
+
+    def has_accepted_old_files(self, student: Student, submission: Submission) -> bool:
+        """Whether the staff has let files from before a student's last attempt count for that attempt."""
+        history = self.students.get(key_of(student))
+        return history is not None and history.has_accepted_old_files(submission)
+
+    def is_gradebook(self, roster: Roster) -> bool:
+        """Whether a class list's scores are the students' grades.
+
+        If the grades go to another platform, the staff passes Gradescope's table only for its delays.
+        """
+        return not (self.platform and roster.is_gradescopes_table)
 
     def differences_of(self, submission: str, students: Collection[Student]) -> dict[StudentKey, Difference]:
         """Return the differences of a submission by their keys, or only those of some of its students."""

@@ -95,6 +95,14 @@ class ClassResults:
     def _had_score_before(self, name: str) -> bool:
         return self.history is not None and any(map(self.history.had_score_before, self.matches.students[name]))
 
+    @property
+    def with_accepted_old_files(self) -> set[str]:
+        """The submissions whose files the staff has accepted for a later attempt. They keep their own lateness."""
+        if not (self.history and self.roster):
+            return set()
+        submissions = self.matches.by_student(self.roster, self.submissions)
+        return {s.name for student, s in submissions.items() if self.history.has_accepted_old_files(student, s)}
+
     @functools.cached_property
     def without_grade(self) -> set[str]:
         """The submissions whose scores would reach no gradebook. The grader asks nothing about these scores."""
@@ -341,7 +349,10 @@ def _write_for_class_list(
     column, file = ScoreColumn(roster, results.grading.assignment), own_file(out, SCORES)
     cells, questions = gradebooks.scores_of_students(roster, column, results.matches, scores)
     upload.questions += questions
-    if results.history:
+    if results.history and not results.history.is_gradebook(roster):
+        results.history.differences = {}
+        results.history.gradebook = ""
+    elif results.history:
         submissions = results.matches.by_student(roster, results.submissions)
         cells = results.history.plan_upload(roster, cells, column, results.matches, submissions)
         upload.notes += notes_on_reopened(results.differences, shlex.quote(str(out)))
@@ -483,6 +494,7 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     if results.grading.late_penalty:
         submissions = []
         unasked = results.without_grade.difference(results.reopened)  # an extension may change an earlier grade
+        unasked |= results.with_accepted_old_files
         for name, grade in results.grades.items():
             if (grade.score or grade.penalty) and not grade.withheld and name not in unasked:
                 submissions.append(results.submissions[name])

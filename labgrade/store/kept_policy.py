@@ -91,5 +91,6 @@ def question_about_parts(folder: GradesFolder, grading: Grading, roster: Roster 
         f"the upload waits, because {grading.syllabus.in_words(parts)} would change grades that you may have uploaded. "
         "Is this a new assignment?\n"
         f"Usually it is, and needs a new --out: `{PROGRAM} {shlex.join(words)}`\n"
-        f"If the grades of the same assignment should change: {confirm}"
+        f"If the grades of the same assignment should change: {confirm}\n"
+        f"To go back to the earlier parts in {out}, `grade` their download again, and name them with -m"
     )

@@ -37,7 +37,28 @@ def load_roster(
         roster.paths += filter(None, (roster_file, groups_file))
     if roster and groups:
         add_groups(roster, groups)
+    if roster and roster_file:
+        roster.notes += _notes_on_lost_extensions(out, roster)
     return roster
+
+
+def _notes_on_lost_extensions(out: Path, roster: Roster) -> list[str]:
+    """Warn if a new class list lacks the column Extension, which the staff has added to the folder's last list."""
+    if "extension" in roster.columns.values() or roster.is_gradescopes_table:
+        return []
+    try:
+        last = _read(None, own_file(out, ROSTER), roster.meanings)
+    except GradingError:  # the new list may replace a damaged one
+        return []
+    if last is None or "extension" not in last.columns.values():
+        return []
+    names = [student.label for student in last.students if student.has_extension]
+    if not names:
+        return []
+    return [
+        f"{roster.file} has no column Extension, but the last class list had extensions for {listed(names)}. "
+        "Add the column again, or they will not apply to new files"
+    ]
 
 
 def is_kept(out: Path, roster: Roster) -> bool:

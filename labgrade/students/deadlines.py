@@ -10,10 +10,11 @@ from dataclasses import replace
 from datetime import datetime
 
 from labgrade.base.delay import Delay
+from labgrade.base.spelling import words
 from labgrade.students.matches import Matches
 from labgrade.students.roster_dates import Submitted, in_zone
 from labgrade.students.student import Student
-from labgrade.submissions.submission import Submission
+from labgrade.submissions.submission import Submission, Timing
 
 
 def rows_of(s: Submission, matches: Matches, due: datetime | None) -> list[Student]:
@@ -32,13 +33,25 @@ def rows_of(s: Submission, matches: Matches, due: datetime | None) -> list[Stude
     return judged
 
 
+def is_about(timing: Timing, row: Student) -> bool:
+    """Whether a stored timing came from this student's row. Release 1.3 stored only the column Name."""
+    return sorted_words(row.label) in timing.students or sorted_words(row.name_cell) in timing.students
+
+
+def sorted_words(name: str) -> str:
+    """Return a name in the form of `Timing.students`."""
+    return " ".join(sorted(words(name)))
+
+
 def _keeps_own_deadline(s: Submission, row: Student, due: datetime) -> bool:
     """Whether the student's own deadline from an earlier class list still judges these files.
 
     It does, unless the row has a new deadline, or the policy's deadline is better for the student.
     """
     known = s.known_timing
-    if known is None or known.is_by_policy or row.deadlines or row.platform_deadline:
+    if known is None or known.is_by_policy or not is_about(known, row):
+        return False
+    if row.deadlines or row.platform_deadline:
         return False
     submitted = Submitted(s.receipt.time, s.receipt.time) if s.receipt and s.receipt.time else row.submitted
     return submitted is None or not known.delay.exceeds(submitted.delay_after([due]))

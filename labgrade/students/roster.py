@@ -94,6 +94,10 @@ class Roster:
         except OSError as e:
             raise GradingError(f"{file}: {e.strerror}") from None
 
+    @property
+    def is_gradescopes_table(self) -> bool:
+        return not self.platform and {"submission", "lateness"} <= set(self.columns.values())
+
     def set_students(self, students: list[Student]) -> None:
         """Replace the students, and the index that all searches in this list share."""
         self.students = students

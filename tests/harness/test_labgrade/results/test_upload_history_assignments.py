@@ -181,6 +181,26 @@ def test_only_new_files_get_a_row_after_a_reopening(
     assert "first pass a new grading worksheet" in course.run("return", "out")  # or a second upload costs an attempt
 
 
+def test_same_files_in_a_late_attempt_stay_punctual_after_one_answer(course):
+    download_new_files(course)
+    pass_worksheet(course, "", FIRST, "-")
+    late = "Submitted for grading - 2 hours late"
+    assert "answer 1 question" in pass_worksheet(course, "", SECOND, "-", late)
+    assert "questions" not in course.run("accept", "out", "Ada Bos")
+    assert course.upload(score=2) == {"Participant 11": "10"}
+
+
+@pytest.mark.parametrize("is_corrected", [False, True])
+def test_score_that_changed_before_the_reopening_was_seen_gets_a_note(course, is_corrected):
+    download_new_files(course)
+    pass_worksheet(course, "", FIRST, "-")
+    if is_corrected:
+        course.run("return", "out", "--late=Ada Bos")
+    printed = pass_worksheet(course, "", REOPENED, "-", "Reopened")
+    assert ("enter the new score in Moodle's gradebook: Ada Bos (5, not 10)" in printed) == is_corrected
+    assert not course.upload()
+
+
 def test_corrected_score_goes_to_a_reopened_attempt_only_by_name_and_only_once(course):
     download_new_files(course)
     pass_worksheet(course, "", FIRST, "-")
@@ -200,7 +220,7 @@ def test_files_from_before_the_submission_need_an_answer_in_any_folder(course, s
     pass_worksheet(course, "", REOPENED, "-", status)
     assert "Download the submissions again" in pass_worksheet(course, "", SECOND, "-")
     course.write("again/Ada Bos_11_assignsubmission_file/raft.py", f"{PASSES}# better", hours_ago=-2)
-    assert "If the graded files are the right ones" in course.grade(files="again/*")
+    assert "the same files were handed in again" in course.grade(files="again/*")
     assert not course.upload()
     course.run("accept", "out", "Ada Bos")
     assert course.upload()
@@ -311,6 +331,16 @@ def test_upgrade_asks_for_the_files_of_an_attempt_that_was_called_cleared(course
         course.run(answer, "out", "Ada Bos")
     as_version_1_8()
     assert ("the worksheet has a new attempt" in course.run("return", "out")) == is_new
+    assert not course.upload()
+
+
+def test_upgrade_asks_for_the_files_of_an_attempt_whose_outdated_grade_was_in_question(course):
+    download_new_files(course)
+    assert "the gradebook has 6" in pass_worksheet(course, "6.00", FIRST, REOPENED)
+    as_version_1_8()
+    roster = Path("out/roster.csv")  # that version asked the same question after she had handed in again
+    roster.write_text(roster.read_text().replace(FIRST, SECOND))
+    assert "the worksheet has a new attempt" in course.run("return", "out")
     assert not course.upload()
 
 

@@ -94,12 +94,32 @@ def test_extension_lasts_until_another_date_replaces_it(course, table, due, scor
     assert only_grade(course) == score
 
 
-def test_gradescopes_table_gives_its_extensions_and_a_warning(course):
+def test_list_without_the_column_of_extensions_gets_one_warning(course):
+    export(course, "2026-12-06 05:19:00 Z")
+    grade(course, "Name,Extension\nAda Bos,2026-12-09\nBen Eng,")
+    assert "had extensions for Ada Bos." in grade(course, GRADEBOOK)
+    assert "had extensions" not in grade(course, GRADEBOOK)
+
+
+def test_remembered_extension_does_not_cover_a_new_partner(course):
+    export(course, "2026-12-06 05:19:00 Z")
+    table = "Name,Extension\nAda Bos,2026-12-09\nBen Eng,"
+    grade(course, table)
+    export(course, "2026-12-06 05:19:00 Z", ["Ada Bos", "Ben Eng"])
+    assert "Ada Bos was on time" in course.grade("--roster=class.csv", "--newest")
+    assert only_grade(course) == 7
+
+
+@pytest.mark.parametrize("uploaded", ["", "7"])
+def test_gradescopes_table_gives_its_extensions_and_a_warning(course, uploaded):
     export(course, "2026-12-06 05:19:00 Z")
     grade(course, GRADEBOOK)
-    table = "Name,Submission ID,Submission Time,Lateness (H:M:S)\nAda Bos,7,2026-12-06 00:19:00 -0500,00:00:00"
-    assert "Canvas cannot import this file" in grade(course, table)
-    assert "questions" not in grade(course, GRADEBOOK)
+    grade(course, GRADEBOOK + uploaded)
+    titles = "Name,SID,Total Score,Submission ID,Submission Time,Lateness (H:M:S)"
+    printed = grade(course, f"{titles}\nAda Bos,9000,,7,2026-12-06 00:19:00 -0500,00:00:00")
+    assert "Canvas cannot import this file" in printed
+    assert "questions" not in printed
+    assert "questions" not in grade(course, GRADEBOOK + uploaded)
     assert course.upload() == {"Ada Bos": "10"}
 
 
