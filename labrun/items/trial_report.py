@@ -34,6 +34,7 @@ from labwatch.views.trial_log import shorten_log
 
 if TYPE_CHECKING:  # the views are imported where they are needed, because passing trials do without them
     from labwatch.views.narrator import Narrator
+    from labwatch.views.text_timeline import Mark
     from labwatch.views.watched_fields import Watch
 
 COLUMNS = "what happened"  # the title of the section that --columns adds
@@ -196,11 +197,13 @@ class TrialReport:
         } | evidence
 
     @property
-    def _marks(self) -> list[tuple[float, str]]:
-        """The times of broken rules and data races, each with a text for the columns."""
+    def _marks(self) -> list[Mark]:
+        """The broken rules and data races, for the columns."""
+        from labwatch.views.text_timeline import Mark
+
         return [
-            *((broken["t"], f"PAPER: {broken['message']}") for broken in self._header["broken"]),
-            *((race["t"], f"RACE: {race['summary']}") for race in self._header["races"]),
+            *(Mark(broken["t"], "PAPER", broken["message"]) for broken in self._header["broken"]),
+            *(Mark(race["t"], "RACE", race["summary"]) for race in self._header["races"]),
         ]
 
     def _sections(self, captured_output: Sequence[Section]) -> list[Section]:

@@ -35,7 +35,7 @@ import unicodedata
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Literal, NamedTuple
 
 from labrpc.harness.wording import one_line
 from labwatch import journal as j
@@ -62,6 +62,14 @@ LOST = {
 }
 
 
+class Mark(NamedTuple):
+    """A broken rule or a data race, which gets a row of its own."""
+
+    time: float  # s
+    kind: Literal["PAPER", "RACE"]
+    text: str
+
+
 @dataclass(eq=False)
 class _Row:
     time: float
@@ -69,6 +77,7 @@ class _Row:
     text: str
     bars: str = ""  # the left characters of all columns at this time
     key: object = None  # rows with the same key can be merged
+    alarm: Literal["", "PAPER", "RACE", "FAILED"] = ""
 
 
 @dataclass(eq=False)
@@ -100,7 +109,7 @@ def columns(
     *,
     width: int,
     last: int | None = None,
-    marks: Iterable[tuple[float, str]] = (),
+    marks: Iterable[Mark] = (),
     changes: Iterable[Change] = (),
     narrator: type[Narrator[Any]] | None = None,
 ) -> list[str]:
@@ -108,7 +117,7 @@ def columns(
 
     last      the maximum number of lines. They end shortly after the first broken rule, because later failures may
               follow from it, or else shortly after the failure. None for all lines
-    marks     more rows, each with its time in s: broken rules ("PAPER: ...") and races ("RACE: ...")
+    marks     the trial's broken rules and races
     changes   changes of fields in this trial, in the order of time
     narrator  the lab's; by default that of the released labs
     """
@@ -117,15 +126,15 @@ def columns(
     narration = narrate(narrator or narrator_for(), events, journal.groups)
     has_clients = any(call.sent.server < 0 for call in narration.calls.values())
     rows = [row for row in _RowBuilder(events, servers, narration, changes).rows if row.text]
-    rows += [_Row(time, None, text) for time, text in marks]
+    rows += [_Row(mark.time, None, f"{mark.kind}: {mark.text}", alarm=mark.kind) for mark in marks]
     rows.sort(key=lambda row: row.time)
     width = max(width, 60)
     page = _Layout(width, servers, has_clients=has_clients)
     lines: list[tuple[str, _Row]] = []
-    ends: dict[str, int] = {}  # of the first row that begins with this word: the number of lines up to there
+    ends: dict[str, int] = {}  # of the first row with each alarm: the number of lines up to there
     for together in _group_equal(rows):
         lines += [(line, together[0]) for line in page.lines(together)]
-        ends.setdefault(together[0].text.partition(" ")[0].rstrip(":"), len(lines))
+        ends.setdefault(together[0].alarm, len(lines))
     focus = ends.get("PAPER") or ends.get("FAILED") or len(lines)
     before = [f"(the first {journal.dropped} events are not kept)"] if journal.dropped else []
     after = []
@@ -287,6 +296,7 @@ class _RowBuilder:
     def _see_failed(self, e: j.Failed) -> None:
         first_line = e.text.strip().partition("\n")[0]
         self._add(e, None, f"FAILED{' in the background' if e.background else ''}: {_in_row(first_line)}")
+        self.rows[-1].alarm = "FAILED"
 
 
 class _Layout:

@@ -11,7 +11,7 @@ import pytest
 from labrpc import Loss
 from labrpc.harness.trial import Note
 from labwatch import Journal
-from labwatch.views.text_timeline import columns, painted
+from labwatch.views.text_timeline import Mark, columns, painted
 from support.fake_trial import FakeTrial
 
 
@@ -173,7 +173,7 @@ def test_marks_are_inserted_at_their_time(trial: ColumnTrial) -> None:
     trial.journal.noted("one")
     trial.now += 1.0
     trial.journal.noted("two")
-    assert trial.lines(marks=[(1.5, "PAPER: two votes")]) == ["-- one", "PAPER: two votes", "-- two"]
+    assert trial.lines(marks=[Mark(1.5, "PAPER", "two votes")]) == ["-- one", "PAPER: two votes", "-- two"]
 
 
 def test_events_after_end_of_trial_are_omitted(trial: ColumnTrial) -> None:
@@ -243,7 +243,7 @@ def test_last_option_shows_lines_before_first_broken_rule(trial: ColumnTrial) ->
         trial.heartbeat(2, 0, 4)
         trial.journal.noted(f"after {i}")
     trial.journal.failed("this", False)
-    lines = columns(trial.journal, width=100, last=30, marks=[(rule, "PAPER: two votes")])
+    lines = columns(trial.journal, width=100, last=30, marks=[Mark(rule, "PAPER", "two votes")])
     assert "PAPER: two votes" in lines[-7]
     assert not any("FAILED" in line for line in lines)
 
