@@ -12,14 +12,17 @@ from tools.correct_rafts.variation import Variation, write_raft
 from tools.traps.finding import target_for
 
 
-def steps_in(target, name, seed=1):
-    """Run a fixed scenario, and return its wrong steps and warnings as "proved: KIND" or "warning: KIND"."""
+def steps_in(target, name, seed=1, may_fail=False):
+    """Run a fixed scenario, and return its wrong steps and warnings as "proved: KIND" or "warning: KIND".
+
+    Without any, the scenario must pass unless it `may_fail`, because a failure hides the steps after it.
+    """
     with no_output():
         outcome = execute(target, Scenario.of_fixed("2D", name), seed, depth="steps")
     assert not any("internal error" in symptom for symptom in outcome.symptoms)
-    return [
-        symptom.partition(" at myraft")[0] for symptom in outcome.symptoms if symptom.startswith(("proved", "warning"))
-    ]
+    steps = [each.partition(" at myraft")[0] for each in outcome.symptoms if each.startswith(("proved", "warning"))]
+    assert steps or may_fail or not outcome.message
+    return steps
 
 
 # --- wrong fields ---
@@ -48,8 +51,8 @@ UNDERSTATEMENTS = {
     "lower LeaderCommit": {"entries, self.commitIndex)": "entries, min(self.commitIndex, self.matchIndex[peer]))"},
     "one entry at a time": {"self.entries_from(previous + 1)": "self.entries_from(previous + 1)[:1]"},
     "LastLogIndex from 0": {
-        LAST_ENTRY: "self.me, max(0, self.last_index() - 1), self.term_at(self.last_index()))",
-        "()), self.last_index())": "()), max(0, self.last_index() - 1))",
+        LAST_ENTRY: "self.me, self.last_index() - 1, self.term_at(self.last_index()))",
+        "()), self.last_index())": "()), self.last_index() - 1)",
     },
 }
 
@@ -157,7 +160,7 @@ def with_stalls(raft, pattern, monkeypatch):
 @pytest.mark.parametrize("kind", SPLIT)
 def test_stall_shows_a_split_critical_section(kind, tmp_path, monkeypatch):
     target = with_stalls(write_raft(tmp_path, [SPLIT[kind]]), "# again", monkeypatch)
-    assert any(f"proved: {kind}" in steps_in(target, "changing_leaders", seed) for seed in range(20))
+    assert any(f"proved: {kind}" in steps_in(target, "changing_leaders", seed, may_fail=True) for seed in range(20))
 
 
 @pytest.mark.slow
@@ -188,6 +191,70 @@ def test_former_leader_may_send_an_entry_that_it_has_replaced(tmp_path, monkeypa
     monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: late_request)
     assert steps_in(target, "late_request") == []
     assert set(was_stalled) == {True}
+
+
+def test_former_leader_may_finish_its_count(tmp_path, monkeypatch):
+    later = Variation(
+        "commits in a later critical section",
+        edits={
+            "self.commit_up_to(replicated)": "threading.Thread(target=self.commit_later, args=(replicated,)).start()"
+        },
+        methods="""
+            def commit_later(self, index):
+                time.sleep(2 if index == 2 else 0)
+                with self.mu:
+                    self.commit_up_to(index)
+        """,
+    )
+    states = []
+
+    def late_count(make_config):
+        with make_config(3) as cfg:
+            cfg.one(0, 3, True)  # so that the messages confirm the field commitIndex
+            leader = cfg.checkOneLeader()
+            others = [server for server in range(3) if server != leader]
+            index, term, _ = cfg.rafts[leader].Start(1)
+            cfg.sleep(0.2)
+            cfg.delays.drop_requests([leader], others)
+            cfg.sleep(1.7)
+            states.append((cfg.GetState(leader)[0] > term, cfg.nCommitted(index)[0]))
+            cfg.sleep(0.5)
+            states.append((True, cfg.nCommitted(index)[0]))
+
+    target = target_for("2D", write_raft(tmp_path, [later]))
+    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: late_count)
+    assert steps_in(target, "late_count") == []
+    assert set(states) == {(True, 0), (True, 1)}, "the leader must commit after its term has ended"
+
+
+def test_handler_may_trim_its_log_and_append_an_equal_entry(tmp_path, monkeypatch):
+    postponed = Variation(
+        "trims its log with the next entries",
+        first={
+            "__init__": "self.pending = []",
+            "take_entries": "if args.Entries and self.pending:\n    self.trim(*self.pending.pop())",
+            "Snapshot": "self.pending = [(index, snapshot)]\nreturn",
+        },
+        methods="""
+            def trim(self, index, snapshot):
+                if index > self.base:
+                    self.reset_log(index, self.term_at(index), self.entries_from(index + 1))
+                    self.snapshot = snapshot
+                    self.persist()
+        """,
+    )
+    bases = []
+
+    def equal_commands(make_config):
+        with make_config(3, snapshot=True) as cfg:
+            for _ in range(25):
+                cfg.one(7, 3, True)
+            bases.append(max(raft.base for raft in cfg.rafts))
+
+    target = target_for("2D", write_raft(tmp_path, [postponed]))
+    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: equal_commands)
+    assert steps_in(target, "equal_commands") == []
+    assert min(bases) > 0
 
 
 def test_former_candidate_may_describe_a_later_log(tmp_path, monkeypatch):
