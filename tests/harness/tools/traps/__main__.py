@@ -1,4 +1,4 @@
-"""Check that the lab finds and explains each trap, that is, each mistake that the assignments warn about.
+"""Check that the lab finds and explains the traps: the harmful mistakes that the assignments warn about.
 
     python -m tests.harness.tools.traps [PART or NAME ...]
 
