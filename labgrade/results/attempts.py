@@ -55,8 +55,8 @@ def questions_about_attempts(differences: Sequence[Difference], out: str) -> lis
             f"no row for {listed(_students(asked))}: the worksheet has a new attempt, but the graded files are from "
             f"before it\n"
             f"Download the submissions again, and grade them: `{PROGRAM} grade SUBMISSIONS --out {out}`\n"
-            f"If you have just done so, the same files were handed in again. To count them, as late or punctual as "
-            f"they were the first time: `{PROGRAM} accept {out} {names}`"
+            "If the graded files are the right ones, for example because the same files were handed in again: "
+            f"`{PROGRAM} accept {out} {names}`"
         )
     return questions
 

@@ -298,9 +298,9 @@ class UploadHistory:
         return history is not None and bool(history.previous.scores)
 
     def has_accepted_old_files(self, student: Student, submission: Submission) -> bool:
-        """Whether the staff has let files from before a student's last attempt count for that attempt."""
+        """Whether the staff has let files from before a student's last, submitted attempt count for it."""
         history = self.students.get(key_of(student))
-        return history is not None and history.has_accepted_old_files(submission)
+        return history is not None and student.status == "submitted" and history.has_accepted_old_files(submission)
 
     def is_gradebook(self, roster: Roster) -> bool:
         """Whether a class list's scores are the students' grades.

@@ -35,6 +35,8 @@ def rows_of(s: Submission, matches: Matches, due: datetime | None) -> list[Stude
 
 def is_about(timing: Timing, row: Student) -> bool:
     """Whether a stored timing came from this student's row. Release 1.3 stored only the column Name."""
+    if set(row.ids) & set(timing.ids):
+        return True
     return sorted_words(row.label) in timing.students or sorted_words(row.name_cell) in timing.students
 
 

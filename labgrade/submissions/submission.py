@@ -59,6 +59,7 @@ class Timing:
     time_of_delay: str = ""  # of these files, if a list has shown a later attempt since, which `time` then has
     deadline: str = ""  # from which the delay is measured, in words; "" if it is unknown
     is_by_policy: bool = False  # whether that deadline is the policy's, and not one of the student's own
+    ids: tuple[str, ...] = ()  # of `students`, whose names another list may spell differently; none up to version 1.9
 
 
 @dataclass(frozen=True, slots=True)

@@ -94,6 +94,16 @@ def test_extension_lasts_until_another_date_replaces_it(course, table, due, scor
     assert only_grade(course) == score
 
 
+@pytest.mark.parametrize(("extension", "score"), [("2026-12-09", 10), ("2026-12-05", 9)])
+def test_remembered_extension_outlasts_another_spelling_of_the_name(course, extension, score):
+    export(course, "2026-12-06 05:19:00 Z")
+    metadata = Path("in/submission_metadata.yml")
+    course.write(str(metadata), metadata.read_text().replace("Ada Bos", "Ada Bos\n    :sid: '9000'"))
+    grade(course, f"Name,SID,Extension\nAda Bos,9000,{extension}")
+    assert "questions" not in grade(course, GRADEBOOK.replace("Ada Bos", '"Bos, Ada Maria"'))
+    assert only_grade(course) == score
+
+
 def test_list_without_the_column_of_extensions_gets_one_warning(course):
     export(course, "2026-12-06 05:19:00 Z")
     grade(course, "Name,Extension\nAda Bos,2026-12-09\nBen Eng,")
