@@ -333,6 +333,8 @@ class Scheduler:
     def end_stretch(self, what: str, on: object) -> None:
         """The rest of `point`. Locks, which pass most scheduling points, count for themselves and then call this."""
         if get_ident() != self.os_thread:
+            if self.closed:  # the garbage collector runs finalizers in any thread, such as the watchdog
+                return
             self._refuse_real_thread(on)
         if self.over:
             self._leave()

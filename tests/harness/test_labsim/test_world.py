@@ -980,6 +980,31 @@ def test_real_thread_that_uses_a_simulated_lock_is_named(program: Open) -> None:
     assert seen == [Unsupported]
 
 
+def test_any_real_thread_may_finalize_the_objects_of_a_closed_world(
+    program: Open, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source = """
+        import queue
+
+        class Pool:  # like ThreadPoolExecutor, it wakes its workers when it is collected
+            def __init__(self):
+                self.work = queue.Queue()
+
+            def __del__(self):
+                self.work.put(None)
+    """
+    with program(source) as (world, module):
+        pools = [world.run(module.Pool)]
+    work = pools[0].work
+    errors = []
+    monkeypatch.setattr(sys, "unraisablehook", lambda args: errors.append(args.exc_value))
+    collector = threading.Thread(target=pools.clear)
+    collector.start()
+    collector.join()
+    assert errors == []
+    assert work.qsize() == 1
+
+
 # -- exceptions ------------------------------------------------------------------------------------------------------
 
 
