@@ -83,6 +83,7 @@ class Importer:
         }
         self._locks = shims.import_locks
         self._patches = shims.patches
+        self._importing = shims.importing
         self._loaded_folders: list[str] = []  # folders of files that were given to load()
         self._loaded_files: dict[str | None, str] = {}  # the names of these files
         self._external: set[str] = set()  # top-level names that the world does not execute
@@ -224,7 +225,8 @@ class Importer:
         if name in REEXECUTED:
             spec = importlib.util.find_spec(name)
             assert spec is not None
-            return self._execute(name, spec, public=False)
+            with self._importing(name):
+                return self._execute(name, spec, public=False)
         if parent is None:
             found = self._find_top(name)
         elif parent.__name__ in self._copies or parent.__name__ in REEXECUTED:

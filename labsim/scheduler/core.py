@@ -29,7 +29,8 @@ from __future__ import annotations
 
 import gc
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import lru_cache
 from heapq import heappop, heappush
@@ -329,6 +330,28 @@ class Scheduler:
         self.left -= 1
         if self.left <= 0:
             self.end_stretch(what, on)
+
+    @contextmanager
+    def unscheduled(self) -> Iterator[None]:
+        """Run code that never waits without scheduling points and in no time, so that the run goes on as without it."""
+        if self.over:
+            yield
+            return
+        left, locks, before_acquire = self.left, self.locks, self.before_acquire
+        self._lengthen_stretch(MAX_STRETCH)
+        self.before_acquire = None
+        try:
+            yield
+        finally:
+            self.locks, self.before_acquire = locks, before_acquire
+            if not self.over:
+                self._lengthen_stretch(-MAX_STRETCH)
+                self.left = left
+
+    def _lengthen_stretch(self, events: int) -> None:
+        self.left += events
+        self._events += events
+        self.stretch_end += events * self.event_cost
 
     def end_stretch(self, what: str, on: object) -> None:
         """The rest of `point`. Locks, which pass most scheduling points, count for themselves and then call this."""

@@ -1,0 +1,85 @@
+"""The `logging` of a world, whose calls leave the schedule as it is.
+
+A student adds a line of logging to see why a seed fails. If that line passed a scheduling point, all later steps would
+move, and the failure would often be gone. So the module's locks and its clock are no scheduling points here, and cost
+no virtual time: logging is like `print`.
+
+The program's own code keeps its scheduling points when `logging` calls it, as in a `__str__` that takes a lock. Another
+thread may then find a handler's lock taken, and waits for it as usual.
+"""
+
+from __future__ import annotations
+
+import atexit
+import logging
+import time
+from types import SimpleNamespace
+from typing import Any
+
+from labsim.modules.pickling import make_picklable
+from labsim.scheduler.core import Scheduler
+from labsim.scheduler.primitives import UNORDERED, RLock
+
+__tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
+
+
+def patch_logging(module: Any, scheduler: Scheduler) -> None:
+    """Adapt a world's copy of `logging`. Its root logger passes all records on to the process's.
+
+    The world needs a root logger of its own: `logging.basicConfig` does nothing if the root logger has handlers
+    already, and pytest adds some to the process's.
+    """
+    atexit.unregister(module.shutdown)  # it would keep the world until the process ends
+    module.root.parent = logging.root
+    module.root.setLevel(logging.root.level)
+    make_picklable(module, module.Filter, module.Logger, module.LoggerAdapter, module.LogRecord)
+    module.time = _unscheduled_clock(module.time, scheduler)
+    lock_class = type("RLock", (_UnscheduledLock,), {"_scheduler": scheduler, "__slots__": ()})
+    register_lock = module._register_at_fork_reinit_lock
+
+    def create_lock(handler: Any) -> None:
+        is_programs = not type(handler).__module__.startswith("logging")  # such a handler may guard data of its own
+        handler.lock = lock_class(orders_threads=is_programs)
+        register_lock(handler)
+
+    module._lock = lock_class(orders_threads=False)
+    module.Handler.createLock = create_lock
+    module.lastResort.createLock()
+
+
+def _unscheduled_clock(virtual_time: Any, scheduler: Scheduler) -> SimpleNamespace:
+    """Return the module `time` with the world's wall clock, which is read without a scheduling point."""
+
+    def time_ns() -> int:
+        with scheduler.unscheduled():
+            now: int = virtual_time.time_ns()
+            return now
+
+    return SimpleNamespace(**vars(time) | {"time_ns": time_ns, "time": lambda: time_ns() / 1e9})
+
+
+class _UnscheduledLock(RLock):
+    """A lock that has scheduling points only while threads compete for it."""
+
+    __slots__ = ()
+
+    def __init__(self, *, orders_threads: bool) -> None:
+        with self._scheduler.unscheduled():
+            super().__init__()
+        self.made = None  # like the library's other locks, it has no name in reports of races
+        if not orders_threads:
+            self.order = UNORDERED
+
+    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+        if self._holder is not None and not self._is_owned():
+            return super().acquire(blocking, timeout)
+        with self._scheduler.unscheduled():
+            return super().acquire(blocking, timeout)
+
+    __enter__ = acquire
+
+    def release(self) -> None:
+        if self._waiters:
+            return super().release()
+        with self._scheduler.unscheduled():
+            super().release()
