@@ -55,10 +55,7 @@ class Occurrence:
     @property
     def excerpt(self) -> Excerpt | None:
         """The first excerpt in its report. After a failure on real threads, that may be about a similar trial."""
-        reported = self.record.similar or self.record
-        if reported.shown_code is None or not reported.shown_code.excerpts:
-            return None
-        return reported.shown_code.excerpts[0]
+        return (self.record.similar or self.record).first_excerpt
 
     @property
     def has_diagnosis(self) -> bool:

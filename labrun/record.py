@@ -24,7 +24,7 @@ import pytest
 from labrun import released_names
 from labrun.trial_id import Key
 from labrun.worded_finding import LAB_WARNING as LAB_WARNING  # a released name of this module
-from labrun.worded_finding import FoundBy, ShownCode, printed_warning, warning_of
+from labrun.worded_finding import Excerpt, FoundBy, ShownCode, printed_warning, warning_of
 from labrun.worded_finding import WordedFinding as WordedFinding  # the same
 
 SCHEMA = 2
@@ -131,6 +131,10 @@ class Record:
     def printed_findings(self) -> list[WordedFinding]:
         """The findings behind `printed_warnings`."""
         return [each for each in self.found_by("test", "rules") if each.cost or each.found_by == "test"]
+
+    @property
+    def first_excerpt(self) -> Excerpt | None:
+        return self.shown_code.excerpts[0] if self.shown_code and self.shown_code.excerpts else None
 
     def found_by(self, *finders: FoundBy) -> list[WordedFinding]:
         """Return the trial's findings from some sources, or all."""

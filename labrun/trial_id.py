@@ -67,6 +67,11 @@ def portable(address: str) -> str:
     return re.sub(r"^(?:(?!::).)*\b(?:labrun/lab|tests)/(test_\d[a-z]\.py::)", r"tests/\1", address)
 
 
+def id_of_trial(trial: int) -> str:
+    """Return the piece that a trial adds to the id of its item's parameters."""
+    return f"trial{trial}"
+
+
 def hunt_of(part: str) -> str:
     """Return the name under which a part's hunt runs as a test."""
     return f"TestHunt{part}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
 
@@ -43,6 +44,7 @@ class Excerpt:
     statements: tuple[Statement, ...]  # all those in a stretch of the function, without comments and docstrings
     place: str = ""  # of its main line, such as "myraft.py:234"
     function: str = ""
+    time: float | None = None  # s; when its main line ran, if the title says so
 
 
 @dataclass(frozen=True)
@@ -73,6 +75,7 @@ class WordedFinding:
     is_slip: bool = False  # whether it is only a remark, such as a mistake that the source alone shows
     brief: str | None = None  # of a likely cause: its text without what the rest of a report says, if that differs
     advice: str = ""  # of a warning: its question, or its likely cause
+    repeat: str = ""  # the command that shows it, if a hunt has found it in one of many scenarios
 
     @property
     def key(self) -> tuple[str, str]:
@@ -91,6 +94,11 @@ class WordedFinding:
     @property
     def as_warning(self) -> str:
         return f"the paper forbids this: {self.text}" if self.is_broken_rule else self.text
+
+
+def first_wrong_step(findings: Sequence[WordedFinding]) -> WordedFinding:
+    """Return the first proved one of some findings of --inspect, or else the first warning."""
+    return min(findings, key=lambda finding: finding.certainty != "proved")
 
 
 def warning_of(kind: str, text: str, found_by: FoundBy = "rules", *, counts: bool = True) -> WordedFinding:

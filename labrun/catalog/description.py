@@ -127,3 +127,8 @@ class Lab:
 
     def part(self, name: str) -> Part | None:
         return next((part for part in self.parts if part.name == name), None)
+
+
+def sign_of_saved_scenario(part: str) -> str:
+    """Return a regular expression for a file in which a test with the marker of a hunt has a part, under any name."""
+    return rf"""(?s:\A(?=.*\bmark\.hunt\().*\bmark, *["']{part}["'])"""

@@ -1,7 +1,7 @@
 """The description of lab 3, a key/value service on Raft."""
 
 from labrun.catalog import lab2
-from labrun.catalog.description import EntryPoint, File, Lab, Part, Piece
+from labrun.catalog.description import EntryPoint, File, Lab, Part, Piece, sign_of_saved_scenario
 from labrun.home import HOME, TESTS
 
 SERVICE = Piece(
@@ -45,6 +45,7 @@ LAB = Lab(
     harness_modules=(*lab2.LAB.harness_modules, "kvraft.api", "kvraft.config", "kvraft.workload"),
     tools="labrun.labs.lab3.tools:ServiceTools",
     has_hunts=True,
-    sign_of_tests=r"kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(",
+    sign_of_tests=sign_of_saved_scenario("3[AB]")
+    + r"|kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(",
     sign_of_package="def use_raft(",
 )

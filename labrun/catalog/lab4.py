@@ -4,7 +4,7 @@ Each part has its own description, because the parts differ in their pieces and 
 """
 
 from labrun.catalog import lab2, lab3
-from labrun.catalog.description import EntryPoint, File, Lab, Part, Piece
+from labrun.catalog.description import EntryPoint, File, Lab, Part, Piece, sign_of_saved_scenario
 from labrun.home import HOME, TESTS
 
 _MODULES = ("server", "client", "common")
@@ -57,7 +57,8 @@ CONTROLLER_LAB = Lab(
     harness_modules=(*lab3.LAB.harness_modules, "shardctrler.api", "shardctrler.config"),
     tools="labrun.labs.lab4.tools:ControllerTools",
     has_hunts=True,
-    sign_of_tests=r"TestHunt4A|\.check_groups\(|(?s:\A(?=.*\.makeClient\().*\.(Join|Leave|Move|Query)\()",
+    sign_of_tests=sign_of_saved_scenario("4A")
+    + r"|TestHunt4A|\.check_groups\(|(?s:\A(?=.*\.makeClient\().*\.(Join|Leave|Move|Query)\()",
     yields_parts=True,
     sign_of_package="between the harness and a shard controller",
 )
@@ -78,7 +79,8 @@ SHARDED_LAB = Lab(
     harness_modules=(*CONTROLLER_LAB.harness_modules, "shardkv.api", "shardkv.config", "shardkv.workload"),
     tools="labrun.labs.lab4.tools:ShardTools",
     has_hunts=True,
-    sign_of_tests=r"TestHunt4B|shardkv\.workload|\.makeClient\(\)|\bcfg\.(StartGroup|ShutdownGroup|joinm?|leavem?)\(",
+    sign_of_tests=sign_of_saved_scenario("4B")
+    + r"|TestHunt4B|shardkv\.workload|\.makeClient\(\)|\bcfg\.(StartGroup|ShutdownGroup|joinm?|leavem?)\(",
     yields_parts=True,
     sign_of_package="def use_controller(",
 )

@@ -10,7 +10,7 @@ from labrun.command_line.options import get_option, words_of
 from labrun.command_line.pytest_settings import relative_path, timeout_words
 from labrun.command_line.settings import Settings, get_settings
 from labrun.lab_files import has_references
-from labrun.trial_id import TrialId
+from labrun.trial_id import TrialId, id_of_trial
 
 OPTIONS_OF_TRIAL = ("--race", "--race-share", "--isolate", "--sim-check", "--sim", "--inspect", "--paper", "--schedule")
 """The options that change how a trial runs or ends."""
@@ -43,6 +43,14 @@ def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId) ->
     return shell.join(words)
 
 
+def command_for_tests(config: pytest.Config, settings: Settings, part: str) -> str:
+    """The command that shows a part's tests in the way that the user has asked of a hunt."""
+    views = [word for option in ("--watch", "--picture") for word in words_of(config, option)]
+    if config.getoption("capture", "") == "no":
+        views.append("-s")
+    return shell.join(["pytest", "-m", part, *settings.repeatable, "--sim", *views])
+
+
 def _selecting_words(config: pytest.Config, trial: TrialId) -> list[str]:
     """Return the words that select only the test of a trial: -m and -k if they can, and otherwise its address.
 
@@ -50,12 +58,14 @@ def _selecting_words(config: pytest.Config, trial: TrialId) -> list[str]:
     """
     file = config.rootpath / trial.file
     path = relative_path(file, config.invocation_params.dir)
+    # A later trial of a saved scenario needs --trials, and the earlier ones must not run.
+    only_trial = [id_of_trial(trial.trial)] if trial.is_scenario and trial.trial else []
     if not trial.is_found_by_function:
-        return [f"{path}::{trial.in_file}"]
+        return [f"{path}::{trial.in_file}", *(["-k", *only_trial] if only_trial else [])]
     words = [path] if config.args_source is config.ArgsSource.ARGS and not file.is_relative_to(TESTS) else []
     if trial.is_marked:
         words += ["-m", trial.part]
-    return [*words, "-k", trial.function]
+    return [*words, "-k", " and ".join([trial.function, *only_trial])]
 
 
 def note_about_check(config: pytest.Config) -> str | None:

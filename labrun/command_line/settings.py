@@ -13,12 +13,13 @@ import tempfile
 import threading
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NoReturn
 
 import pytest
 
 from labrun import released_names
 from labrun.catalog.description import Lab
+from labrun.command_line import shell
 from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, ChosenSolutions, main_lab, own_lab
 from labrun.command_line.options import (
     OPTIONS,
@@ -31,7 +32,7 @@ from labrun.command_line.options import (
     parse_count,
     parse_fields,
 )
-from labrun.command_line.pytest_settings import given_settings, setting_words
+from labrun.command_line.pytest_settings import ALREADY_IMPORTED, given_settings, setting_words
 from labrun.command_line.seeds import Seeds, read_seeds
 from labrun.lab_files import has_references
 from labrun.record import Mode
@@ -47,6 +48,8 @@ if TYPE_CHECKING:
 FIXTURE = "make_config"  # a test with this fixture is a lab test
 LAB_TEST = re.compile(rf"def \w+\([^)]*\b{FIXTURE}\b")
 BESIDE_CHECK = ("--check", *SOLUTION_OPTIONS, "--seed", "--sim", "--paper", "--race", "--isolate", "--inspect")
+VIEWS = ("--watch", "--picture", "--columns")
+USE_PRINTED_COMMAND = "add it to the command that the check prints for a problem"
 
 
 @dataclass
@@ -223,9 +226,7 @@ def _read(config: pytest.Config) -> Settings:
         (isolate and sys.platform == "win32", "--isolate needs Linux or macOS: remove it, or run it in WSL"),
         (isolate and hunt, "--hunt runs all servers in one process: remove --isolate"),
         (isolate and sim_check, "--sim-check compares two runs in one process each: remove --isolate"),
-        (watch and isolate, "--watch cannot see the fields of servers in other processes: remove --isolate"),
         (inspect and isolate, "--inspect cannot see the fields of servers in other processes: remove --isolate"),
-        (watch and not (sim or has_only_scenarios), "--watch records fields in virtual time only: add --sim"),
         (which_half and hunt, "--which-half repeats the lab's tests: remove --hunt"),
         (which_half and not has_references(), "--which-half needs the reference solutions, which a handout lacks"),
         (hunt and sim_check, "--hunt runs its own scenarios: remove --sim-check"),
@@ -239,6 +240,8 @@ def _read(config: pytest.Config) -> Settings:
             raise pytest.UsageError(message)
     if check := get_option(config, "--check"):
         _refuse_beside_check(config)
+    if watch and (isolate or not (sim or has_only_scenarios)):
+        _refuse_watch(config, is_isolated=isolate)
 
     seeds = read_seeds(config)
     trials = _count_trials(config, seeds, plans_own_trials=bool(hunt or check))
@@ -297,9 +300,22 @@ def _count_trials(config: pytest.Config, seeds: Seeds, *, plans_own_trials: bool
     return trials
 
 
+def _refuse_watch(config: pytest.Config, *, is_isolated: bool) -> NoReturn:
+    """Refuse --watch outside virtual time or this process, and give the command that works."""
+    problem = "records fields in virtual time only: add --sim"
+    if is_isolated:
+        problem = "cannot see the fields of servers in other processes: remove --isolate"
+    words = [word for word in map(str, config.invocation_params.args) if word not in ("--isolate", "--sim")]
+    if words[-2:] == ["-W", ALREADY_IMPORTED]:  # which the lab has added
+        del words[-2:]
+    raise pytest.UsageError(f"--watch {problem}, as in: {shell.join(['pytest', *words, '--sim'])}")
+
+
 def _refuse_beside_check(config: pytest.Config) -> None:
     for option in OPTIONS:
         if option not in BESIDE_CHECK and get_option(config, option) is not None:
+            if option in VIEWS:
+                raise pytest.UsageError(f"--check chooses its own runs: remove {option}, and {USE_PRINTED_COMMAND}")
             raise pytest.UsageError(f"--check chooses its own runs: remove {option}")
     if get_option(config, "--seed") in ("last", "failed"):
         raise pytest.UsageError("--check already repeats what failed, and continues with new seeds: remove --seed")

@@ -13,7 +13,7 @@ from typing import Any
 
 __tracebackhide__ = True
 
-_DEBUGGERS = frozenset({"IPython", "_pytest", "bdb", "cmd", "code", "ipdb", "pdb", "pudb"})
+_DEBUGGERS = frozenset({"IPython", "_pydevd_bundle", "_pytest", "bdb", "cmd", "code", "ipdb", "pdb", "pudb"})
 
 OnCall = Callable[[str, FrameType], object]
 """Receives the name of the call, such as "pdb.set_trace()", and the frame that has made it."""
@@ -38,6 +38,16 @@ def debugger_replaced(on_call: OnCall) -> Iterator[None]:
                 restore.callback(setattr, owner, name, getattr(owner, name))
                 setattr(owner, name, _replacement(call, on_call))
         yield
+
+
+def is_at_prompt() -> bool:
+    """Whether the current thread of a simulated world runs a command that the user has given to a debugger."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame is not None and _package_of(frame) != "labsim":  # outside the world, a debugger may have started pytest
+        if _package_of(frame) in _DEBUGGERS:
+            return True
+        frame = frame.f_back
+    return False
 
 
 def _replacement(call: str, on_call: OnCall) -> Callable[..., None]:

@@ -16,6 +16,9 @@ if TYPE_CHECKING:
 RUNNER: pytest.StashKey[ItemRunner] = pytest.StashKey()
 """The key under which the pytest item of a lab test keeps its runner."""
 
+NOTE_FOR_DEBUGGER = pytest.StashKey[str]()
+"""The key under which the run's Config keeps a line that tells the user where the next debugger opens."""
+
 
 class WorkerConnection(Protocol):
     """The connection to --check or the grader, if one of them has started this process (labrun.worker)."""

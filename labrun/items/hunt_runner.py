@@ -2,15 +2,15 @@
 
 A failure has a Record like that of any lab test. Its report shows the scenario as a lab test for a file of its own.
 
+All runs of the search are hidden. A user's hunt then runs the reported scenario once more, with her prints and
+breakpoints, and another hidden run records it for the explanation.
+
 With --inspect, the search records only the changes of fields. A scenario with a new symptom then runs again with a full
 recording, and only that run is reported.
 """
 
 from __future__ import annotations
 
-import contextlib
-import sys
-import time
 import traceback
 import warnings
 from abc import abstractmethod
@@ -25,7 +25,7 @@ from labrpc.harness.wording import counted, shown
 from labrun.catalog import PARTS, lab_of_part
 from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import repeat_command
-from labrun.command_line.seeds import Seeds
+from labrun.command_line.seeds import MAX_SEED, Seeds
 from labrun.command_line.settings import get_settings
 from labrun.hunt.execute import Target
 from labrun.hunt.plan import Outcome, Plan, ScenarioRun, situation_of
@@ -35,27 +35,31 @@ from labrun.items.identities import TRIAL
 from labrun.items.item_runner import ItemRunner
 from labrun.items.lifecycle.claims import Answer, claims_of
 from labrun.items.lifecycle.explaining import diagnose
+from labrun.items.progress import progress_line
 from labrun.items.unexplained import keep_unexplained, plain_failure
-from labrun.known_failures.store import SavedScenario
+from labrun.known_failures.store import SavedScenario, digest
 from labrun.record import Record, cause_of, facts_of, message_of
 from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import Window
 from labrun.trials.world_run import no_output
 from labrun.worded_finding import warning_of
+from labsim.scheduler.thread_exit import untraced
 from labwatch.findings.explanation import Explanation, Mistake
 
 __tracebackhide__ = True
 
-SECONDS_BETWEEN_LINES = 0.5  # of progress
 MAX_STACK = 5  # lines
 NO_TIME_TO_EXPLAIN = "the hunt had no time left to explain this failure; the command below repeats and explains it"
 
 
 class HuntFailure(Exception):
-    """A hunt has found a failure, and has its cause. `details` are further lines of its message."""
+    """A hunt has found a failure, and has its cause. `details` are further lines of its message.
 
-    def __init__(self, found: Found, details: Sequence[str] = ()) -> None:
+    `continuation` is the command that shrinks the scenario further.
+    """
+
+    def __init__(self, found: Found, details: Sequence[str] = (), continuation: str = "") -> None:
         where = "in the scenario that failed in the last hunt"
         if found.outcome.scenario.fixed_name:
             where = f"in a fixed scenario, after {found.cpu:.1f} s of CPU time"
@@ -67,6 +71,8 @@ class HuntFailure(Exception):
             where += ", until the time for shrinking was over"
         if found.origin:
             where += f"\nthe hunt looked for this harm after it had seen: {found.origin}"
+        if continuation:
+            where += f"\nshrinking was cut short; to continue it for a few minutes, run:\n  {continuation}"
         below = "".join(f"\n  {line}" for line in details)
         super().__init__(f"{found.outcome.message}{below}\n\n{where}")
         assert found.outcome.kind is not None
@@ -85,7 +91,7 @@ class HuntRunner(ItemRunner):
         s = self.settings
         solutions = s.solutions.of(lab_of_part(node.part))
         self.target = Target(solutions, node.part, s.schedule, s.race_share, s.extended_rules, s.is_graded)
-        self.hunt = Hunt(self.target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._progress)
+        self.hunt = Hunt(self.target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._after_each_run)
         self.hunt.inspect = self.inspect_scenario if s.inspect else None
         self.origin: SavedScenario | None = None  # the known failure that ran last
         self.doubts: list[str] = []  # for each run of a known failure: why a pass proves nothing, or ""
@@ -93,39 +99,51 @@ class HuntRunner(ItemRunner):
         self._caught: list[warnings.WarningMessage] = []  # in `execution`, such as those of labgob
         self._has_kept_failure = False
         self._has_named_failure = False
-        self._progress_time = 0.0  # when progress was last shown
+        self.progress_line = progress_line(item.config)
         self.execution = self.target.new_run(Scenario(node.part, 3, ()), self.hunt.seed, profile=None)
 
     def run(self) -> None:
         self.print_line(f"Hunt ({self.node.part}): {PARTS[self.node.part].subject} ...")
+        hunt = self.hunt
         try:
-            with no_output():
+            with self.progress_line.showing(self._describe_progress), no_output(), untraced():
                 found = self.search()
         except KeyboardInterrupt:
-            if self.hunt.last and (self.settings.picture or self.settings.columns or self.settings.watch):
-                self._repeat_with_journal(self.hunt.last, Window())
+            if hunt.last and (self.settings.picture or self.settings.columns or self.settings.watch):
+                self.repeat_with_journal(hunt.last, Window())
             raise
         finally:
-            self._clear_progress()
-            if self.explained.polling:
-                self.print_line(f"  {self.explained.polling.message}")
-            hunt = self.hunt
-            if hunt.scenarios or hunt.fixed_scenarios:
-                scenarios = counted(hunt.scenarios, "scenario")
-                if hunt.fixed:
-                    scenarios = f"{hunt.fixed_scenarios} fixed and {counted(hunt.scenarios, 'generated scenario')}"
-                if hunt.walks:
-                    scenarios += f" ({counted(hunt.walks, 'walk')})"
-                speed = f"{scenarios} in {hunt.search_time:.1f} s, {hunt.rate:.0f} a second"
-                self.print_line(f"  {speed}; {hunt.cpu:.1f} s of CPU time")
-            if self.hunt.extra:
-                self.print_line(f"  {self._note_on_own_raft()}")
+            self._summarize_search()
         if found:
             raise self._explain(found)
         if hunt.scenarios or hunt.fixed:
             self._show_coverage()
         if hunt.warned:
             self._show_warnings(hunt.warned.outcome)
+
+    def _describe_progress(self) -> str:
+        hunt = self.hunt
+        if found := hunt.shrinking:
+            return f"shrinking: {found.outcome.steps} of {found.first.steps} steps are left after {found.runs} runs"
+        if not hunt.search_time:
+            step = "repeating an earlier scenario" if self.origin else "running the first scenario"
+            return f"{step}, {hunt.seconds:.0f} s so far"
+        left = f"{max(0, hunt.left):.0f} {'s' if hunt.amount.scenarios is None else 'generated ones'} left"
+        return f"{counted(hunt.fixed_scenarios + hunt.scenarios, 'scenario')}{_speed_of(hunt)}, {left}"
+
+    def _summarize_search(self) -> None:
+        hunt = self.hunt
+        if self.explained.polling:
+            self.print_line(f"  {self.explained.polling.message}")
+        if hunt.scenarios or hunt.fixed_scenarios:
+            scenarios = counted(hunt.scenarios, "scenario")
+            if hunt.fixed:
+                scenarios = f"{hunt.fixed_scenarios} fixed and {counted(hunt.scenarios, 'generated scenario')}"
+            if hunt.walks:
+                scenarios += f" ({counted(hunt.walks, 'walk')})"
+            self.print_line(f"  {scenarios} in {hunt.search_time:.1f} s{_speed_of(hunt)}; {hunt.cpu:.1f} s of CPU time")
+        if hunt.extra:
+            self.print_line(f"  {self._note_on_own_raft()}")
 
     def _note_on_own_raft(self) -> str:
         if self.target.solutions.extras.get(self.node.part):  # the probe has found it
@@ -138,14 +156,26 @@ class HuntRunner(ItemRunner):
             self.execution = self.target.new_run(found.outcome.scenario, found.outcome.seed, self.target.profile)
             self.error = None
             self.explained.failure = Explanation(facts=(NO_TIME_TO_EXPLAIN,))
-            return HuntFailure(found)
-        self._repeat_with_journal(found.outcome, self.final_window)
-        if self.hunt.has_time_to_explain(found.outcome):
-            self.execution.try_without_stalls(LabTest(), self.error)
-        failure = HuntFailure(found, self.details())
-        error = failure if self.error is None else self.error
-        self.explained.failure = diagnose(Examination(self.execution, error, self._caught))
+            return HuntFailure(found, continuation=self.command_to_shrink(found))
+        self.run_visibly(found.outcome)
+        with self.progress_line.showing_time("explaining the failure"):
+            self.repeat_with_journal(found.outcome, self.final_window)
+            if self.hunt.has_time_to_explain(found.outcome):
+                self.execution.try_without_stalls(LabTest(), self.error)
+            failure = HuntFailure(found, self._details(), self.command_to_shrink(found))
+            error = failure if self.error is None else self.error
+            self.explained.failure = diagnose(Examination(self.execution, error, self._caught))
         return failure
+
+    def run_visibly(self, outcome: Outcome) -> None:
+        """Run a scenario with the solution's output and breakpoints, if a user is watching. This decides nothing."""
+
+    def command_to_shrink(self, found: Found) -> str:
+        """Return a command that continues the shrinking of a failure, or ""."""
+        return ""
+
+    def error_of_trial(self, raised: BaseException) -> BaseException:
+        return self.error if isinstance(raised, HuntFailure) and self.error is not None else raised
 
     def _show_coverage(self) -> None:
         """Say how many of the patterns' situations the hunt has reached, and name those that it has tried in vain."""
@@ -154,7 +184,7 @@ class HuntRunner(ItemRunner):
         untried = sum(not tries.count for tries in coverage.values())
         self.print_line(f"  {profile.summary}")
         rest = f"; hunt longer to try {untried} more" if untried else ""
-        self.print_line(f"  reached {reached} of {len(coverage)} situations{rest}")
+        self.print_line(f"  the hunt aims at {len(coverage)} tricky situations, and has tested {reached}{rest}")
         plan = self.target.plan
         if ruled_out := len({pattern.situation for pattern in (*plan.patterns, *plan.boundaries)} - coverage.keys()):
             self.print_line(f"  this design rules out {counted(ruled_out, 'other situation')}")
@@ -166,19 +196,26 @@ class HuntRunner(ItemRunner):
                 more = f" (and {counted(len(others), 'similar situation')})" if others else ""
                 self.print_line(f"  never reached in {counted(coverage[first].count, 'scenario')}: {first}{more}")
 
-    def _repeat_with_journal(self, outcome: Outcome, window: Window | None) -> None:
-        self.execution = self.target.new_run(
+    def new_run(self, outcome: Outcome) -> ScenarioRun:
+        """Prepare a run that repeats an outcome, and keeps its journal."""
+        run = self.target.new_run(
             outcome.scenario,
             outcome.seed,
             self.target.profile,
             wait_for_calls=outcome.waited_for_calls,
             keep_journal=True,
         )
+        run.reported_rules = frozenset(outcome.reported_rules)
+        run.extra = outcome.extra or None  # so that a walk does not begin on the stand-in again
+        return run
+
+    def repeat_with_journal(self, outcome: Outcome, window: Window | None) -> None:
+        """Repeat an outcome in a hidden run, which becomes the `execution`."""
+        self.execution = self.new_run(outcome)
         self.execution.window = window
-        self.execution.reported_rules = frozenset(outcome.reported_rules)
         self.error = None
         try:
-            with no_output(), warnings.catch_warnings(record=True, action="always") as self._caught:
+            with no_output(), untraced(), warnings.catch_warnings(record=True, action="always") as self._caught:
                 self.execution.run()
         except Exception as e:
             self.error = e
@@ -226,7 +263,7 @@ class HuntRunner(ItemRunner):
         outcomes = []
         for scenario in self.target.cases_of(stored):
             self.hunt.try_scenario(scenario, saved.seed)
-            self._progress(self.hunt)
+            self._after_each_run(self.hunt)
             assert self.hunt.last is not None
             outcomes.append(self.hunt.last)
             if self.hunt.last.kind:
@@ -255,6 +292,17 @@ class HuntRunner(ItemRunner):
             return to_saved(outcome, self.hunt.target.plan, self.origin.hunt_seed, self.origin.number)
         return to_saved(outcome, self.hunt.target.plan, self.hunt.seed, number or 1)
 
+    def listed(self, saved: SavedScenario, outcome: Outcome, number: int) -> SavedScenario:
+        """Return a stored scenario whose command runs nothing else.
+
+        A fixed scenario gets a command that no other one has, and so does a repeated one that has changed.
+        """
+        saved = replace(saved, is_listed=True)
+        if (number and not outcome.scenario.fixed_name) or saved == self.origin:
+            return saved
+        content = digest(to_saved(outcome, self.hunt.target.plan, 0, 0))
+        return replace(saved, hunt_seed=int(content, 16) % MAX_SEED, number=1)
+
     def keep_failure(self, outcome: Outcome, number: int) -> None:
         """Keep a failure safe before it is recorded or shrunk."""
         assert outcome.kind is not None
@@ -273,7 +321,7 @@ class HuntRunner(ItemRunner):
             self.keep_failure(outcome, number)
         claims.answers.update(dict.fromkeys(new, Answer(self.node.test, Mistake())))
         earlier = self.explained.findings
-        self._repeat_with_journal(outcome, Window())
+        self.repeat_with_journal(outcome, Window())
         examination = Examination(self.execution, self.error, self._caught)
         self.explained.inspect(examination)
         self.report_symptoms(outcome, number, examination)
@@ -285,39 +333,23 @@ class HuntRunner(ItemRunner):
     def report_symptoms(self, outcome: Outcome, number: int, examination: Examination) -> None:
         """Pass on a scenario that has just been recorded. `explained.findings` and `error` are its own."""
 
-    def details(self) -> list[str]:
+    def _details(self) -> list[str]:
         return self._stack_of_error() or self._rest_of_message()
 
     def command(self, saved: SavedScenario) -> str:
         """Return the command that begins with a stored scenario. Without the store, it hunts up to the scenario."""
-        settings = replace(self.settings, hunt=Amount(scenarios=saved.number), seeds=Seeds(saved.hunt_seed))
+        return self.command_for(Amount(scenarios=saved.number), saved.hunt_seed)
+
+    def command_for(self, amount: Amount, seed: int) -> str:
+        settings = replace(self.settings, hunt=amount, seeds=Seeds(seed))
         return repeat_command(self.item.config, settings, replace(self.node, trial=0))
 
-    def _progress(self, hunt: Hunt) -> None:
+    def _after_each_run(self, hunt: Hunt) -> None:
         if hunt.found and not self._has_kept_failure:
             self.keep_failure(hunt.found.first, hunt.found.number)
         if hunt.found and not self._has_named_failure:  # shrinking and explaining may take a while
             self._has_named_failure = True
-            self._clear_progress()
             self.print_line(f"  found a failure: {shown(hunt.found.first.message)}")
-        now = time.monotonic()
-        if now < self._progress_time + SECONDS_BETWEEN_LINES or not sys.__stdout__ or not sys.__stdout__.isatty():
-            return
-        self._progress_time = now
-        if hunt.found:
-            left = f"one fails: shrunk from {hunt.found.first.steps} to {hunt.found.outcome.steps} steps"
-        else:
-            left = f"{hunt.left:.0f}{' s' if hunt.amount.scenarios is None else ''} left"
-        self._write(f"\r\x1b[K  {hunt.fixed_scenarios + hunt.scenarios} scenarios, {hunt.rate:.0f} a second, {left}")
-
-    def _clear_progress(self) -> None:
-        if self._progress_time:
-            self._write("\r\x1b[K")
-
-    def _write(self, text: str) -> None:
-        capture = self.item.config.pluginmanager.getplugin("capturemanager")
-        with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
-            print(text, end="", file=sys.__stdout__, flush=True)
 
     def record(self, error: BaseException | None) -> Record:
         record, found = super().record(error).changed(seed=self.hunt.seed), self.hunt.found
@@ -345,6 +377,10 @@ class HuntRunner(ItemRunner):
             if has_begun and not self.target.learning(sweep).learned and not self.target.learning(sweep).kind:
                 unchecked.append(sweep.unchecked)
         return unchecked
+
+
+def _speed_of(hunt: Hunt) -> str:
+    return f", {hunt.rate:.0f} a second" if hunt.rate >= 1 else ""
 
 
 def to_saved(outcome: Outcome, plan: Plan, hunt_seed: int, number: int) -> SavedScenario:

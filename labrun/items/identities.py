@@ -18,7 +18,7 @@ from labrun.command_line import pytest_internals
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE, Settings
 from labrun.solution.lab_of_tests import lab_of_test, part_of_test
-from labrun.trial_id import TrialId, choose_names
+from labrun.trial_id import TrialId, choose_names, id_of_trial
 
 TRIAL = pytest.StashKey[TrialId]()
 """The key under which an item keeps its identity. An item without it is no trial of the lab."""
@@ -65,11 +65,6 @@ class Selection:
 def has_lab_fixture(user: pytest.Collector | pytest.Metafunc | pytest.Function) -> bool:
     """Whether `make_config` is the lab's fixture, and not another one of the same name."""
     return pytest_internals.fixture_module(user, FIXTURE) == FIXTURE_MODULE
-
-
-def id_of_trial(trial: int) -> str:
-    """Return the piece that a trial adds to the id of its item's parameters."""
-    return f"trial{trial}"
 
 
 def parametrize_trials(metafunc: pytest.Metafunc, trials: Sequence[int], failed: Sequence[str]) -> None:

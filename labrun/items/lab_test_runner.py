@@ -32,6 +32,8 @@ from labrun.record import Record
 from labrun.trials.evidence import complaints_of_labgob
 from labrun.trials.excerpts import with_explanation
 from labrun.trials.sanitizing import worded
+from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.watchers.rule_check import RuleCheck
 from labrun.worded_finding import LEAK, printed_warning, warning_of
 
@@ -72,10 +74,15 @@ class LabTestRunner(ItemRunner):
             self._warn_after_pass()
         if self.explained.polling:
             self.print_line(f"  {self.explained.polling.message}")
+        if isinstance(self.execution, VirtualTimeRun):
+            self.note_own_base(self.execution.extra)
         self._keep_warnings(verdict.warnings)
         if verdict.error is not None:
             raise verdict.error
         time_limit.restart(self.item)  # for the teardown
+
+    def test(self) -> LabTest:
+        return self._lab_item.test()
 
     def record(self, error: BaseException | None) -> Record:
         return super().record(error).changed(busy_runs=self._judging.busy_runs, excused=tuple(self._judging.excused))
@@ -109,12 +116,8 @@ class LabTestRunner(ItemRunner):
                 self.print_line(row)
 
     def _warn_of_rules(self, rules: RuleCheck) -> None:
-        facts = self.explained.facts_of_rule
         for broken in rules.broken:
             self.warn(worded(broken, broken.observation, "rules"), counts=rules.counts(broken.kind))
-            for fact in facts:
-                self.print_line(f"    {fact}")
-            facts = ()  # they belong to the first rule
         if self.settings.paper:
             for hint in rules.hints:
                 self.print_line(f"  paper: hint: {hint}")

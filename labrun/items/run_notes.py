@@ -14,7 +14,7 @@ from labrun.catalog.description import Lab, Piece
 from labrun.command_line.chosen_solutions import is_chosen
 from labrun.command_line.options import OPTIONS, get_option
 from labrun.command_line.seeds import unrepeated_seeds
-from labrun.command_line.settings import FIXTURE, get_settings
+from labrun.command_line.settings import FIXTURE, USE_PRINTED_COMMAND, get_settings
 from labrun.items.identities import Selection
 from labrun.items.selected_trials import list_seeds
 from labrun.lab_files import HOME, TESTS, TOOLS, has_references, install_command
@@ -25,7 +25,9 @@ from labrun.trial_id import function_in
 def notes_on_run(config: pytest.Config, selection: Selection) -> list[str]:
     """Return the lines for the end of a run."""
     notes = [_note_for_other_folder(config), _note_for_hunt(config), _note_for_open_seeds(config, selection)]
-    if not get_option(config, "--check"):  # its screen lists these tests
+    if get_option(config, "--check"):
+        notes.append(_note_for_hidden_runs(config))
+    else:  # the screen of a check lists these tests
         notes.append(_note_for_other_tests(config, selection.others))
     if not get_option(config, "--hunt"):
         for name in sorted({trial.file for _, trial in selection.trials}):
@@ -94,6 +96,14 @@ def _note_for_open_seeds(config: pytest.Config, selection: Selection) -> str | N
         return None
     failures = [f"{function_in(address)} with {list_seeds(seeds)}" for address, seeds in unrepeated.items()]
     return f"failed earlier, and not repeated in this run: {listed(failures)}. Repeat each with -k and --seed"
+
+
+def _note_for_hidden_runs(config: pytest.Config) -> str | None:
+    """A line for a check whose user hopes to see her prints, or a debugger."""
+    for option in ("--pdb", "-s"):
+        if option in config.invocation_params.args:
+            return f"{option} has no effect with --check: {USE_PRINTED_COMMAND}"
+    return None
 
 
 def _note_for_hunt(config: pytest.Config) -> str | None:

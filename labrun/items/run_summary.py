@@ -46,14 +46,11 @@ def counts_for_last_line(records: Sequence[Record]) -> dict[str, list[Record]]:
     return {label: trials for label, trials in trials_by_label.items() if trials}
 
 
-def first_warning(records: Sequence[Record]) -> tuple[str, list[str]] | None:
-    """Return a title and lines for the first warning of a run, which later output has pushed off the screen."""
-    for record in records:
-        if record.printed_findings:
-            warning = record.printed_findings[0]
-            lines = [warning.as_warning, warning.advice, f"repeat with: {record.repeat}"]
-            return f"lab: first warning, {record.test}", [line for line in lines if line]
-    return None
+def first_warning(record: Record) -> list[str]:
+    """Return the lines for the first warning of a trial, which later output has pushed off the screen."""
+    warning = record.printed_findings[0]
+    lines = [warning.as_warning, warning.advice, f"repeat with: {record.repeat}"]
+    return [line for line in lines if line]
 
 
 def inspection_lines(records: Sequence[Record], width: int) -> Iterator[str]:
@@ -69,4 +66,4 @@ def inspection_lines(records: Sequence[Record], width: int) -> Iterator[str]:
         yield finding.headline
         screen = fit_failure(about_finding(record, finding).changed(repeat=""), "", width, MAX_CODE)
         yield from rows_of(screen.sections, width)
-        yield f"  repeat with: {record.repeat}"
+        yield f"  repeat with: {finding.repeat or record.repeat}"

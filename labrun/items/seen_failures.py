@@ -33,20 +33,38 @@ class SeenFailures:
             with contextlib.suppress(SolutionError, OSError):  # the trial reports it
                 self._solutions[address] = solution_of(lab_of_test(root / trial.file, trial.function, [trial.part]))
 
+    def note_on_pass(self, trial: TrialId, record: Record) -> str:
+        """Return a sentence if the user has repeated a failure in virtual time after an edit, and it has passed."""
+        if self._settings.trials > 1 or _is_stored(record) or trial.address not in self._solutions:
+            return ""
+        failure, seed = self._as_stored(trial, record)
+        if failure.is_real:
+            return ""
+        for earlier in self._store.failed_trials(failure):
+            if earlier.seed == seed and earlier.version != self._solutions[trial.address].version:
+                return (
+                    f"{trial.test} has failed with this seed before, and passes now. An edit that takes a lock or "
+                    "reads the clock changes the run, so confirm the fix with --trials 50"
+                )
+        return ""
+
     def remember(self, trial: TrialId, record: Record) -> None:
         """Store a trial that has failed, even on a busy machine, or that has broken a rule or taken a wrong step."""
-        settings = self._settings
-        has_wrong_step = any(finding.certainty == "proved" for finding in record.findings)
-        if record.passed and not (record.broken or record.excused or has_wrong_step):
-            return
         if record.cause in ("import", "repeat"):  # any trial shows the first, and a solution need not be deterministic
             return
-        solution = self._solutions.get(trial.address)
-        if solution is None:
-            return
-        seed = record.seed
+        if _is_stored(record) and trial.address in self._solutions:
+            failure, seed = self._as_stored(trial, record)
+            self._store.add(failure, seed, record.message, self._solutions[trial.address].version)
+
+    def _as_stored(self, trial: TrialId, record: Record) -> tuple[KnownFailure, int]:
+        """Return the store's key for a trial, and the number that stands for its seed."""
+        settings, seed = self._settings, record.seed
         if trial.is_scenario:
-            seed = trial.trial
-            settings = replace(settings, sim=True, isolate=False)
-        failure = KnownFailure(solution.name, trial.address, settings.way, settings=settings.of_pytest)
-        self._store.add(failure, seed, record.message, solution.version)
+            settings, seed = replace(settings, sim=True, isolate=False), trial.trial
+        solution = self._solutions[trial.address]
+        return KnownFailure(solution.name, trial.address, settings.way, settings=settings.of_pytest), seed
+
+
+def _is_stored(record: Record) -> bool:
+    has_wrong_step = any(finding.certainty == "proved" for finding in record.findings)
+    return not record.passed or bool(record.broken or record.excused or has_wrong_step)

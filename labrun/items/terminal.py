@@ -20,11 +20,13 @@ from labrun import HOME
 from labrun.command_line import pytest_internals
 from labrun.command_line.collection import explain_empty_selection, note_for_missing_lab_tests
 from labrun.command_line.current_course_names import note_for_empty_selection, note_for_other_part
+from labrun.command_line.output_encoding import escape_what_output_cannot_hold
 from labrun.command_line.repeat_command import note_about_check
 from labrun.command_line.seeds import known_failures, save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
 from labrun.items.failure_text import FailureTexts
 from labrun.items.identities import Selection, open_channel
+from labrun.items.progress import progress_line
 from labrun.items.run_summary import (
     INSPECTION_TITLE,
     counts_for_last_line,
@@ -34,7 +36,7 @@ from labrun.items.run_summary import (
 )
 from labrun.items.seen_failures import SeenFailures
 from labrun.items.selected_trials import SelectedTrials, list_seeds
-from labrun.items.shared_folder import load_interrupted
+from labrun.items.shared_folder import InterruptedTrial, load_interrupted
 from labrun.items.substitute_record import add_substitute_record
 from labrun.items.tested_version import note_for_edits, pin_solutions
 from labrun.items.unexplained import unexplained_reports
@@ -42,7 +44,7 @@ from labrun.layout.code_rows import colour_code
 from labrun.layout.sections import Screen, Section, explanation_of, fit_failure, is_explanation, own_run, with_next_step
 from labrun.layout.wrapping import count_rows, wrap, wrap_traceback
 from labrun.mistakes import failures_by_mistake
-from labrun.record import Kind, Record
+from labrun.record import Kind, Record, from_line
 
 if TYPE_CHECKING:
     from labrun.report import Report
@@ -63,9 +65,11 @@ class Terminal:
         self._selections: list[Selection] = []  # that the workers of xdist have sent
         self._failure_texts = FailureTexts()
         self._undecided: dict[str, pytest.TestReport] = {}  # passes by node id, which --report does not have yet
-        self._last_notes: dict[str, str] = {}  # by test: a line for the end of the output
+        self._last_notes: dict[str, list[str]] = {}  # by test: sentences for the end of the output
         self._shown_kinds: set[Kind] = set()  # of failures, with --no-summary
         self._has_begun = False
+        self._progress = progress_line(config)
+        self._remote_hunts = contextlib.ExitStack()  # shows the progress while the workers of xdist hunt
         self._seen_failures: SeenFailures | None = None  # from the first test on
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
 
@@ -100,12 +104,14 @@ class Terminal:
             return
         pytest_internals.hide_percentage(reporter)  # these lines show the progress, and it looks like a score
         capture = self.config.pluginmanager.getplugin("capturemanager")
-        with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
+        streams = {"stdout": sys.stdout, "stderr": sys.stderr}
+        with self._progress.erased(), capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
             if reporter.currentfspath is not self._file_of_line:
                 reporter.ensure_newline()
             reporter.write(f"{line}\n", flush=True, **markup)
             # pytest prints a file's name when it differs from `currentfspath`.
             self._file_of_line = reporter.currentfspath = self.config.rootpath / nodeid.partition("::")[0]
+        vars(sys).update(streams)  # pytest has put back its own, but a hidden run or a trial may have replaced them
 
     def pytest_sessionstart(self) -> None:
         """Begin the report of `--report`."""
@@ -151,6 +157,8 @@ class Terminal:
         if s is None or self._has_begun:
             return
         self._has_begun = True
+        escape_what_output_cannot_hold()  # the controller of xdist has collected nothing
+        self._progress.open(self.config)
         self._seen_failures = SeenFailures(known_failures(self.config), s, self.config.rootpath, self._selected.trials)
         save_seeds(self.config, s.seeds, self._selected.trials)
         if self.report and s.seeds.failed and self._selected.trials:
@@ -158,6 +166,18 @@ class Terminal:
             self.report.set_first_seed(s.seeds.for_trial(first).of(first.trial))
         if trial := self._selected.by_nodeid.get(nodeid):
             self._write_note(note_for_other_part(self.config, trial))
+        if s.hunt and self.config.pluginmanager.hasplugin("dsession"):
+            self._remote_hunts.enter_context(self._progress.showing_time("hunting"))
+
+    @pytest.hookimpl(wrapper=True, specname="pytest_runtest_logstart")
+    def pytest_runtest_logstart_without_progress(self) -> Generator[None]:
+        with self._progress.erased():
+            return (yield)
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True, specname="pytest_runtest_logreport")
+    def pytest_runtest_logreport_without_progress(self) -> Generator[None]:
+        with self._progress.erased():
+            return (yield)
 
     def _write_note(self, note: str | None) -> None:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
@@ -205,9 +225,11 @@ class Terminal:
         elif self.report:
             record = self.report.add(self._about_own_run(report, record), record)
         self._selected.add(record)
-        if hasattr(report, "lab_note"):
-            self._last_notes[record.test] = report.lab_note
+        if hasattr(report, "lab_notes"):
+            self._last_notes[record.test] = report.lab_notes
         if self._seen_failures and (trial := self._selected.by_nodeid.get(report.nodeid)):
+            if note := self._seen_failures.note_on_pass(trial, record):
+                self._last_notes.setdefault(record.test, []).append(note)
             self._seen_failures.remember(trial, record)
 
     def _about_own_run(self, report: pytest.TestReport, record: Record) -> pytest.TestReport:
@@ -267,6 +289,7 @@ class Terminal:
                 self.config.hook.pytest_runtest_logreport(report=report)
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        self._remote_hunts.close()
         for nodeid in list(self._undecided):
             self._report_pass(nodeid)
         if self.records:
@@ -292,14 +315,11 @@ class Terminal:
         if self._file_of_line is not None and reporter.currentfspath is self._file_of_line:
             reporter.currentfspath = None  # the cursor is at the beginning of a line already
         interrupted = load_interrupted(self.config)
-        last_lines = []
-        if s and (note := note_for_edits()):
-            last_lines += self._wrapped(note).splitlines()
-        if s and s.picture and (self.records or interrupted):
-            failed_first = sorted(self.records, key=lambda r: (r.passed, self._selected.place_of(r)))
-            last_lines.append(self._open_picture([t.picture for t in interrupted] + [r.picture for r in failed_first]))
         first = None if reporter.no_summary else self._first_failure(reporter)  # `_show_trial` has explained it
-        screen = self._fit(first, last_lines) if first else None
+        has_passed = s is not None and exitstatus == pytest.ExitCode.OK and not reporter.no_summary
+        warned = self._first_with_warning(reporter) if has_passed else None
+        last_lines = self._last_lines(s, first or warned, interrupted) if s else []
+        screen = self._fit(first.lab, getattr(first, "lab_message", first.lab.message), last_lines) if first else None
         with contextlib.ExitStack() as changed_reports:
             if self.config.option.showcapture == "all":  # otherwise pytest prints only the text of a failure
                 changed_reports.enter_context(self._failure_texts.advice_in_sections())
@@ -309,6 +329,8 @@ class Terminal:
                     first.sections = [*filterfalse(is_explanation, first.sections), *screen.omitted]
                 self._format_reports(reporter, shown)
             yield
+        if warned:  # pytest shows only the output of failures
+            self._write_sections(reporter, [section for section in warned.sections if self._is_shown(section)])
         if self.records:
             self._write_note(note_for_missing_lab_tests(self.config, (record.test for record in self.records)))
         if self.records and all(record.passed for record in self.records):
@@ -326,29 +348,70 @@ class Terminal:
             reporter.write_sep("=", INSPECTION_TITLE)
             lines = inspection_lines(sorted(self.records, key=self._selected.place_of), terminal_width(self.config))
             reporter.write_line(colour_code(self._wrapped("\n".join(lines)), self.config))
-        self._write_note("\n".join([*unchecked_lines(self.records), *self._last_notes.values()]))
+        self._write_note("\n".join(unchecked_lines(self.records)))
         for words, records in counts_for_last_line(self.records).items():
             pytest_internals.count_in_last_line(reporter, words, records)
         if first and screen:
-            reporter.write_sep("=", f"lab: first failure, {first.lab.test}")
-            for line in screen.message:
-                reporter.write_line(line, red=True, bold=True)
-            self._write_sections(reporter, screen.sections)
-        elif s and s.trials == 1 and exitstatus == pytest.ExitCode.OK and not reporter.no_summary:
-            has_listed = s.inspect and any(record.findings for record in self.records)
-            if not has_listed:  # a table has its own list, too
-                self._show_first_warning(reporter)
+            self._show_screen(reporter, f"lab: first failure, {first.lab.test}", screen, red=True)
+        elif warned and not warned.lab.findings:  # the wrong steps have their list above
+            self._show_first_warning(reporter, warned, last_lines)
         for trial in interrupted:
             reporter.write_sep("=", f"lab: {trial.test}, seed {trial.seed}, until Ctrl-C")
             self._write_sections(reporter, trial.sections)
         for line in last_lines:
             reporter.write_line(line)
 
-    def _show_first_warning(self, reporter: pytest.TerminalReporter) -> None:
-        if warning := first_warning(sorted(self.records, key=self._selected.place_of)):
-            title, lines = warning
+    def _last_lines(
+        self, s: Settings, reported: pytest.TestReport | None, interrupted: list[InterruptedTrial]
+    ) -> list[str]:
+        """Return the rows below the last report, which is that of `reported`."""
+        notes = list(dict.fromkeys(note for of_test in self._last_notes.values() for note in of_test))
+        if hasattr(reported, "lab_note_on_output") and self._prints_sections:
+            notes.append(reported.lab_note_on_output)  # type: ignore[union-attr]
+        lines = [f"lab: {note}" for note in notes]
+        if note := note_for_edits():
+            lines.append(note)
+        rows = [row for line in lines for row in self._wrapped(line).splitlines()]
+
+        pictures = [trial.picture for trial in interrupted]
+        if reported:
+            pictures.append(reported.lab.picture)
+        pictures += [r.picture for r in sorted(self.records, key=lambda r: (r.passed, self._selected.place_of(r)))]
+        if s.picture and pictures and (any(pictures) or not s.hunt):  # a hunt has a note of its own
+            rows.append(self._open_picture(pictures))
+        return rows
+
+    def _first_with_warning(self, reporter: pytest.TerminalReporter) -> pytest.TestReport | None:
+        """Return the passed trial that the last screen is about: for its wrong step, broken rule or warning."""
+        reports = [report for report in reporter.stats.get("passed", []) if hasattr(report, "lab")]
+        reports.sort(key=lambda report: self._selected.place_of(report.lab))
+        candidates = [report for report in reports if report.lab.findings]
+        candidates += [report for report in reports if hasattr(report, "lab_broken_rule")]
+        if get_settings(self.config).trials == 1:  # a table has its own list of warnings
+            candidates += [report for report in reports if report.lab.printed_findings]
+        return candidates[0] if candidates else None
+
+    def _is_shown(self, captured: Section) -> bool:
+        """Whether the terminal shows a section of the output of a trial that has passed."""
+        title, _ = captured
+        return self._prints_sections and title.endswith(" call")
+
+    def _show_first_warning(
+        self, reporter: pytest.TerminalReporter, report: pytest.TestReport, lines_below: list[str]
+    ) -> None:
+        title = f"lab: first warning, {report.lab.test}"
+        if hasattr(report, "lab_broken_rule"):
+            as_failure = from_line(report.lab_broken_rule.encode())
+            self._show_screen(reporter, title, self._fit(as_failure, as_failure.message, lines_below), yellow=True)
+        else:
             reporter.write_sep("=", title)
-            reporter.write_line(self._wrapped("\n".join(lines)), yellow=True)
+            reporter.write_line(self._wrapped("\n".join(first_warning(report.lab))), yellow=True)
+
+    def _show_screen(self, reporter: pytest.TerminalReporter, title: str, screen: Screen, **colour: bool) -> None:
+        reporter.write_sep("=", title)
+        for line in screen.message:
+            reporter.write_line(line, bold=True, **colour)
+        self._write_sections(reporter, screen.sections)
 
     def _write_sections(self, reporter: pytest.TerminalReporter, sections: list[Section]) -> None:
         for title, text in self._formatted(sections):
@@ -367,12 +430,12 @@ class Terminal:
             default=None,
         )
 
-    def _fit(self, report: pytest.TestReport, lines_below: list[str]) -> Screen:
+    def _fit(self, record: Record, message: str, lines_below: list[str]) -> Screen:
         width = terminal_width(self.config)
         height = shutil.get_terminal_size().lines - ROWS_BELOW - count_rows(lines_below, width)
         height -= ROWS_OF_STOP if self.config.option.maxfail else 0
-        screen = fit_failure(report.lab, getattr(report, "lab_message", report.lab.message), width, height)
-        return screen if get_settings(self.config).picture else with_next_step(screen, report.lab)
+        screen = fit_failure(record, message, width, height)
+        return screen if get_settings(self.config).picture else with_next_step(screen, record)
 
     def _format_reports(self, reporter: pytest.TerminalReporter, shown: list[pytest.TestReport]) -> None:
         """Wrap and colour the reports and warnings of lab tests that pytest is about to print."""

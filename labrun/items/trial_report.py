@@ -6,7 +6,6 @@ controlling process.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
@@ -17,6 +16,7 @@ import pytest
 from labrpc.harness.wording import joined, shown
 from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
+from labrun.items.captured_output import CAPTURED, prepare_output
 from labrun.items.shared_folder import InterruptedTrial
 from labrun.lab_files import has_references
 from labrun.layout.sections import Section, code_of, explanation_of, is_explanation, own_run
@@ -30,6 +30,7 @@ from labrun.trials.trial_run import RaceFound, TrialRun
 from labrun.version import digest_of
 from labrun.watchers.rule_check import PaperBroken
 from labwatch import Broken, Journal
+from labwatch.journal import Printed
 from labwatch.views.trial_log import shorten_log
 
 if TYPE_CHECKING:  # the views are imported where they are needed, because passing trials do without them
@@ -42,7 +43,6 @@ WATCHED = "watched fields"  # the title of the section that --watch adds
 SCENARIO = "save this as test_scenario.py"  # begins the title of the section that a hunt adds
 MAX_RACES = 10  # described in full
 MAX_COLUMNS_LINES = 60  # the last lines of --columns
-MAX_COMPARED = 10  # lines of a log
 HANGS: frozenset[Cause] = frozenset({"deadlock", "spin", "timeout"})
 ONLY_HARNESS = "All traceback entries are hidden"  # as pytest says
 PICTURE_WIDTH = 72  # characters of an excerpt
@@ -50,15 +50,26 @@ COLUMN_WIDTH = 40  # characters for each server in a text file
 
 
 class TrialReport:
-    """The report of a trial that has ended. `error` is what the test raised."""
+    """The report of a trial that has ended.
+
+    `error` is what the item has raised, and `error_of_trial` what has ended `run`. They differ only in a hunt.
+    """
 
     def __init__(
-        self, config: pytest.Config, settings: Settings, run: TrialRun, record: Record, error: BaseException | None
+        self,
+        config: pytest.Config,
+        settings: Settings,
+        run: TrialRun,
+        record: Record,
+        error: BaseException | None,
+        error_of_trial: BaseException | None,
     ) -> None:
         self._config = config
         self._settings = settings
         self._record = record
         self._error = error
+        self._error_of_trial = error_of_trial
+        self._failed_at = run.failed_at(error_of_trial) if error_of_trial is not None else None
         self._trial = run.trial
         self._journal = run.journal  # None if the test created no servers, or after many similar failures
         self._recording = run.recording  # None if the changes of fields were not recorded
@@ -69,8 +80,14 @@ class TrialReport:
         self._journal_error = run.journal_error  # why the journal or its file is missing
         self._picture_error = ""  # why the picture is missing
 
-    def complete(self, report: pytest.TestReport) -> None:
-        """Write the trial's files, and add its record to pytest's report, with sections that explain a failure."""
+    def complete(self, report: pytest.TestReport, moment: float | None, *, is_reported: bool) -> None:
+        """Write the trial's files, and add its record to pytest's report, with sections that explain a failure.
+
+        The terminal may show a trial that `is_reported` even if it has passed. `moment` is the time of its problem.
+        """
+        report.sections = prepare_output(report.sections, self._journal if is_reported else None, moment)
+        if is_reported and (note := self._note_on_output(report.sections)):
+            report.lab_note_on_output = note  # type: ignore[attr-defined]
         if self._journal is not None and (report.failed or self._settings.picture):
             self._write_files(self._journal)
         if report.failed:
@@ -87,9 +104,19 @@ class TrialReport:
     def _whole_message(self) -> str:
         if self._error is None:
             return self._record.message
-        text = whole_message(self._error, self._record.message)
-        # The second paragraph describes a hunt, and would separate the message from its code
-        return text.partition("\n\n")[0] if self._record.story else text
+        return whole_message(self._error_of_trial or self._error, self._record.message)
+
+    def _note_on_output(self, captured_output: Sequence[Section]) -> str:
+        """Return a sentence about the output that the user has asked for, and that the last screen has no room for."""
+        things = []
+        has_printed = self._journal is not None and any(type(event) is Printed for event in self._journal.events)
+        if has_printed and self._config.getoption("capture", "no") == "no":
+            things.append("your prints (without -s, they get their times)")
+        elif captured_output:
+            things.append("your prints with their times" if has_printed else "your log")
+        if self._watched_fields:
+            things.append(f"the {WATCHED}")
+        return f"scroll up for {joined(things)}" if things else ""
 
     def after_ctrl_c(self) -> InterruptedTrial:
         """Write the picture of a trial that the user has interrupted, and return what the terminal shows of it."""
@@ -220,7 +247,7 @@ class TrialReport:
             ("data races", self._describe_races()),
             (WATCHED, self._watched_fields),
             (COLUMNS, self._columns()),
-            *_without_repeated_log(captured_output),
+            *captured_output,
             ("state that servers share without --isolate", "\n".join(shared_state)),
             ("picture", str(picture)),
             ("no picture", self._picture_error),
@@ -233,7 +260,10 @@ class TrialReport:
         events = self._trial.events if self._trial else []
         end = next((n for n, line in enumerate(events, 1) if line.kind == "end"), len(events))
         threads = [line for line in events[end:] if line.kind == "thread"]
-        log: list[str] = [*events[:end]] if self._settings.columns else shorten_log(events[:end])
+        steps = events[:end]
+        if self._record.cause in ("paper", "race") and self._failed_at is not None:  # the test has gone on
+            steps = [line for line in steps if line.seconds <= self._failed_at]
+        log: list[str] = [*steps] if self._settings.columns else shorten_log(steps)
         if threads and (self._record.cause in HANGS or any("waiting for" in line for line in threads)):
             return [*log, "the threads at the end:", *threads]
         return log
@@ -275,9 +305,8 @@ class TrialReport:
     def _watched_sections(self, *, failed: bool) -> list[Section]:
         """Return the output of --watch for a trial without a failure's report: the list of changes, or the columns."""
         if self._watch is None:
-            note = "a hunt shows the fields only of a scenario that fails" if self._settings.hunt else ""
-            sections = [(WATCHED, note)]
-        elif self._settings.columns and not failed:
+            return []
+        if self._settings.columns and not failed:
             problems = "\n".join(map(shown, self._watch.problems()))
             sections = [(COLUMNS, self._columns(last=None)), (WATCHED, problems)]
         else:
@@ -322,20 +351,9 @@ def wrap_sections(sections: Sequence[Section], width: int) -> list[Section]:
     """Wrap the lab's sentences for a terminal. Code, columns and the solution's output keep their lines."""
     return [
         (title, text)
-        if title.startswith((SCENARIO, COLUMNS, "Captured", "picture"))
+        if title.startswith((SCENARIO, COLUMNS, CAPTURED, "picture"))
         else (title, "\n".join(wrap(text, width, "  " if is_explanation((title, text)) else None)))
         for title, text in sections
-    ]
-
-
-def _without_repeated_log(captured_output: Sequence[Section]) -> list[Section]:
-    """Remove the log that pytest has captured if the solution also prints it, as `logging.basicConfig` does."""
-    printed = "".join(text for title, text in captured_output if not title.startswith("Captured log"))
-    return [
-        (title, text)
-        for title, text in captured_output
-        if not title.startswith("Captured log")
-        or not all(message in printed for message in re.findall(r"\.py:\d+ (.*)", text)[:MAX_COMPARED])
     ]
 
 

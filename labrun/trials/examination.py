@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from labsim.race import Race
     from labwatch.source import Source
 
+SELF_EXPLANATORY = ("exit", "forbidden")  # a call such as breakpoint() has cut the trial short, so all else is missing
 NOT_REPEATABLE = "no changes of fields are shown, because a repetition ended differently; --sim-check finds out why"
 
 
@@ -64,7 +65,7 @@ class Examination:
         cause = "" if self.error is None else cause_of(self.error)
         if cause == "race" and run.findings.races:
             return _explain_race(run.findings.races[0], run.source())
-        if run.journal is None or _is_misspelling_in_test(self.error):
+        if run.journal is None or cause in SELF_EXPLANATORY or _is_misspelling_in_test(self.error):
             return Explanation()
 
         try:

@@ -99,7 +99,11 @@ def _make_excerpt(scope: ast.stmt, highlights: Sequence[Highlight], source: Sour
     if main_fact:
         title += f", {_occasion(main_fact)}"
     return Excerpt(
-        one_line(title, MAX_NOTE), tuple(statements), one_line(str(main), MAX_NOTE), one_line(function, MAX_NOTE)
+        title=one_line(title, MAX_NOTE),
+        statements=tuple(statements),
+        place=one_line(str(main), MAX_NOTE),
+        function=one_line(function, MAX_NOTE),
+        time=main_fact.time if main_fact else None,
     )
 
 

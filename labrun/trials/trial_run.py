@@ -25,14 +25,16 @@ from labrun.lab_files import harness_of
 from labrun.scoring import ExtendedRules
 from labrun.solution.locate import Solution
 from labrun.solution.solutions import Solutions
+from labrun.trial_id import hunt_of
 from labrun.trials.tools import Tools, tools_of
 from labrun.watchers.busy_loops import BusyLoop
-from labrun.watchers.rule_check import RuleCheck, RuleSet
+from labrun.watchers.rule_check import PaperBroken, RuleCheck, RuleSet
 from labwatch import Journal
 from labwatch.source import Source
 from labwatch.source.lines import CallSite
 
 if TYPE_CHECKING:
+    from labrun.worded_finding import Excerpt
     from labsim.race.report import Race
     from labsim.scheduler.wait_sampler import WakeUps
     from labwatch.state.recording import Recording
@@ -93,6 +95,7 @@ class TrialRun(ABC):
     reported_rules: frozenset[str] = frozenset()  # see RuleCheck
     rules_first: bool = False  # report a broken rule instead of the test's failure, which follows from it
     part: str = ""  # by default the part with which the test's name ends
+    is_scenario: bool = False  # whether a hunt has printed the test, whose name then must not matter
 
     trial: Trial | None = field(default=None, init=False)  # None until the test creates its servers
     journal: Journal | None = field(default=None, init=False)  # the last RING events, if they are kept
@@ -112,7 +115,8 @@ class TrialRun(ABC):
     @property
     def streams(self) -> str:
         """The prefix of the names of the trial's random streams, as in `random.Random(f"{streams}:network")`."""
-        return f"{self.seed}:{self.test}{self.case}"
+        name = hunt_of(self.part) if self.is_scenario else self.test + self.case
+        return f"{self.seed}:{name}"
 
     @property
     def harness(self) -> tuple[str, ...]:
@@ -147,6 +151,23 @@ class TrialRun(ABC):
             raise RaceFound(f"data race on {self.findings.races[0].summary}")
         if self.rules and rules_fail:
             self.rules.check()
+
+    def failed_at(self, error: BaseException | None) -> float | None:
+        """Return the time of the failure, in seconds. The test goes on after a race or a broken rule."""
+        if isinstance(error, RaceFound) and self.findings.races and self.journal:
+            return self.findings.races[0].time - self.journal.origin
+        if isinstance(error, PaperBroken) and self.rules:
+            for broken in self.rules.broken:
+                if broken.kind == error.rule:
+                    return broken.events[-1].time
+        for line in self.trial.events if self.trial else ():
+            if line.kind in ("failure", "end"):
+                return line.seconds
+        return None
+
+    def moment_of(self, excerpt: Excerpt | None, error: BaseException | None) -> float | None:
+        """Return the time that a report is about: the time of its first excerpt, or else the time of the failure."""
+        return excerpt.time if excerpt and excerpt.time is not None else self.failed_at(error)
 
     @abstractmethod
     def execute(self, test: LabTest) -> None:

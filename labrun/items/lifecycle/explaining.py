@@ -32,6 +32,7 @@ from labrun.trials.trial_run import TrialRun
 from labrun.trials.which_half import TRIALS, compare_pieces
 from labrun.trials.world_run import failure_of
 from labrun.watchers.polling import Polling, find_polling
+from labrun.watchers.rule_check import PaperBroken
 from labwatch.findings.explanation import Explanation, no_cause
 
 __tracebackhide__ = True
@@ -45,7 +46,7 @@ class Explained:
 
     failure: Explanation = field(default_factory=Explanation)
     similar: Record | None = None  # a trial in virtual time that fails like this one on real threads
-    facts_of_rule: tuple[str, ...] = ()  # about the first rule that a passed trial has broken
+    broken_rule: Record | None = None  # the failure that a passed trial would have with --paper
     warning: Explanation = field(default_factory=Explanation)  # of the lab's own test
     findings: tuple[WordedFinding, ...] = ()  # of --inspect
     uninspected: tuple[str, ...] = ()  # why --inspect may have missed some
@@ -89,7 +90,7 @@ class Explaining:
     def explain(self, *, has_lab_warning: bool) -> Explained:
         try:
             if self._verdict.error is None:
-                with self._lab_item.hidden_runs():
+                with self._lab_item.hidden_runs("examining the trial"):
                     self._explain_pass(has_lab_warning=has_lab_warning)
             else:
                 self._explain_failure(self._verdict.error)
@@ -100,34 +101,40 @@ class Explaining:
 
     def _explain_pass(self, *, has_lab_warning: bool) -> None:
         run = self._run
-        explains_rule = self._claim_broken_rule()
+        broken = self._claim_broken_rule()
         explains_warning = has_lab_warning and self._settings.trials == 1
-        needs_facts = (explains_rule or explains_warning) and self._is_recordable
+        needs_facts = (broken or explains_warning) and self._is_recordable
         if needs_facts or self._is_inspectable(None):
             run.record_changes(self._lab_item.test(), None)
 
         examination = self._examine(None)
         if self._settings.inspect:
             self._explained.inspect(examination)
-        if explains_rule or explains_warning:
-            explanation = examination.explain()
-            if explains_rule:
-                self._explained.facts_of_rule = explanation.facts
-            if explains_warning:
-                self._explained.warning = explanation
+        if explains_warning:
+            self._explained.warning = examination.explain()
+        if broken:
+            self._explained.broken_rule = self._explain_broken_rule(broken)
 
-    def _claim_broken_rule(self) -> bool:
-        """Whether this trial is the run's first one with a certain broken rule, and can show its facts."""
+    def _claim_broken_rule(self) -> PaperBroken | None:
+        """Return the error that --paper would raise, if this is the first trial of a user's run that breaks a rule."""
         rules = self._run.rules
-        if not rules or not rules.broken or not self._is_recordable:
-            return False
-        return self._claims.claim(self._item, f"rule {rules.broken[0].kind}", in_all_processes=True)
+        if not rules or not rules.broken or self._settings.paper_rules == "off" or self._lab_item.is_job:
+            return None
+        if not self._claims.claim(self._item, "first broken rule", in_all_processes=True):
+            return None
+        return PaperBroken((rules.failing or rules.broken)[0])
+
+    def _explain_broken_rule(self, error: PaperBroken) -> Record:
+        if self._may_try_virtual_time(error) and (similar := self._similar_failure(error, which_half="")):
+            return similar.changed(message=f"the paper forbids this (repeated in virtual time): {similar.message}")
+        record = plain_failure(self._item, self._settings, "paper", f"the paper forbids this: {message_of(error)}")
+        return with_explanation(record, diagnose(self._examine(error)), self._run)
 
     def _explain_failure(self, error: BaseException) -> None:
         explanation = None
         which_half = ""
         if isinstance(error, Exception) and not isinstance(error, TooBusy) and not self._verdict.is_of_subtest:
-            with self._lab_item.hidden_runs():
+            with self._lab_item.hidden_runs("explaining the failure"):
                 explanation = self._record_and_diagnose(error)
                 which_half = self._compare_pieces(error)
         if explanation is None:  # the trial cannot run again, or its hidden run has timed out
@@ -137,7 +144,7 @@ class Explaining:
             explanation = replace(explanation, facts=self._how_to_get_facts(error))
         self._explained.failure = explanation
         if self._may_try_virtual_time(error) and self._claims.claim(self._item, "first failure", in_all_processes=True):
-            with self._lab_item.hidden_runs():
+            with self._lab_item.hidden_runs("trying the failure in virtual time"):
                 similar = self._similar_failure(error, which_half)
                 if similar and (similar.causes or not explanation.causes):
                     self._explained.similar = similar
@@ -243,7 +250,7 @@ class Explaining:
     def _similar_failure(self, error: BaseException, which_half: str) -> Record | None:
         """Look for a trial in virtual time that fails like this one, and return its record."""
         test = self._lab_item.test()
-        trials = self._lab_item.new_hidden_runs(self._run.solutions, TRIALS)
+        trials = self._lab_item.new_hidden_runs(self._run.solutions, TRIALS, paper=isinstance(error, PaperBroken))
         similar = self._verdict.confirmation or find_similar(error, test, trials)
         if similar is None:
             return None

@@ -1,6 +1,7 @@
 """The first stage in the life of a trial: run it, and decide its verdict.
 
-The only hidden runs here serve the verdict: they tell whether a busy machine or the solution has caused a failure.
+The only hidden runs here serve the verdict: they choose the Raft of a saved walk, and tell whether a busy machine or
+the solution has caused a failure.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.record import cause_of, message_of
 from labrun.trials.busy_machine import TooBusy, blamed_on_busy_machine
 from labrun.trials.similar_failure import Similar, find_similar, symptom_of
+from labrun.trials.virtual_time import VirtualTimeRun
 
 __tracebackhide__ = True
 
@@ -57,6 +59,7 @@ class Judging:
         """Return the verdict. Raises only if there is none, as after a skip or Ctrl-C."""
         if not _runs_when_called(self._item.obj):
             pytest.fail("a lab test must be a plain function: remove `async` and `yield`", pytrace=False)
+        self._choose_base()
         try:
             with warnings.catch_warnings(record=True) as caught:
                 repetitions = MAX_BUSY_RUNS if self._can_run_again() else 0
@@ -69,6 +72,15 @@ class Judging:
             for w in caught:
                 warnings.warn_explicit(w.message, w.category, w.filename, w.lineno, source=w.source)  # for pytest
         return Verdict(error, caught, self.subtest_error is not None, self._confirmation)
+
+    def _choose_base(self) -> None:
+        """A saved walk begins again if it must leave its stand-in. Let that happen before the user sees its output."""
+        lab_item = self._lab_item
+        may_be_walk = lab_item.node.is_scenario and len(self.run.lab.pieces) > 1
+        if may_be_walk and isinstance(self.run, VirtualTimeRun) and not lab_item.is_job:
+            with lab_item.hidden_runs("preparing the scenario"):
+                self.run.choose_base(lab_item.test())
+            time_limit.restart(self._item)
 
     def _run_once(self) -> BaseException | None:
         """Run the test, and return its failure."""
@@ -84,7 +96,7 @@ class Judging:
             if not self._lab_item.settings.isolate:
                 warn_of_grading(self._item, self.run)
             return None
-        if _is_debugger_exit(error):
+        if is_debugger_exit(error):
             pytest.exit("Quitting debugger")
         failure = self._confirm_or_excuse(error) if isinstance(error, TooBusy) else error
         if not isinstance(failure, TooBusy) and (timeout := time_limit.timeout_behind(failure)):
@@ -128,7 +140,7 @@ class Judging:
         if isinstance(failure, Exception):  # not that of pytest-timeout, which has no place in virtual time
             self._keep_safe(excuse)
             trials = lab_item.new_hidden_runs(lab_item.solutions, MAX_CONFIRMING, isolate=lab_item.settings.isolate)
-            with lab_item.hidden_runs():
+            with lab_item.hidden_runs("trying the failure in virtual time"):
                 self._confirmation = find_similar(failure, lab_item.test(), trials)
             if self._confirmation or symptom_of(failure) in lab_item.hidden_subtests.symptoms:
                 return failure
@@ -156,6 +168,6 @@ def _runs_when_called(test: Callable[..., object]) -> bool:
     return not any(is_lazy(test) for is_lazy in lazy_kinds)
 
 
-def _is_debugger_exit(error: BaseException) -> bool:
+def is_debugger_exit(error: BaseException) -> bool:
     """Whether the user has quit a debugger, in the test's thread or (as the cause of `error`) in another one."""
     return isinstance(error, BdbQuit) or isinstance(error.__cause__, (BdbQuit, pytest.exit.Exception))

@@ -14,6 +14,7 @@ from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings
 from labrun.items import WORKER, time_limit
 from labrun.items.identities import trial_of
+from labrun.items.progress import progress_line
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.solutions import Solutions
 from labrun.trials.real_time import RealTimeRun
@@ -46,15 +47,20 @@ class LabItem:
         """Prepare the run that the user has asked for. `out` receives the lab's lines."""
         return self._new_run(self.solutions, self.settings, out)
 
-    def new_hidden_runs(self, solutions: Solutions, number: int, *, isolate: bool = False) -> Iterator[TrialRun]:
-        """Yield runs in virtual time that print nothing, with this trial's seed and the following ones."""
+    def new_hidden_runs(
+        self, solutions: Solutions, number: int, *, isolate: bool = False, paper: bool = False
+    ) -> Iterator[TrialRun]:
+        """Yield runs in virtual time that print nothing, with this trial's seed and the following ones.
+
+        With `paper`, a broken rule fails them even if it does not fail this trial.
+        """
         settings = replace(
             self.settings,
             sim=True,
             sim_check=False,
             isolate=isolate,
             trials=number,
-            paper_rules="fail" if self.settings.paper else "off",
+            paper_rules="fail" if paper or self.settings.paper else "off",
             columns=False,
             watch=(),
             picture=False,
@@ -66,9 +72,13 @@ class LabItem:
             yield trial
 
     @contextmanager
-    def hidden_runs(self) -> Iterator[None]:
-        """A context for runs that must not replace the trial's outcome with a skip or a timeout of their own."""
-        with suppress(pytest.fail.Exception, pytest.skip.Exception):
+    def hidden_runs(self, purpose: str) -> Iterator[None]:
+        """A context for runs that must not replace the trial's outcome with a skip or a timeout of their own.
+
+        A terminal shows their `purpose` if they take a while.
+        """
+        progress = progress_line(self.item.config).showing_time(purpose)
+        with progress, suppress(pytest.fail.Exception, pytest.skip.Exception):
             if self.settings.isolate:  # a submission in its own processes may hang only the second time
                 time_limit.restart(self.item)
             try:
@@ -106,6 +116,7 @@ class LabItem:
             paper_only_warns=not settings.paper,
             extended_rules=settings.extended_rules,
             reported_rules=settings.reported_rules,
+            is_scenario=self.node.is_scenario,
             rules_first=self.node.is_scenario,
         )
         if isinstance(trial, WorldRun):
