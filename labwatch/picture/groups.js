@@ -27,6 +27,7 @@ function prepareGroups(trial) {
     group.outages = outagesOf(trial, group);
   }
   trial.hasCallsOfKey = markOtherKeys(trial);
+  trial.groupOfCause = groupOfCause(trial);
   for (const group of groupsToOpen(trial)) group.isOpen = true;
 }
 
@@ -54,16 +55,23 @@ function outagesOf(trial, { servers }) {
 function groupsToOpen(trial) {
   const located = trial.alarms.find((alarm) => alarm.shows.length)?.shows ?? [];
   const groups = [groupOfFailure(trial), trial.groupOf[located[0]?.server], groupNamedIn(trial, trial.causes[0] ?? "")];
-  return groups.filter(Boolean);
+  return [trial.groupOfCause, ...groups].filter(Boolean);
 }
 
-// The group in which a thread has died, or which the failure names, or which the tracks give for its time.
+// The group of the first server that the likely cause names, or else that has run the code which the report shows.
+function groupOfCause({ causes, excerpts = [], groupOf }) {
+  const texts = [causes[0], ...excerpts.map(([title]) => title)];
+  return groupOf[texts.join("\n").match(/\b(?:server|service|controller) (\d+)/)?.[1]];
+}
+
+// The group in which a thread has died, or which the failure names. Without a cause's group, the tracks supply a guess.
 function groupOfFailure(trial) {
   const alarm = trial.alarms.find(({ kind }) => kind === "history") ?? trial.alarms.find(({ kind }) => kind === "failure");
   if (!alarm) return undefined;
   return (
     trial.groupOf[trial.marks.server[trial.marks.kind.indexOf("died")]] ??
     groupNamedIn(trial, `${alarm.text} ${alarm.detail}`) ??
+    trial.groupOfCause ??
     groupNamedIn(trial, markedValueAt(trial, alarm.time))
   );
 }

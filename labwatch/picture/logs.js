@@ -21,8 +21,9 @@ function logsHeight(trial) {
   return Math.max(...rows) ? Math.max(...rows) * LOG_ROW + LOGS_MARGIN : LOGS_NOTE;
 }
 
-// The group whose logs are shown: the group of the chosen server if it is open, or else the first open one.
-const groupOfLogs = (trial, server) => [trial.groupOf[server], ...trial.groups].find((group) => group?.isOpen);
+// The open group whose logs are shown: the group of the chosen server, or of the likely cause, or else the first one.
+const groupOfLogs = (trial, server) =>
+  [trial.groupOf[server], trial.groupOfCause, ...trial.groups].find((group) => group?.isOpen);
 
 // A server's log: {owner, entries: [{index, term, node}], first}, without a placeholder at index 0. `first` is the index
 // at which the log begins. Return undefined if the log is unknown.
