@@ -63,6 +63,8 @@ class _Line(msgspec.Struct):
     snapshot: int = 0
     digest: int = 0
     state_digest: int = 0
+    base: int = 0
+    ends: list[tuple[int, int]] = []
     index: int | None = None
     command: Any = None
     size: int = 0

@@ -54,7 +54,7 @@ class Trial(ClerkTrial):
         self.choose_raft(controls_raft)
         return Config(self, n, unreliable)
 
-    def evidence(self) -> dict[str, Any]:
+    def _history_evidence(self) -> dict[str, Any]:
         return {}
 
 

@@ -70,7 +70,7 @@ class Trial(shardctrler.config.Trial):
         self.choose_raft(controls_raft)
         return Config(self, n, unreliable, maxraftstate)
 
-    def evidence(self) -> dict[str, Any]:
+    def _history_evidence(self) -> dict[str, Any]:
         """Describe the history of the key whose operation hangs, or else of a wrong or a busy key."""
         if self.hang and self.hang.operation:
             key = self.hang.operation.key

@@ -67,6 +67,7 @@ class ClerkTrial(raft.config.Trial):
         self.maxraftstate = -1
         self.unexpected_key: str | None = None  # whose value made Client.check fail
         self.judgement: Judgement | None = None  # of the history, once the test has checked it
+        self._controls_raft = False
 
     @classmethod
     def of(
@@ -83,6 +84,7 @@ class ClerkTrial(raft.config.Trial):
 
     def choose_raft(self, controls_raft: bool) -> None:
         """Decide whether the servers get a stand-in for their Raft. Call this before they start."""
+        self._controls_raft = controls_raft
         self.uses_stand_in = controls_raft and self.admits_stand_in()
 
     def note_hang(self, operation: OpenOperation, since: float) -> None:
@@ -91,6 +93,12 @@ class ClerkTrial(raft.config.Trial):
             self.hanging, self.stuck_since = operation, since
 
     def evidence(self) -> dict[str, Any]:
+        evidence = self._history_evidence()
+        if self._controls_raft:
+            evidence["walk"] = True
+        return evidence
+
+    def _history_evidence(self) -> dict[str, Any]:
         return {"history": describe(self.history, self.judgement)}
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 from typing import Any, Literal, Protocol, cast
 
 import labrpc
@@ -49,6 +49,12 @@ class Observer(labrpc.Observer, Protocol):
 
     def saved(self, server: int, incarnation: int, state: bytes, snapshot: bytes) -> None:
         """The server saved its state, its snapshot or both. These are the current contents of its persister."""
+
+    def logged(self, server: int, incarnation: int, base: int, entries: Sequence[tuple[int, Any]]) -> None:
+        """A stand-in for Raft has started, or has changed its log. Only a test in virtual time can have stand-ins.
+
+        Each entry begins with its term. The first one stands for the snapshot, whose last index is `base`.
+        """
 
     def applied(self, server: int, incarnation: int, message: Any) -> None:
         """The service received a message from applyCh."""

@@ -3,7 +3,8 @@
     write(path, page(journal.lines(test="TestReElection2A", message="expected one leader, got none: ...", ...)))
 
 It needs only the lines of a journal and their header, so it can also be created from a journal file. With the trial's
-recording (labwatch.state), it also shows the servers' fields and logs at any time.
+recording (labwatch.state), it also shows the servers' fields and logs at any time. The logs of a walk's stand-ins
+for Raft come from the journal.
 
 Guarantees:
 
@@ -38,10 +39,11 @@ import msgspec
 
 from labwatch.picture.data import Head, Mark, Message, PictureData
 from labwatch.picture.field_data import field_data
+from labwatch.picture.stand_in_logs import StandInLogs
 from labwatch.released_names import narrator_for
 from labwatch.state.recording import Recording
 from labwatch.stored_journal import converted, decode_line, read_events
-from labwatch.views.narrator import Narrator
+from labwatch.views.narrator import LogLayout, Narrator
 
 SCRIPTS = (
     "model.js",
@@ -77,7 +79,11 @@ def page(lines: Iterable[str], recording: Recording | None = None, narrator: typ
     narrator = narrator or narrator_for(head.protocol)
     left_out = 0
     trial = PictureData(head, events, narrator)
-    fields = _encoded_fields(recording, trial)
+    logs = StandInLogs(events, [group.numbers for group in trial.groups])
+    if logs.changes:
+        fields = _encoded_fields(logs.added_to(recording), trial, logs.layout)
+    else:
+        fields = _encoded_fields(recording, trial)
     while True:
         data = _packed(trial, left_out, fields)
         if len(data) <= MAX_DATA or left_out == len(events):
@@ -110,11 +116,11 @@ def write(path: Path, page: str) -> None:
     path.write_text(page, encoding="utf-8")
 
 
-def _encoded_fields(recording: Recording | None, trial: PictureData) -> bytes:
+def _encoded_fields(recording: Recording | None, trial: PictureData, log: LogLayout | None = None) -> bytes:
     """Return the last changes of fields that fit into MAX_FIELDS, as JSON."""
     most = len(recording.changes) if recording else 0
     while recording and most:
-        fields = msgspec.json.encode(field_data(recording, trial, most))
+        fields = msgspec.json.encode(field_data(recording, trial, most, log))
         size = len(fields) if len(fields) < MAX_FIELDS // 2 else len(_compressed(fields))
         if size <= MAX_FIELDS:
             return fields
@@ -157,7 +163,7 @@ def _packed(trial: PictureData, left_out: int, fields: bytes) -> str:
 
 
 # The fields of the journal's header and of the trial that the page gets unchanged.
-HEAD = ("test", "message", "seed", "solution", "repeat", "recorded_facts", "causes", "unsent", "interrupted")
+HEAD = ("test", "message", "seed", "solution", "repeat", "recorded_facts", "causes", "unsent", "interrupted", "walk")
 TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "checks", "snapshots", "groups")
 
 

@@ -17,7 +17,7 @@ from labwatch import journal as j
 from labwatch.messages import decoded
 from labwatch.stored_journal import MAX_SERVERS, MAX_TIME, Count, Server
 from labwatch.trial_model import Call, handlers_of
-from labwatch.views.grouped_narrator import narrate
+from labwatch.views.grouped_narrator import narrate, narrate_with_clients
 from labwatch.views.narrator import Narrator, microseconds
 
 MAX_TEXT = 300  # characters of a command, a note or a printed line
@@ -114,6 +114,7 @@ class Head(msgspec.Struct):
     tracks: Tracks | None = None
     dropped: int = 0
     interrupted: bool = False  # by Ctrl-C
+    walk: bool = False
     # By method: the zero values of args and reply, which are not sent.
     unsent: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {}
 
@@ -227,7 +228,11 @@ class PictureData:
         self.head = head
         self.groups = _in_a_row(head.groups)
         self.protocol = narrator.protocol
-        self.narration = narrate(narrator, events, [group.numbers for group in self.groups])
+        numbers = [group.numbers for group in self.groups]
+        if head.walk:  # its steps begin single operations, and disturb their Calls
+            self.narration = narrate_with_clients(narrator, events, numbers)
+        else:
+            self.narration = narrate(narrator, events, numbers)
         self.marks: list[Mark] = []
         self.story: list[tuple[int, int, str, str]] = []  # number, time, text, topic
         self.checks: list[Check] = []

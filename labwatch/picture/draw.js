@@ -170,7 +170,7 @@ class Painter {
       if (isFolded(this.trial, server)) drawFoldedLane(this, this.trial.groupOf[server]);
       else this.drawLane(server);
     }
-    if (this.trial.groups.length) drawRepeats(this);
+    if (this.trial.groups.length || this.trial.has_clients) drawRepeats(this);
     this.collect();
     this.drawWaits();
     this.drawMessages();

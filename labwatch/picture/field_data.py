@@ -20,21 +20,27 @@ from collections.abc import Hashable, Sequence
 from typing import Any
 
 from labwatch.picture.data import PictureData
+from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Origin, Recording, by_owner, fields_after
 from labwatch.state.values import ABSENT, Key, Members, Object, Path, Value, value_text
-from labwatch.views.narrator import microseconds
+from labwatch.views.narrator import LogLayout, microseconds
 
 MAX_VALUE = 100  # characters of a string
 MAX_STACK = 3  # lines
 NONE = -1
 
 
-def field_data(recording: Recording, trial: PictureData, most: int) -> dict[str, Any] | None:
-    """Return the data for the last `most` changes of servers and services, or None if there are no changes."""
+def field_data(
+    recording: Recording, trial: PictureData, most: int, log: LogLayout | None = None
+) -> dict[str, Any] | None:
+    """Return the data for the last `most` changes of servers and services, or None if there are no changes.
+
+    Without `log`, the lab's narrator looks for the log among the changes.
+    """
     changes = [change for change in recording.changes if not change.owner.is_client]
     if not changes:
         return None
-    log = trial.narration.find_log(changes)
+    log = log or trial.narration.find_log(changes)
     since, until = recording.since, changes[-1].time if recording.error else recording.until
     shortened = len(changes) > most
     if shortened:
@@ -58,7 +64,7 @@ def field_data(recording: Recording, trial: PictureData, most: int) -> dict[str,
         },
         "values": list(tables.values),
         "paths": list(map(_path_texts, tables.paths)),
-        "stacks": [[_encodable(f"{line.function} ({line})") for line in stack] for stack in tables.stacks],
+        "stacks": [list(map(_line_text, stack)) for stack in tables.stacks],
     }
 
 
@@ -113,6 +119,10 @@ class _Tables:
 
     def _place(self, value: Hashable) -> int:
         return self.values.setdefault(value, len(self.values))
+
+
+def _line_text(line: Line) -> str:
+    return _encodable(f"{line.function} ({line})" if line.file else line.function)
 
 
 def _path_texts(path: Path) -> list[str]:

@@ -216,7 +216,7 @@ function describeRepeats(trial, { calls, answers }) {
 // Mark the Calls of clients that have nothing to do with the key of the history. Return whether others do.
 function markOtherKeys(trial) {
   const m = trial.messages;
-  const key = trial.groups.length ? trial.history?.key : undefined;
+  const key = trial.history?.key;
   const hasKey = trial.values.map((value) => key !== undefined && Object.values(value ?? {}).includes(key));
   m.isOfOtherKey = m.args.map((place, i) => isClients(trial, m.server[i]) && !hasKey[place]);
   return m.args.some((place, i) => isClients(trial, m.server[i]) && hasKey[place]);

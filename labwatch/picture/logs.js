@@ -17,7 +17,7 @@ function prepareLogs(trial) {
 // The px that the logs take below the drawing.
 function logsHeight(trial) {
   if (byId("logs").hidden) return 0;
-  const rows = trial.groups.length ? trial.groups.map(({ isOpen, servers }) => (isOpen ? servers.length : 0)) : [trial.servers];
+  const rows = trial.groups.length ? trial.groups.map(({ isOpen, servers }) => (isOpen ? servers.length : 0)) : [trial.servers - Boolean(trial.has_clients)];
   return Math.max(...rows) ? Math.max(...rows) * LOG_ROW + LOGS_MARGIN : LOGS_NOTE;
 }
 
@@ -100,7 +100,7 @@ function fillLogs(trial, chosen, show) {
     figure.replaceChildren(make("p", {}, title, ` ${whyUnrecorded(trial)}`));
     return;
   }
-  const servers = group?.servers ?? [...trial.lanes.keys()];
+  const servers = group?.servers ?? [...trial.lanes.keys()].filter((lane) => !isClients(trial, lane));
   const states = servers.map((server) => serverAt(trial, server, time));
   const applied = servers.map((server, k) => appliedAt(trial, server, time, states[k]));
   const columns = logColumns(

@@ -342,6 +342,7 @@ function tipFor(trial, what, time) {
 const RAFT = (trial) => trial.isRaft;
 const GROUPS = (trial) => trial.groups.length > 0;
 const RAFT_GROUPS = (trial) => RAFT(trial) && GROUPS(trial);
+const RAFT_CLIENTS = (trial) => RAFT(trial) && (GROUPS(trial) || trial.has_clients);
 
 const HELP = [
   ["← →, drag", "move; with shift, further"],
@@ -370,8 +371,8 @@ const LEGEND = [
   ["sign snapshot", "InstallSnapshot: wide", RAFT],
   ["sign other", "another RPC, or a heartbeat that a server sends to itself", RAFT],
   ["sign between", "a Call that only servers make, from one group to another", RAFT_GROUPS],
-  ["sign client", "a Call of a client, or of a server that calls another group as clients do", RAFT_GROUPS],
-  ["sign repeat", "a poll or a retry without a new reply: at first only a tick at the bottom of its sender's lane", RAFT_GROUPS],
+  ["sign client", "a Call of a client, or of a server that calls another group as clients do", RAFT_CLIENTS],
+  ["sign repeat", "a poll or a retry without a new reply: at first only a tick at the bottom of its sender's lane", RAFT_CLIENTS],
   ["", "▸ a folded group: one lane for all its servers, without the messages among them", GROUPS],
   ["", "a bar above the servers: a check of the test; green if it passed, red if it failed, grey for a pause"],
   ["", "amber below a check: an attempt in vain, with the reason"],

@@ -9,7 +9,9 @@ class Picture {
     // fields and logs that are shown
     this.chosen = { moment: trial.failed ?? trial.end };
     this.filter = { kinds: new Set(KINDS.filter((kind) => !ROUTINE.includes(kind))), servers: new Set(), term: 0 };
-    this.filter.oneKey = Boolean(trial.hasCallsOfKey && markedTrack(trial) && trial.message);
+    if (trial.walk && !trial.groups.length) this.filter.kinds.add("repeat"); // no server polls, and a retry may be the cause
+    const isAboutKey = markedTrack(trial) || trial.history?.verdict === "illegal";
+    this.filter.oneKey = Boolean(trial.hasCallsOfKey && isAboutKey && trial.message);
     this.view = { left: 0, scale: 1, axis: trueTime(trial) };
     this.canvas = byId("picture");
     this.painter = new Painter(this.canvas, trial);
@@ -137,6 +139,8 @@ class Picture {
     if (begin === undefined || end < this.trial.begin) return;
     const margin = Math.max((end - begin) * 0.2, end - begin > 1000 ? 10000 : 150000);
     this.showTimes(begin - margin, end + margin);
+    // A walk checks its results long after the cause, when the logs agree again.
+    if (this.trial.walk && this.chosen.moment > end + margin) this.showState({ time: end });
   }
 
   // Show the first broken rule of the paper, because later failures may follow from it. Without one, show the failure.
@@ -633,7 +637,7 @@ async function start() {
   connectPointer(picture);
   picture.toCause();
   picture.setLogs(Boolean(trial.fields?.log?.indices.length)); // resizes, too: the header has its height now
-  if (trial.groups.length && picture.painter.layout.lane < LANE.roomy) picture.setLogs(false);
+  if (trial.groups.length && !trial.walk && picture.painter.layout.lane < LANE.roomy) picture.setLogs(false);
   picture.toCause();
   picture.drawNow();
   picture.drawn = performance.now(); // ms since the page was asked for

@@ -26,6 +26,16 @@ def narrate(narrator: type[Narrator[Any]], events: Sequence[j.Event], groups: It
     return GroupedNarrator(narrator, events, groups)
 
 
+def narrate_with_clients(
+    narrator: type[Narrator[Any]], events: Sequence[j.Event], groups: Sequence[range]
+) -> Narrator[Any]:
+    """Like `narrate`, but include the clients' Calls even if the trial has one group. `groups` may then be empty."""
+    if len(groups) > 1 or narrator is PlainNarrator or not events:
+        return narrate(narrator, events, groups)
+    last_server = max((event.server for event in events if isinstance(event, j.OfServer)), default=0)
+    return GroupedNarrator(narrator, events, [range(last_server + 1)])
+
+
 class GroupedNarrator(Narrator[Call]):
     """Lets `narrator` describe the inside of each group, and describes all other Calls by their fields."""
 

@@ -100,6 +100,7 @@ class StandInRaft:
             if not self._leads:
                 return -1, self._term, False
             self._log.append((self._term, self._group.encode(command)))
+            self._group.note_log(self)
             self._started[self._last, self._term] = command
             self._save()
             self._group.wake()
@@ -143,6 +144,7 @@ class StandInRaft:
     def _replace_by_snapshot(self, index: int, term: int, snapshot: bytes) -> None:
         later_entries = self._log[index - self._base + 1 :] if self._term_at(index) == term else []
         self._base, self._log, self._snapshot = index, [(term, b""), *later_entries], snapshot
+        self._group.note_log(self)
 
     def _commit(self, index: int) -> None:
         if index > self._committed:
@@ -173,6 +175,7 @@ class StandInRaft:
             matched -= 1
         if entries := leader._log[matched - base + 1 :][:limit]:
             self._log[matched - self._base + 1 :] = entries
+            self._group.note_log(self)
             self._save()
         return matched + len(entries)
 
@@ -207,8 +210,8 @@ class StandInRaft:
 class StandInGroup:
     """The stand-ins of one group of n servers. Without further orders, it behaves like Rafts on a good network.
 
-    `report_state` gets a server and its (term, isLeader) after each change. `note_extra` gets the reason if the service
-    turns out to need its own Raft.
+    `report_state` gets a server and its (term, isLeader) after each change, and `report_log` a server, the last index
+    in its snapshot, and its log. `note_extra` gets the reason if the service turns out to need its own Raft.
     """
 
     def __init__(
@@ -216,6 +219,7 @@ class StandInGroup:
         n: int,
         rng: Random,
         report_state: Callable[[int, tuple[int, bool]], None],
+        report_log: Callable[[int, int, Sequence[Entry]], None],
         note_extra: Callable[[str], None],
     ) -> None:
         self.mu = threading.Lock()
@@ -225,6 +229,7 @@ class StandInGroup:
         self.announces_commits = True  # whether followers learn of commits
         self._majority = n // 2 + 1
         self._rng = rng
+        self._report_log = report_log
         self._note_extra = note_extra
         self._instances: dict[int, StandInRaft] = {}  # the newest one of each server
         self._newest_term = 0
@@ -237,9 +242,15 @@ class StandInGroup:
         rf = StandInRaft(self, peers, me, persister, applyCh)
         with self.mu:
             self._instances[me] = rf
+            self.note_log(rf)
         threading.Thread(target=rf._apply_committed, name="applyCh", daemon=True).start()
         self.wake()
         return rf
+
+    def note_log(self, rf: StandInRaft) -> None:
+        """Report an instance's log, unless a restart has replaced the instance. The caller holds the lock."""
+        if self._instances[rf.me] is rf:
+            self._report_log(rf.me, rf._base, rf._log)
 
     def encode(self, command: Any) -> bytes:
         try:
