@@ -31,6 +31,9 @@ class ServiceWalks(Walks):
     def config_of(self, scenario: Scenario) -> Mapping[str, int | bool]:
         return _config_of(scenario)
 
+    def explain_numbers(self, lines: Sequence[str]) -> list[str]:
+        return self.steps_class.explain_numbers(lines)
+
     def new_run(self, **fields: Any) -> ScenarioRun:
         return WalkRun(**fields)
 

@@ -13,10 +13,13 @@ from __future__ import annotations
 
 import itertools
 import json
+import re
+import textwrap
 from collections.abc import Callable, Iterator, Sequence
 from random import Random
 
 from kvraft._harness.scenarios.walk import KEYS
+from labrpc.harness.wording import joined
 from labrun.hunt.activity import STALL_LENGTHS, Activity
 from labrun.hunt.steps import Step
 from labrun.labs.lab2.hunt.interpreter import stall_line
@@ -25,6 +28,10 @@ from labrun.labs.lab2.hunt.profile import Profile
 SERVERS = 3  # in each group
 OPERATION = "operation"  # the kind of step
 MESSAGES = ("requests", "replies")
+# The calls of `cfg.walk` that take a group, in a service with only one.
+CALL_WITH_GROUP = re.compile(
+    r"cfg\.walk\.((?:leader|former_leader|pause_replication|pause_commits|resume|reconnect|restart_crashed)\(0\))"
+)
 
 COMMIT_TIMES = (0, 0, 0.005, 0.02, 0.05)  # s
 FAULTS = (5, 15, 40)  # in a walk. Many faults meet more often, but some mistakes need progress in between
@@ -40,6 +47,7 @@ STALL_SHARE = 0.3  # of the walks
 MINORITY_SHARE = 0.3  # of the walks end with a server that is still cut off
 SILENCE = 60  # s
 OUTAGE = 10_000  # ms
+COMMENT_WIDTH = 72  # characters, so that an indented comment fits into 80 columns
 
 Fault = Callable[[float], None]
 """Adds the steps of a fault that begins at a time (s)."""
@@ -80,6 +88,17 @@ class WalkSteps:
         self._add_operations()
         yield from self._in_order()
         yield from self._ending()
+
+    @classmethod
+    def explain_numbers(cls, lines: Sequence[str]) -> list[str]:
+        """Return a comment for a printed walk. The report and the picture have the same numbers, but name no group."""
+        calls = dict.fromkeys(CALL_WITH_GROUP.findall("\n".join(lines)))
+        comment = []
+        if calls:
+            comment += textwrap.wrap(f"The 0 in {joined(calls, 'and')} is the only group, not server 0.", COMMENT_WIDTH)
+        if any(line.startswith("cfg.walk.begin(") for line in lines):
+            comment.append("The first number in begin(...) is a client.")
+        return comment
 
     @classmethod
     def calm_walk(cls, limits: Sequence[int]) -> Iterator[Step]:

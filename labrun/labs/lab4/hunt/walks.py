@@ -28,6 +28,8 @@ from labrun.labs.lab3.walks.steps import (
     walk_step,
 )
 from shardctrler.api import NShards
+from shardkv.api import key2shard
+from shardkv.config import GIDS
 
 GROUPS = range(3)
 MOVING_KEYS = KEYS[1:]  # one of each shard
@@ -98,6 +100,20 @@ class ShardSteps(WalkSteps):
         self._length = self._gap * (self._change_count + 1)
 
     @classmethod
+    def explain_numbers(cls, lines: Sequence[str]) -> list[str]:
+        """A walk never steers the controller's servers, so a group and a server never have the same number."""
+        comment = [
+            "The first number in begin(...) is a client. Other steps take groups",
+            "(0 to 2) or servers (3 to 11). The report and the picture use gids:",
+        ]
+        for g, gid in enumerate(GIDS):
+            servers = _servers_of(g)
+            comment.append(f"  group {g} is gid {gid}, with servers {servers[0]} to {servers[-1]}")
+        shards = [f"{literals(key)} in {key2shard(key)}" for key in KEYS]
+        comment.append(f"The shards of the keys: {', '.join(shards)}.")
+        return comment
+
+    @classmethod
     def _calm_faults(cls) -> Iterator[Step]:
         for g in (0, 1):
             yield from (walk_step("move", literals(key), g) for key in MOVING_KEYS)
@@ -153,7 +169,7 @@ class ShardSteps(WalkSteps):
         return self._involved(time)[0]
 
     def _numbers(self, g: int) -> range:
-        return range((g + 1) * SERVERS, (g + 2) * SERVERS)  # the controller comes first
+        return _servers_of(g)
 
     def _disturb_transfers(self, time: float) -> None:
         caller, called = self._involved(time)
@@ -205,6 +221,10 @@ class ShardSteps(WalkSteps):
 
     def _new_leaders(self) -> Iterator[Step]:
         yield from map(self._new_leader, sorted(set(self._owners.values())))
+
+
+def _servers_of(g: int) -> range:
+    return range((g + 1) * SERVERS, (g + 2) * SERVERS)  # the controller comes first
 
 
 def _are_alike(one: Change, other: Change) -> bool:

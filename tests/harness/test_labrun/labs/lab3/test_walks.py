@@ -319,3 +319,19 @@ def test_walk_of_a_student_runs_in_each_way(way, lab):
     test = plan.as_test(walk_of("3A"), ["cfg.walk.start(2)", *lines, "cfg.walk.finish()"], "")
     lab.solution(changed(test, {"@pytest.mark.hunt()\n": "", "TestHunt3A": "TestMine3A"}), "test_mine.py")
     lab.run_as_given("test_mine.py", f"--service={PLAIN_SERVICE}", *way).assert_outcomes(passed=1)
+
+
+@pytest.mark.parametrize(
+    ("lines", "comment"),
+    [
+        (["cfg.walk.elect(0)"], []),
+        (['cfg.walk.begin(1, "Get", "a")'], ["The first number in begin(...) is a client."]),
+        (
+            ["cfg.walk.cut_off(cfg.walk.leader(0))", "cfg.walk.reconnect(0)", "cfg.walk.reconnect(0)"],
+            ["The 0 in leader(0) and reconnect(0) is the only group, not server 0."],
+        ),
+    ],
+)
+def test_printed_walk_explains_the_numbers_that_are_no_servers(lines, comment):
+    test = target_for("3A", PLAIN_SERVICE).plan.as_test(walk_of("3A"), lines, "seed=1")
+    assert [line.removeprefix("    # ") for line in test.splitlines() if "#" in line] == comment

@@ -11,7 +11,7 @@ from labrun import HOME
 from labrun.hunt.activity import Activity
 from labrun.hunt.steps import Step
 from support.paths import SOLUTIONS
-from test_labrun.labs.lab3.written_walks import PLAIN_SHARDS, edited, run_walk
+from test_labrun.labs.lab3.written_walks import PLAIN_SHARDS, edited, run_walk, walk_of
 from tools.traps.finding import target_for
 
 AT_GROUP_0 = 'cfg.walk.move("a", 0)', 'cfg.walk.begin(1, "Append", "a", "x")', "cfg.walk.settle()"
@@ -97,3 +97,16 @@ def test_lines_of_a_walk_repeat_it_exactly(part):
     first = walk.steps[0]._replace(pause=0)
     as_printed = replace(walk, steps=(first, *(Step("line", code=line) for line in lines[1:-1])))
     assert run(as_printed) == (lines, log)
+
+
+def test_comment_of_a_printed_walk_agrees_with_the_trial():
+    target = target_for("4B", PLAIN_SHARDS)
+    run = target.new_run(walk_of("4B", 'cfg.walk.move("b", 2)'), 1, None, keep_journal=True)
+    run.extra = ""
+    run.run()
+    test = target.plan.as_test(run.scenario, run.outcome().lines, "seed=1")
+    assert "#   group 2 is gid 102, with servers 9 to 11\n" in test
+    assert '"b" in 8' in test
+    assert run.journal.groups[range(9, 12)] == "group 102"
+    assert any("Move(8, 102)" in line for line in run.trial.events)
+    assert max(map(len, test.splitlines())) <= 80
