@@ -35,9 +35,9 @@ def graded_tests(policy: Policy) -> set[str]:
 class Estimate:
     """The points for some graded tests."""
 
-    points: float
-    max_points: float
-    not_run: tuple[str, ...]  # tests without a trial, which count as 0
+    points: float  # of the tests that have run
+    max_points: float  # of all tests
+    not_run: tuple[str, ...]  # tests without a trial, whose points are unknown
     has_lost: bool  # whether the trials so far have cost points
     lacks_hunt: bool  # whether a hunt that can cost points has not run
 

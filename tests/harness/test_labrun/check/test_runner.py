@@ -319,7 +319,7 @@ def test_real_threads_run_for_all_parts_from_the_beginning() -> None:
     machine = Machine(fails("real", "TestX2C"), policy=replace(POLICY, mode="real"))
     lines = machine.check().lines(80)
     assert [line.endswith("FAILED") for line in lines[1:4]] == [False, False, True]
-    assert "estimate: 80 of 90 points, from the trials that have run" in lines
+    assert "estimate: 80 of 90 points for all graded tests" in lines
     assert machine.trials().index(("real", "TestX2C", 1)) < machine.trials().index(("tests", "TestY2B", 1))
 
 
@@ -543,7 +543,7 @@ def test_listed_rule_hides_no_other_mistake_and_still_costs_points() -> None:
     machine.details = lambda job: {"reported_rules": tuple(job.reported_rules)}
     text = text_of(machine.check())
     assert "also seen: a rare one" in text
-    assert "estimate: 0 of 90" in text
+    assert "estimate: 0 of 30 points for part 2A" in text
 
 
 def test_rule_that_is_always_broken_after_a_listed_one_has_an_entry() -> None:
@@ -816,9 +816,32 @@ def test_damaged_cache_is_ignored() -> None:
 
 def test_failing_part_gets_a_trial_of_each_test_for_the_estimate() -> None:
     text = text_of(Machine(fails("", "TestX2B"), policy=POLICY).check())
-    assert "estimate: 60 of 90 points" in text
+    assert "estimate: 60 of 70 points for the tests that have run" in text
+    assert re.search(r"\n2C +\? of 30 ", text)
     assert "not run yet, and worth 20 more points: TestY2C" in text
     assert "cost no points" not in text
+
+
+@pytest.mark.parametrize(
+    ("parts", "line"),
+    [
+        (PARTS[:1], "30 of 30 points for part 2A"),
+        (PARTS[1:], "60 of 60 points for parts 2B and 2C"),
+        ([replace(PARTS[0], tests=("TestX2A",), is_whole=False)], "10 of 10 points for the selected tests"),
+    ],
+)
+def test_estimate_covers_only_the_selection(parts: list[Part], line: str) -> None:
+    machine = Machine(policy=POLICY)
+    machine.check()  # its results for the other tests stay
+    text = text_of(Machine(results=machine.results, parts=parts, policy=POLICY).check())
+    assert f"estimate: {line}\n" in text
+    assert "not run yet" not in text
+
+
+def test_check_without_a_trial_gives_no_estimate() -> None:
+    text = text_of(Machine(parts=PARTS[:1], policy=POLICY, ctrl_c_at=0).check())
+    assert "estimate" not in text
+    assert "not run yet, and worth 30 points: 2A" in text
 
 
 def test_harmless_finding_does_not_hide_a_failure_with_isolated_servers() -> None:
