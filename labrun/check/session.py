@@ -20,6 +20,7 @@ from labrun.catalog.description import Lab
 from labrun.catalog.own import FILE_NAME, own_lab_around
 from labrun.check import results as saved_results
 from labrun.check.checks import HUNT, Part, checks_for, name_in_check
+from labrun.check.course_python import syntax_errors_in_grading
 from labrun.check.estimate import graded_tests, read_policy
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, RunningJob
@@ -142,8 +143,9 @@ class CheckSession:
         next_part = self._part_after(parts, items)
         left_out = {item.stash[TRIAL].test: item.stash[TRIAL].part for item in optional}
         is_verbose = config.get_verbosity() > 0
+        errors = syntax_errors_in_grading(self._modules_of_solutions(items))
         self._screen = Screen(
-            runner, self._policy, s.repeatable, self._selection, next_part, other_tests, left_out, is_verbose
+            runner, self._policy, s.repeatable, self._selection, next_part, other_tests, left_out, is_verbose, errors
         )
         began = time.monotonic()
         with interruptions.catching_signals(), contextlib.closing(self._workers):
@@ -183,6 +185,11 @@ class CheckSession:
         labs = {_lab_of(item) for item in items}
         files = {file for lab in labs for solution in solutions.of(lab) for file in solution.files()}
         return files | _files_of_tests({item.path for item in items}, self._config.rootpath)
+
+    def _modules_of_solutions(self, items: Sequence[pytest.Item]) -> set[Path]:
+        solutions = get_settings(self._config).solutions
+        labs = {_lab_of(item) for item in items}
+        return {module for lab in labs for solution in solutions.of(lab) for module in solution.modules()}
 
     def _version(self, files: Iterable[Path]) -> str:
         """Return a digest of these files, the lab, Python, pytest's settings and the way of grading."""

@@ -68,6 +68,7 @@ QUICK_FILES = (
     "test_labrun/watchers",
     # scores
     "test_labrun/check/test_estimate.py",
+    "test_labrun/check/test_newer_syntax.py",
     "test_labrun/test_scoring.py",
     "test_labrun/test_tally.py",
     "test_labgrade/base/test_policy.py",

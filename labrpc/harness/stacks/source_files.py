@@ -17,14 +17,14 @@ from pathlib import Path, PurePath
 from labrpc.harness.stacks.frames import paused_garbage_collector, pausing
 
 
-def parse(code: str | bytes, path: str = "<unknown>") -> ast.Module:
+def parse(code: str | bytes, path: str = "<unknown>", *, feature_version: tuple[int, int] | None = None) -> ast.Module:
     """Do the same as `ast.parse`, in any thread.
 
     In Python 3.11, `ast.parse` can raise SystemError if a garbage collection lets another thread parse meanwhile
     (CPython issue 106905).
     """
     with pausing, paused_garbage_collector():
-        return ast.parse(code, path)  # noqa: TID251
+        return ast.parse(code, path, feature_version=feature_version)  # noqa: TID251
 
 
 @contextlib.contextmanager

@@ -17,6 +17,7 @@ from labrun.check import course_python, session
 from labrun.lab_files import HOME, MANIFEST
 from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
+from test_labrun.check.fake_check import POLICY as CHECK_POLICY
 from test_labrun.check.fake_check import Machine, text_of
 
 GRADE = "grade", "in/ada.py", "--out=out"
@@ -117,6 +118,28 @@ def test_check_names_the_python_only_if_its_own_is_newer(handout, use_python):
         assert "Python" not in text_of(screen)
     use_python("3.13")
     assert "graded with Python 3.12: to try it, delete .venv and reinstall with python3.12" in text_of(screen)
+
+
+def test_syntax_that_the_courses_python_lacks_prevents_done_and_the_estimate(handout, use_python):
+    """The course has Python 3.9 here, so that every supported Python has newer syntax."""
+    (handout / MANIFEST).write_text(json.dumps({"grading": {"python": "3.9"}}))
+    (handout / "new.py").write_text("a = 1\nmatch a:\n    case 1: pass")
+    (handout / "old.py").write_text("match = 1\n")
+    modules = [handout / name for name in ("new.py", "old.py", "deleted.py")]
+    screen = Machine(policy=CHECK_POLICY).check()
+    assert screen.is_done
+
+    screen.syntax_errors = course_python.syntax_errors_in_grading(modules)
+    text = text_of(screen)
+    assert text.count("cannot parse") == 1
+    assert "the grader's Python 3.9 cannot parse new.py:3: pattern matching" in text
+    assert not screen.is_done
+    assert text.endswith("check again:\npytest --raft my.py --check")
+    assert "estimate" not in text
+    assert "? of 30" in text
+
+    use_python("3.9")
+    assert not course_python.syntax_errors_in_grading(modules)
 
 
 def test_update_does_not_guess_the_python_of_an_earlier_handout(handout, use_python):
