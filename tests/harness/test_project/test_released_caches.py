@@ -36,6 +36,14 @@ a handler has stalled, and `student/plain.py` is a correct Raft. These scenarios
     dense-service-3B    -m 3B --raft plain.py --service slowservice --hunt 50x --seed 1. The scenario disturbs the clerks
     dense-service-4B    -m 4B --raft plain.py --shardkv slowshardkv --hunt 20x --seed 1. A shard moves back and forth
 
+Version 1.10 searches services with walks, and has a sweep of stalls for Rafts. So its archive has no dense scenarios, and
+of 2D only `generated-2D`. The services have `fixed-PART`. `student/walkservice` and `student/walkshardkv` fail at a
+restart in one walk:
+
+    walk-3B             -m 3B --raft plain.py --service walkservice --hunt 5x --seed 1
+    walk-4B             -m 4B --raft plain.py --shardkv walkshardkv --hunt 3x --seed 1, without the fixed scenarios
+    held                -m 2B --raft stalling.py --hunt 150x --seed 1. The fixed scenario has a line as its argument
+
 If seeds ever give other random numbers, replace the numbers after unpacking the Raft.
 """
 
@@ -66,6 +74,7 @@ FAILED_TRIALS = {
     "296c3b12": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "0e554b85": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "d24cef73": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
+    "adf01596": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
 }
 # The number in the command of --check
 LISTED_SCENARIOS = {
@@ -76,6 +85,7 @@ LISTED_SCENARIOS = {
     "296c3b12": 4,
     "0e554b85": 4,
     "d24cef73": 4,
+    "adf01596": 4,
 }
 STALL_IN_START = 'cfg.stalls.before("Raft.Start", "with self.mu:", {seconds}, nth=2)'
 SERVICES = {
@@ -178,6 +188,25 @@ def test_hunt_of_each_lab_starts_with_the_saved_scenario(tmp_path: Path, release
     output = failing_run(student_with(release, f"{kind}-{part}", tmp_path), "--hunt=1x", part=part)
     assert "the scenario that failed in the last hunt fails again" in output
     assert f"ValueError: rare in a {kind} scenario" in output
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("cache", "part", "raft", "options", "message"),
+    [
+        ("walk-3B", "3B", "plain.py", ["--service=walkservice"], "ValueError: rare in a walk"),
+        ("walk-4B", "4B", "plain.py", ["--shardkv=walkshardkv"], "ValueError: rare in a walk"),
+        ("held", "2B", "stalling.py", [], "before stalling.py:103"),
+        ("generated-2D", "2D", "myraft.py", [], "ValueError: rare in a generated scenario"),
+        *((f"fixed-{part}", part, "myraft.py", [], "ValueError: rare in a fixed") for part in SERVICES),
+    ],
+)
+def test_hunt_starts_with_the_saved_scenario_of_version_1_10(
+    tmp_path: Path, cache: str, part: str, raft: str, options: list[str], message: str
+) -> None:
+    output = failing_run(student_with("adf01596", cache, tmp_path), *options, "--hunt=1x", part=part, raft=raft)
+    assert "the scenario that failed in the last hunt fails again" in output
+    assert message in output
 
 
 @pytest.mark.slow
@@ -291,7 +320,9 @@ def test_dense_scenario_of_a_service_fails_again(tmp_path: Path, part: str, serv
     assert [line for line in lines if f"cfg.{line}" not in output] == []
 
 
-@pytest.mark.parametrize("release", ["d24cef73", pytest.param("0e554b85", marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "release", ["adf01596", *(pytest.param(older, marks=pytest.mark.slow) for older in ("d24cef73", "0e554b85"))]
+)
 def test_scenario_of_the_sweep_disturbs_the_same_message(tmp_path: Path, release: str) -> None:
     output = failing_run(student_with(release, "sweep", tmp_path), "--hunt=1x", part="4B", raft="swept.py")
     assert "the scenario that failed in the last hunt fails again" in output
@@ -299,7 +330,7 @@ def test_scenario_of_the_sweep_disturbs_the_same_message(tmp_path: Path, release
     assert "the new owner's FetchShard follows a snapshot" in output
 
 
-@each_release_with_all_hunts
+@pytest.mark.parametrize("release", ["adf01596", "d24cef73", "0e554b85", "296c3b12", "51d5a3f0", "c632e59"])
 def test_each_stored_name_of_a_fixed_scenario_is_known(tmp_path: Path, release: str) -> None:
     unpack(release, tmp_path, "student/fixed-scenarios.json")
     for part, names in json.loads((tmp_path / "student/fixed-scenarios.json").read_text()).items():
@@ -320,6 +351,8 @@ def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: 
 @pytest.mark.parametrize(
     ("release", "cache", "message"),
     [
+        ("adf01596", "trials", "IndexError: rare in a second seed"),
+        ("adf01596", "real", "RuntimeError: rare in real time"),
         ("d24cef73", "trials", "IndexError: rare in a second seed"),
         ("d24cef73", "real", "RuntimeError: rare in real time"),
         ("0e554b85", "trials", "IndexError: rare in a second seed"),

@@ -38,6 +38,9 @@ further answers, in `answers/`. There the lab's score of each student is 80:
 `released/0e554b85.tar.xz` has both terms. In `cleared/`, the same five students were uploaded, and the next class list had no
 grades for Gus and Hal. The staff has answered with `keep` for Hal. `released/d24cef73.tar.xz` has the same three folders.
 
+`released/adf01596.tar.xz` has them, too. In `extension/`, the policy states the deadline. Ann and Ben have submitted twelve
+hours after it, and Ann has an extension.
+
 `released/odd-courses.tar.xz` has three courses that versions 1.0 to 1.1 (e33de1a) have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
 them.
@@ -377,7 +380,9 @@ def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> No
 
 
 @pytest.mark.parametrize(
-    "released", ["f1393c3", "25cf341", "c632e59", "51d5a3f0", "296c3b12", "0e554b85", "d24cef73"], indirect=True
+    "released",
+    ["f1393c3", "25cf341", "c632e59", "51d5a3f0", "296c3b12", "0e554b85", "d24cef73", "adf01596"],
+    indirect=True,
 )
 def test_journal_of_an_exception_gives_a_picture(released: Path) -> None:
     report = released / "student/report"
@@ -423,7 +428,7 @@ def test_cache_of_check_keeps_its_failure(released: Path) -> None:
     assert "TestInitialElection2A" in failed_in_check(released / "student")
 
 
-@pytest.fixture(params=["51d5a3f0", "296c3b12", "0e554b85", "d24cef73"])
+@pytest.fixture(params=["51d5a3f0", "296c3b12", "0e554b85", "d24cef73", "adf01596"])
 def canvas_term(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> SmallCourse:
@@ -481,7 +486,7 @@ def test_edits_of_the_stored_sources_are_noticed(canvas_term: SmallCourse) -> No
     assert "class.csv has changed" in printed
 
 
-@pytest.fixture(params=["296c3b12", "0e554b85", "d24cef73"])
+@pytest.fixture(params=["296c3b12", "0e554b85", "d24cef73", "adf01596"])
 def answered_term(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> SmallCourse:
@@ -524,7 +529,7 @@ def test_kept_grade_of_a_member_of_a_group_is_undone(answered_term: SmallCourse)
     assert answered_term.upload() == dict.fromkeys(["Cox, Ivy", "Day, Jo", "Elm, Kit"], "80")
 
 
-@pytest.mark.parametrize("release", ["0e554b85", "d24cef73"])
+@pytest.mark.parametrize("release", ["0e554b85", "d24cef73", "adf01596"])
 def test_cleared_grades_stay_out_of_the_upload_until_they_are_accepted(
     release: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -536,3 +541,14 @@ def test_cleared_grades_stay_out_of_the_upload_until_they_are_accepted(
     assert course.upload().keys() == {"Cox, Ivy", "Day, Jo", "Elm, Kit"}
     course.run("accept", "out", "Ash, Gus")
     assert course.upload().keys() == {"Ash, Gus", "Cox, Ivy", "Day, Jo", "Elm, Kit"}
+
+
+def test_stored_extension_outlasts_a_class_list_without_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    course = SmallCourse(tmp_path, monkeypatch, capsys)
+    unpack("adf01596", tmp_path, "extension")
+    monkeypatch.chdir("extension")
+    course.write("class.csv", "Name,ID,Submitted\nAnn,1,2026-12-05 12:00\nBen,2,2026-12-05 12:00\n")
+    course.run("return", "out", "--roster", "class.csv")
+    assert course.scores() == {"Ann": 30, "Ben": 24}
