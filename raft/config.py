@@ -243,8 +243,10 @@ class Config(shared.Config, RaftGroup):
         if index == -1:
             facts = f"none of the connected servers {[i for i in range(self.n) if self.connected[i]]} accepted it"
         else:
+            applied = describe_commands(self._services.applied(index))
             facts = (
-                f"server {leader} accepted it at index {index}; {self._applied_facts(index)}; wanted {expectedServers}"
+                f"server {leader} accepted it at index {index}; "
+                f"servers that applied index {index} ({expectedServers} needed): {applied}"
             )
         self.fail(
             f"one({describe_command(cmd)}) failed to reach agreement",

@@ -120,4 +120,6 @@ def time_of(event: Timed | None) -> str:
 
 def describe_fields(fields: Mapping[str, object]) -> str:
     """Describe the fields of a request or a reply, as in "Client=7, Seq=2"."""
-    return ", ".join(f"{name}={short_repr(value)}" for name, value in fields.items()) or "only zero values"
+    if not fields:  # labgob does not send a field that has its zero value
+        return "only empty fields (0, '' or False)"
+    return ", ".join(f"{name}={short_repr(value)}" for name, value in fields.items())

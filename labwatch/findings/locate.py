@@ -57,7 +57,7 @@ def _describe_wrong_step(finding: Finding, state: StateIndex[Any]) -> Iterator[F
             case Decision():
                 yield state.decided(item)
             case j.Saved():
-                yield from state.save(item, "made its last Save before this step")
+                yield from state.save(item, "saved here, and not again before the wrong step")
             case Fact():
                 yield item
 

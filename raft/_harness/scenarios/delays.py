@@ -403,13 +403,16 @@ def _is_of(request: labrpc.Request | None, method: str) -> bool:
 
 def _describe(senders: Collection[int] | None, method: str) -> str:
     messages = f"the held messages of {method}" if method else "the held messages"
-    return messages if senders is None else f"{messages} from {sorted(senders)}"
+    return messages if senders is None else f"{messages} from {_name(senders)}"
 
 
 def _name(numbers: Collection[int]) -> str:
-    """Name some servers, or some clients, as the log numbers them."""
-    are_clients = bool(numbers) and max(numbers) < 0
-    return f"clients {sorted(-1 - number for number in numbers)}" if are_clients else str(sorted(numbers))
+    """Name some servers and clients as the log numbers them. On the network, client 0 has the number -1."""
+    servers = sorted(number for number in numbers if number >= 0)
+    clients = sorted(-1 - number for number in numbers if number < 0)
+    if not clients:
+        return str(servers)
+    return f"servers {servers} and clients {clients}" if servers else f"clients {clients}"
 
 
 def _plainly(method: str) -> str:

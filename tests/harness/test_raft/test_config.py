@@ -667,7 +667,7 @@ def test_one_without_retry_fails_two_seconds_after_acceptance(
     seen = accept(cluster, 1, [1, 2], [0])
     now = fake_clock(cluster, monkeypatch)
     with raises(
-        r"one\(100\) failed to reach agreement: server 1 accepted it at index 1; servers that applied index 1: {0: 100}; wanted 2"
+        r"one\(100\) failed to reach agreement: server 1 accepted it at index 1; servers that applied index 1 \(2 needed\): {0: 100}"
     ):
         cfg.one(100, 2, retry=False)
     assert seen == [100]

@@ -183,3 +183,12 @@ def test_reply_to_a_client_can_be_held(cluster: Cluster) -> None:
     thread.join()
     assert cluster.results == {"of a server": True, "of a client": False}
     assert cluster.rafts[0].received == ["of a server", "of a client"]
+
+
+@pytest.mark.parametrize(
+    ("senders", "names"), [([2, 0], "[0, 2]"), ([-15], "clients [14]"), ([-1, 1], "servers [1] and clients [0]")]
+)
+def test_note_numbers_clients_as_the_report_does(senders: list[int], names: str) -> None:
+    notes: list[str] = []
+    Delays(labrpc.MakeNetwork(random.Random(1)), {}, lambda line, kind="": notes.append(line)).release(senders)
+    assert notes == [f"release the held messages from {names}"]

@@ -84,7 +84,8 @@ def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
         return Finding(
             f"server {peer} stays behind, although {leader} sent it {counted(len(installs), 'snapshot')} from "
             f"{time_of(installs[0].sent)} on",
-            "does InstallSnapshot replace the follower's log, and does the leader go on after the snapshot?",
+            "does InstallSnapshot replace the follower's log, and does the leader then set nextIndex to the index "
+            "after the snapshot?",
             kind="snapshot not installed",
             places=[trial.places.handler("install"), trial.places.call_site("install")],
             facts=facts,
@@ -157,7 +158,7 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
     follower_covers = max((e.index for e in snapshots if e.time < last.sent.time), default=0)
     if last.previous is not None and last.previous < follower_covers and trial.counts_from_one():
         said += f", and has a snapshot up to index {follower_covers}"
-        question = "does the handler skip the entries that its snapshot covers, or tell the leader to go on after them?"
+        question = "does the handler skip the entries that its snapshot covers, or make the leader send later ones?"
     elif last.previous == 0:
         question = "does the handler accept a request that begins before the first entry, and set Success?"
     elif len({call.previous for call in refused}) >= MANY_REFUSALS:

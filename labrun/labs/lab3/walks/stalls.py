@@ -15,7 +15,7 @@ def busy_clerks(make_config: Callable[..., Config]) -> Sequence[object]:
 
 
 def stalled_line(make_config: Callable[..., Config], function: str, code: str, nth: str) -> None:
-    """Threads stall before `{code}` (number {nth}) in {function}, while clerks work and leaders change."""
+    """Threads stall before occurrence {nth} of `{code}` in {function}, while clerks work and leaders change."""
     with make_config(3, controls_raft=True) as cfg:
         cfg.stalls.before(function, code, 0.8, nth=int(nth))
         cfg.walk.keep_changing()
@@ -30,7 +30,7 @@ def busy_clerks_with_snapshots(make_config: Callable[..., Config]) -> Sequence[o
 
 
 def stalled_line_with_snapshots(make_config: Callable[..., Config], function: str, code: str, nth: str) -> None:
-    """Threads stall before `{code}` (number {nth}) in {function}, while clerks work and the data changes hands."""
+    """Threads stall before occurrence {nth} of `{code}` in {function}, while clerks work and the data moves."""
     with make_config(3, maxraftstate=500, controls_raft=True) as cfg:
         cfg.stalls.before(function, code, 0.8, nth=int(nth))
         cfg.walk.keep_changing()

@@ -377,7 +377,7 @@ def test_student_begins_with_a_failure_even_if_an_earlier_part_has_a_warning() -
 
     text = text_of(Machine(verdict).check(30))
     assert "1. 2A, warning" in text
-    assert "Begin with entry 2; this command shows it again:\npytest TestX2B" in text
+    assert "Begin with mistake 2; this command shows it again:\npytest TestX2B" in text
 
 
 # --- the limits of a verdict ---
@@ -403,7 +403,9 @@ def test_limits_and_polling_are_kept_for_the_next_check() -> None:
     first = Machine(details=lambda job: coverage_of(job) | {"polling": polls.get(job.trials[0].test)})
     first.check()
     screen = Machine(results=reloaded(first.results, "version")).check()
-    assert "found\ninfo (more with -v): 2 situations not reached; slow polling\n\nDone" in text_of(screen)
+    assert "found\ninfo (more with -v): the hunts did not get to test 2 situations; slow polling\n\nDone" in text_of(
+        screen
+    )
     whole = text_of(screen, is_verbose=True)
     assert "of 2A: rare\nthe hunts have ended before they tried 1 situation\nthree times\n\nDone" in whole
 
@@ -673,7 +675,7 @@ def test_last_screen_has_an_index_of_nine_entries_and_the_command_for_the_first(
     assert max(map(len, lines)) <= 80
     index = [line.split()[:5] for line in lines if "my.py:" in line]
     assert index == [[f"{n}.", "2A", "wrong", "step", f"my.py:{n}"] for n in range(1, 10)]
-    assert "(for 2B and 2C, see entry 1)" in lines
+    assert "(for 2B and 2C, see mistake 1)" in lines
     assert lines[-1] == screen.mistakes[0].record.repeat
 
 

@@ -120,5 +120,5 @@ def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
         trial.run()
     trial.record_changes(LabTest(), failed.value)
     facts = "\n".join(Examination(trial, failed.value).explain().facts)
-    assert re.search(r"service \d  `not leads or killed\(\)` was .*\(kv.server\.py:\d+\)", facts)
+    assert re.search(r"server \d's service  `not leads or killed\(\)` was .*\(kv.server\.py:\d+\)", facts)
     assert "ofTheRaft" not in facts

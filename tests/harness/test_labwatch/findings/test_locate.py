@@ -122,7 +122,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "self.currentTerm = d.Decode(int)",
         f"self.currentTerm = d.Decode(int) - 1{MARK}",
         "TestPersist12C",
-        r"(?s)first wrong step: [^\n]* in readPersist \(@\).*made its last Save .*epoch = 0 at the restart .*kept epoch = 0 as",
+        r"(?s)first wrong step: [^\n]* in readPersist \(@\).*saved here, and not again before the wrong step .*epoch = 0 at the restart .*kept epoch = 0 as",
     ),
     "a snapshot without its data": (
         "SnapshotValid=True, Snapshot=args.Data, SnapshotTerm=term, SnapshotIndex=index",
@@ -210,7 +210,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "[LogEntry(term)]\n        self.encodedLog = encode(self.log)\n",
         "[LogEntry(term)]\n",
         "TestSnapshotInit2D",
-        r"encodedLog: \d+ bytes -> \d+ bytes  in setFrom .*\n.*made its last Save",
+        r"encodedLog: \d+ bytes -> \d+ bytes  in setFrom .*\n.*saved here",
     ),
     "a weak check of the previous entry": (
         "elif self.term(prev) != args.PrevLogTerm:",
@@ -428,7 +428,7 @@ def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str
             "self.done: dict[int, int] = {}",
             f"self.done = globals().setdefault('DONE', {{}}){MARK}",
             "TestBasic3A",
-            r"service 1  done is the same object as done of service 0  in __init__ \(@\)",
+            r"server 1's service  done is the same object as done of server 0's service  in __init__ \(@\)",
         ),
     ],
     ids=["a command without its value", "executed twice", "not remembered", "lost in a snapshot", "a shared table"],

@@ -48,7 +48,7 @@ def first_snapshot(make_config: Callable[..., Config]) -> Sequence[bool]:
 def snapshot_arrives(
     make_config: Callable[..., Config], has: str, own: str, committed: str, last: str, service: str
 ) -> None:
-    """Snapshot 10 reaches a follower with {has} (base {own}, commit {committed}, end {last}; service {service})."""
+    """A snapshot up to index 10 reaches a follower with {has} (its own snapshot ends at index {own}, its commit index is {committed}, its log ends at {last}, and the reader of its applyCh is {service})."""  # noqa: E501
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
         with cfg.snapshot_arrival(has, int(own), int(committed), int(last), service) as arrival:
             arrival.deliver_earlier_request()

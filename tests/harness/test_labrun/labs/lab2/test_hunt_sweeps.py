@@ -4,7 +4,9 @@ import itertools
 
 import pytest
 
+from labrun.catalog import lab_of_part
 from labrun.hunt.execute import execute
+from labrun.hunt.plan import hunts_of
 from labrun.hunt.steps import Scenario
 from labrun.labs.lab2.hunt.fixed.snapshot_arrivals import ARRIVALS
 from labrun.trials.stalls import StallLine
@@ -26,6 +28,13 @@ REPORTS_ITS_STATE = Variation(
     "reports-its-state",
     first={"install": 'assert index != 10, f"state {self.base} {self.commitIndex} {self.last_index()} ends"'},
 )
+
+
+def test_situation_says_what_each_index_is():
+    case = Scenario.of_fixed("2D", "snapshot_arrives", "the leader's entries", "2", "8", "13", "busy")
+    situation = hunts_of(lab_of_part("2D"))["2D"].situation_of(case)
+    assert "its own snapshot ends at index 2, its commit index is 8, its log ends at 13" in situation
+    assert "the reader of its applyCh is busy" in situation
 
 
 def test_table_has_each_order_of_the_indices():

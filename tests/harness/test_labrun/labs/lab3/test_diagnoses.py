@@ -121,7 +121,7 @@ MISTAKES = {
             "        self.me = me\n": "        self.me, self.box = me, queue.Queue(3)\n",
         },
         "TestBasic3A",
-        r"^service \d applier waits at server.py:\d+, in execute, while it holds [\w.]+ of server \d.*could not take that lock",
+        r"^server \d's service applier waits at server.py:\d+, in execute, while it holds [\w.]+ of server \d.*could not take that lock",
     ),
     "pauses between operations": (
         {

@@ -117,7 +117,7 @@ def test_sweep_stalls_each_line_of_the_service_and_finds_the_wrong_one(tmp_path)
     hunt = sweep(edited("3A", tmp_path / "kv", READS_IN_TWO_STEPS))
     failed = [situation for situation, tries in hunt.fixed.items() if tries.has_failed]
     assert [situation.partition(",")[0] for situation in failed] == [
-        "threads stall before `with self.mu:` (number 2) in KVServer.Get"
+        "threads stall before occurrence 2 of `with self.mu:` in KVServer.Get"
     ]
     assert len(hunt.fixed) >= 6
 

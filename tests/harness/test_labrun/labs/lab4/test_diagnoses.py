@@ -214,7 +214,7 @@ def test_hang_names_the_owner_its_answer_and_the_refused_transfer(tmp_path):
     assert re.search(
         r"group 100 still sent InstallShards\(Num=2\) .* of group 101 answered \(Err='ErrNotReady'\)", cause
     )
-    assert re.search(rf"service [678] .*`gid == 101` was true.*{line_with('gid == 101', mine)}", failure.facts)
+    assert re.search(rf"server [678]'s service .*`gid == 101` was true.*{line_with('gid == 101', mine)}", failure.facts)
     assert "servers 6, 7 and 8: in Raft.ticker" in failure.threads
     assert re.search(r"server [345] send_shards: ", failure.threads)
     assert failure.threads.count("Raft.ticker") == 1
@@ -229,7 +229,7 @@ def test_hang_behind_a_lock_names_its_holder_and_does_not_blame_the_raft(tmp_pat
     failure = failure_of(trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, LOCKED_QUERY)))
     assert failure.kinds == ("wait with a lock held",)
     assert re.search(
-        r"^service ([345]) reconfigurer waits .* while it holds ShardKV.\w+ of server \1", failure.causes[0]
+        r"^server ([345])'s service reconfigurer waits .* while it holds ShardKV.\w+ of server \1", failure.causes[0]
     )
     assert re.search(
         r"server ([345]) PutAppend: .* waiting for ShardKV.\w+ of server \1, held by server \1", failure.threads
@@ -286,7 +286,7 @@ def test_object_has_the_number_of_the_server_whose_persister_it_holds():
 def test_exception_names_its_server_and_blames_no_raft_for_what_follows(tmp_path):
     failure = failure_of(trial_of(tmp_path, "TestJoinLeave", shardkv=service(tmp_path, DYING)))
     assert "thread 'poller 1' died: KeyError: 3: at server 7 of group 101, in poll" in failure.message
-    assert "service 7  raised the exception" in failure.facts
+    assert "server 7's service  raised the exception" in failure.facts
     assert failure.causes == ()
 
 
@@ -299,7 +299,9 @@ def test_value_that_is_executed_twice_is_followed_through_both_groups(tmp_path):
     failure = failure_of(next(trial for trial in trials if fails(trial)))
     assert failure.kinds == ("executed twice",)
     assert "made the request of InstallShards  in send_shards (shard_travels_without_its_table.py:" in failure.facts
-    assert re.search(r"service \d+  state.Shards\[\d\].Data\['\d'\] now contains '.{5}' 2 times", failure.facts)
+    assert re.search(
+        r"server \d+'s service  state.Shards\[\d\].Data\['\d'\] now contains '.{5}' 2 times", failure.facts
+    )
 
 
 def fails(trial: VirtualTimeRun) -> bool:
