@@ -80,11 +80,15 @@ class StallLine(NamedTuple):
 
     @classmethod
     def from_text(cls, text: str) -> StallLine:
-        """The inverse of `str`. Raises ValueError for another text."""
-        match = re.fullmatch(r"`(?P<code>.*)`( \(number (?P<nth>\d+)\))? in (?P<function>\S+)", text)
+        """The inverse of `str`. Raises ValueError for another text.
+
+        Releases up to 1.10 wrote "(number 2)" after the code.
+        """
+        pattern = r"(occurrence (?P<nth>\d+) of )?`(?P<code>.*)`( \(number (?P<old_nth>\d+)\))? in (?P<function>\S+)"
+        match = re.fullmatch(pattern, text)
         if match is None:
-            raise ValueError(f"{text!r} names no line; write it like '`with self.mu:` (number 2) in Raft.Start'")
-        return cls(match["function"], match["code"], int(match["nth"] or 1))
+            raise ValueError(f"{text!r} names no line; write it like 'occurrence 2 of `with self.mu:` in Raft.Start'")
+        return cls(match["function"], match["code"], int(match["nth"] or match["old_nth"] or 1))
 
     def exists_in(self, files: Iterable[Path]) -> bool:
         """Return whether one of the files has this line, whether or not a thread reaches it."""
@@ -102,7 +106,8 @@ class StallLine(NamedTuple):
         return False
 
     def __str__(self) -> str:
-        return f"`{self.code}`{f' (number {self.nth})' if self.nth > 1 else ''} in {self.function}"
+        occurrence = f"occurrence {self.nth} of " if self.nth > 1 else ""
+        return f"{occurrence}`{self.code}` in {self.function}"
 
 
 def _texts_of(code: CodeType, last: int) -> list[str]:

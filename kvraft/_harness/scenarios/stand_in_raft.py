@@ -23,7 +23,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from random import Random
-from typing import Any
+from typing import Any, NoReturn
 
 import labgob
 from labrpc import ClientEnd
@@ -88,6 +88,10 @@ class StandInRaft:
         self._matched: dict[int, int] = {}  # by follower: the last index that it has acknowledged in this term
         # By index and term. Most Rafts pass a command back as the same object, and a service may compare with `is`.
         self._started: dict[tuple[int, int], Any] = {}
+
+    def __getattr__(self, name: str) -> NoReturn:
+        """Only a debugger gets this error. If the service itself asks, the walk begins again on the solution's Raft."""
+        raise AttributeError(f"this walk runs on a stand-in for your Raft, which has no `{name}`; try GetState()")
 
     # --- the methods of raft.api ---
 

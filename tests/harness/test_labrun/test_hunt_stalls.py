@@ -205,7 +205,7 @@ def test_saved_test_explains_its_stall_and_follows_the_line(tmp_path):
     write_raft(tmp_path, PLAIN)
     status, output = run_test(tmp_path)
     assert status == pytest.ExitCode.OK
-    assert "nothing has stalled before `with self.mu:` (number 2) in Raft.Start" in output
+    assert "nothing has stalled before occurrence 2 of `with self.mu:` in Raft.Start" in output
 
 
 PUTS_IN_TWO_THREADS = f"""
