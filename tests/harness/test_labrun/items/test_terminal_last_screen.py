@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import contextlib
-import os
 import re
-import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
 from conftest import Lab, needs_fork
-from labrun.layout.wrapping import count_rows
 from support.changes import INHERITED, changed
 from support.course.unfinished_raft import without
+from support.terminal import run_in_terminal, visible
 from tools.correct_rafts import plain_raft
 
 WORDS = " ".join(f"word{n}" for n in range(30))
@@ -38,12 +35,6 @@ def TestSecond2A(make_config):
 def _small_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     monkeypatch.setenv("LINES", "24")
-
-
-def visible(lines: list[str]) -> str:
-    """Return the lines that a terminal of 80 by 24 shows in full above its prompt."""
-    first = next(n for n in range(len(lines)) if count_rows(lines[n:], 80) <= 23)
-    return "\n".join(lines[first:])
 
 
 @pytest.mark.slow
@@ -85,14 +76,7 @@ def test_only_a_terminal_gets_wrapped_sentences(lab: Lab) -> None:
     piped = lab.run_quick(*options, source=FAILING_TESTS)
     assert f"    the first: {WORDS}" in piped.outlines
 
-    ours, theirs = os.openpty()
-    with subprocess.Popen([sys.executable, "-m", "pytest", *options], stdout=theirs, stdin=subprocess.DEVNULL):
-        os.close(theirs)
-        output = b""
-        with open(ours, "rb", buffering=0) as terminal, contextlib.suppress(OSError):  # Linux ends with an error
-            while data := terminal.read(4096):
-                output += data
-    lines = output.decode().splitlines()
+    lines = run_in_terminal(*options).lines
     sentences = [line for line in lines if "word" in line and not line.startswith(("    raise ", "FAILED"))]
     assert max(map(len, sentences)) <= 80
     assert sum("word29" in line for line in sentences) == 3  # at once, in the traceback, and at the end
