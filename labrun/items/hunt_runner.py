@@ -156,13 +156,13 @@ class HuntRunner(ItemRunner):
             self.execution = self.target.new_run(found.outcome.scenario, found.outcome.seed, self.target.profile)
             self.error = None
             self.explained.failure = Explanation(facts=(NO_TIME_TO_EXPLAIN,))
-            return HuntFailure(found, continuation=self.command_to_shrink(found))
+            return HuntFailure(found, continuation=self.offer_to_shrink(found))
         self.run_visibly(found.outcome)
         with self.progress_line.showing_time("explaining the failure"):
             self.repeat_with_journal(found.outcome, self.final_window)
             if self.hunt.has_time_to_explain(found.outcome):
                 self.execution.try_without_stalls(LabTest(), self.error)
-            failure = HuntFailure(found, self._details(), self.command_to_shrink(found))
+            failure = HuntFailure(found, self._details(), self.offer_to_shrink(found))
             error = failure if self.error is None else self.error
             self.explained.failure = diagnose(Examination(self.execution, error, self._caught))
         return failure
@@ -170,8 +170,8 @@ class HuntRunner(ItemRunner):
     def run_visibly(self, outcome: Outcome) -> None:
         """Run a scenario with the solution's output and breakpoints, if a user is watching. This decides nothing."""
 
-    def command_to_shrink(self, found: Found) -> str:
-        """Return a command that continues the shrinking of a failure, or ""."""
+    def offer_to_shrink(self, found: Found) -> str:
+        """Offer a user to continue the shrinking of a failure. Return the command for that, or ""."""
         return ""
 
     def error_of_trial(self, raised: BaseException) -> BaseException:

@@ -6,16 +6,19 @@ passing trial, it is the first line that the report shows, at the report's time 
 
 from __future__ import annotations
 
+import functools
 import traceback
+from collections.abc import Callable
 from types import TracebackType
 from typing import TYPE_CHECKING
 
-import pytest
-
 from labrun.code_origin import is_users
 from labrun.command_line import pytest_internals
+from labrun.command_line.settings import terminal_width
 from labrun.items import NOTE_FOR_DEBUGGER
 from labrun.items.progress import progress_line
+from labrun.layout.sections import explanation_of, rows_of
+from labrun.layout.wrapping import wrap
 from labrun.record import COSTLY, Record, cause_of
 from labrun.trials.stop_at_line import Stop, stop_at
 from labrun.trials.virtual_time import VirtualTimeRun
@@ -31,19 +34,44 @@ def exception_to_debug(runner: ItemRunner, raised: BaseException, record: Record
     """
     error = runner.error_of_trial(raised)
     of_user = _in_users_code(error)
-    if record is None or (of_user is not None and (cause_of(error) == "died" or record.first_excerpt is None)):
+    if record is None or (of_user is not None and cause_of(error) == "died"):
         return of_user or raised
+    if not isinstance(runner.execution, VirtualTimeRun):
+        runner.item.config.stash[NOTE_FOR_DEBUGGER] = f"lab: {_how_to_stop(record)}"
+        return of_user or raised
+    if of_user is not None and record.first_excerpt is None:
+        return of_user
     stop = None if cause_of(error) in COSTLY else _stop_for(runner, record, error)
     if stop is None:
         return of_user or raised
     return _raised_at(stop, record.message, below=of_user)
 
 
-def debug_passed_trial(runner: ItemRunner, report: pytest.TestReport, record: Record) -> None:
-    """Open the debugger for a trial that has passed. `record` is about its wrong step, broken rule or warning."""
-    stop = _stop_for(runner, record, None)
-    if stop is not None:
-        pytest_internals.open_debugger(runner.item, report, _raised_at(stop, record.message, below=None))
+def debugger_for_passed_trial(runner: ItemRunner, record: Record) -> Callable[[], None] | None:
+    """Return a function that opens the debugger for a wrong step or a broken rule, which `record` is about.
+
+    If that is impossible, leave a note for the last screen.
+    """
+    if not isinstance(runner.execution, VirtualTimeRun):
+        runner.notes.append(_how_to_stop(record))
+        return None
+    stop = _stop_for(runner, record, None) if record.first_excerpt else None
+    if stop is None:
+        runner.notes.append("--pdb knows no line for this warning: add breakpoint() to your code, and run its command")
+        return None
+    width = terminal_width(runner.item.config)
+    report = "\n".join([*wrap(record.message, width), *rows_of(explanation_of(record, width), width)])
+    error = _raised_at(stop, record.message, below=None)
+    return functools.partial(pytest_internals.open_debugger, runner.item, report, error)
+
+
+def _how_to_stop(record: Record) -> str:
+    """Return advice for a trial that cannot be repeated: on real threads, or with isolated servers."""
+    limit = "--pdb can stop in your code only in virtual time, and without --isolate"
+    reported = record.similar or record
+    if reported.mode == "virtual" and not reported.isolated:
+        return f"{limit}. For that, run:\n{reported.repeat} --pdb"
+    return f"{limit}: find a seed with --sim --trials 20"
 
 
 def _in_users_code(error: BaseException) -> BaseException | None:
@@ -64,15 +92,14 @@ def _in_users_code(error: BaseException) -> BaseException | None:
 def _stop_for(runner: ItemRunner, record: Record, error: BaseException | None) -> Stop | None:
     """Repeat the trial up to the record's first excerpt, and leave a line that tells the user where she is."""
     run, excerpt, config = runner.execution, record.first_excerpt, runner.item.config
-    if not isinstance(run, VirtualTimeRun):
-        return None
+    assert isinstance(run, VirtualTimeRun)
     with progress_line(config).showing_time("repeating the trial for the debugger"):
         stop = stop_at(run, runner.test(), excerpt, run.moment_of(record.first_excerpt, error))
     if stop is not None:
         place = "the line that the report shows" if stop.is_at_excerpt else "one of your last lines before the problem"
         config.stash[NOTE_FOR_DEBUGGER] = (
             f"lab: this is {place}, just before it ran at {stop.time:.3f} s. "
-            "You can look at all values; to step through the code, add breakpoint() instead"
+            "The trial has ended here, and all locks are released. To step through the code, add breakpoint() instead"
         )
     return stop
 

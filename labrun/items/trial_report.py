@@ -70,6 +70,7 @@ class TrialReport:
         self._error = error
         self._error_of_trial = error_of_trial
         self._failed_at = run.failed_at(error_of_trial) if error_of_trial is not None else None
+        self._moment_of = run.moment_of
         self._trial = run.trial
         self._journal = run.journal  # None if the test created no servers, or after many similar failures
         self._recording = run.recording  # None if the changes of fields were not recorded
@@ -80,14 +81,19 @@ class TrialReport:
         self._journal_error = run.journal_error  # why the journal or its file is missing
         self._picture_error = ""  # why the picture is missing
 
-    def complete(self, report: pytest.TestReport, moment: float | None, *, is_reported: bool) -> None:
+    def complete(self, report: pytest.TestReport, problem: Record | None) -> None:
         """Write the trial's files, and add its record to pytest's report, with sections that explain a failure.
 
-        The terminal may show a trial that `is_reported` even if it has passed. `moment` is the time of its problem.
+        `problem` is about the failure, or about the wrong step, broken rule or warning that the terminal may show.
         """
-        report.sections = prepare_output(report.sections, self._journal if is_reported else None, moment)
-        if is_reported and (note := self._note_on_output(report.sections)):
-            report.lab_note_on_output = note  # type: ignore[attr-defined]
+        if problem is None:
+            report.sections = prepare_output(report.sections, None, None)
+        else:
+            is_own_run = (problem.similar or problem).mode == self._record.mode
+            moment = self._moment_of(problem.first_excerpt if is_own_run else None, self._error_of_trial)
+            report.sections = prepare_output(report.sections, self._journal, moment)
+            if note := self._note_on_output(report.sections, is_own_run=is_own_run):
+                report.lab_note_on_output = note  # type: ignore[attr-defined]
         if self._journal is not None and (report.failed or self._settings.picture):
             self._write_files(self._journal)
         if report.failed:
@@ -106,10 +112,15 @@ class TrialReport:
             return self._record.message
         return whole_message(self._error_of_trial or self._error, self._record.message)
 
-    def _note_on_output(self, captured_output: Sequence[Section]) -> str:
-        """Return a sentence about the output that the user has asked for, and that the last screen has no room for."""
+    def _note_on_output(self, captured_output: Sequence[Section], *, is_own_run: bool) -> str:
+        """Return a sentence about the output that the user has asked for, and that the last screen has no room for.
+
+        Unless it `is_own_run`, that screen describes a similar trial in virtual time.
+        """
         things = []
         has_printed = self._journal is not None and any(type(event) is Printed for event in self._journal.events)
+        if has_printed and not is_own_run:
+            return "your prints above are from real threads; for those of this report, run its command"
         if has_printed and self._config.getoption("capture", "no") == "no":
             things.append("your prints (without -s, they get their times)")
         elif captured_output:

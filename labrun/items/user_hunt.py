@@ -34,6 +34,7 @@ from labrun.worded_finding import first_wrong_step
 __tracebackhide__ = True
 
 TIME_TO_SHRINK = Amount(seconds=300)  # for the command that continues shrinking
+MAX_READABLE_STEPS = 12  # for a longer scenario, the last screen points to that command
 
 
 class UserHunt(HuntRunner):
@@ -82,6 +83,8 @@ class UserHunt(HuntRunner):
             self.doubts.clear()
             self.target.reported_rules.update(saved.listed_rules)
             if self._shows_again(saved):
+                if self._named and not self._is_named(saved) and not doubt:
+                    self.notes.append("the scenario of your command passes now; this report is about another one")
                 self._shrink_known(failure)
                 return True
             self.target.reported_rules.clear()
@@ -148,6 +151,8 @@ class UserHunt(HuntRunner):
         assert hunt.last is not None
         if saved.is_listed:
             self.print_line("  only the scenario that this command names runs; for a search, remove --seed")
+        elif self._named and not self._is_named(saved):
+            self.print_line("  another scenario of an earlier hunt fails again")
         else:
             self.print_line("  the scenario that failed in the last hunt fails again")
         if rules := hunt.last.reported_rules:
@@ -162,10 +167,14 @@ class UserHunt(HuntRunner):
             hunt.amount = Amount(scenarios=0)
         hunt.run()
 
-    def command_to_shrink(self, found: Found) -> str:
+    def offer_to_shrink(self, found: Found) -> str:
         has_store = self._has_user and hasattr(self.item.config, "cache")
         if not (found.is_cut_short and has_store):
             return ""
+        if found.outcome.steps > MAX_READABLE_STEPS:
+            self.notes.append(
+                f"scroll up for a command that shrinks the {found.outcome.steps} steps further"
+            )
         return self.command_for(TIME_TO_SHRINK, self.save(found.outcome, found.number).hunt_seed)
 
     def keep_failure(self, outcome: Outcome, number: int) -> None:

@@ -179,6 +179,7 @@ def with_pdb(student):
     assert "(Pdb) ('server', True)" in session.text
     file, line = re.search(r"^> .*/(\w+\.py)\((\d+)\)", session.text, re.MULTILINE).groups()
     assert f"-- {file}:{line} in " in student.first.screen
+    assert f" {file}:{line} in " in session.text.partition("(Pdb)")[0]  # she reads the report before the prompt
 
 
 def with_watch(student):
@@ -231,6 +232,25 @@ def test_impossible_combination_names_the_command_that_works(command, advice):
     Path("myraft.py").write_text(RAFT)
     Path("only_generated.py").write_text(ONLY_GENERATED)
     assert advice in " ".join(run_in_terminal(*command.split(), "--raft", "myraft.py").text.split())
+
+
+@pytest.mark.slow
+def test_last_screen_says_that_one_of_two_failures_has_gone(student_with):
+    student = student_with("fixed")
+    Path("myraft.py").write_text(changed(RAFT, HALF_IS_ENOUGH))
+    stored = shutil.copytree(".pytest_cache", "stored")
+    shutil.rmtree(".pytest_cache")
+    assert run_in_terminal("-m", "2A", "--hunt", "1x", "--raft", "myraft.py", "--seed", 2).status == 1
+    shutil.copytree(stored, ".pytest_cache", dirs_exist_ok=True)
+    assert "the scenario of your command passes now" in student.paste().screen
+
+
+@pytest.mark.slow
+def test_real_threads_point_to_virtual_time_for_prints_and_pdb(student_with):
+    student_with("test").add('print("seen")')
+    session = run_in_terminal("-m", "2A", "-k", "Initial", "--raft", "myraft.py", "--pdb", typed="continue\n")
+    assert re.search(r"\npytest .* --sim --seed \d+ --pdb\n", session.text.partition("(Pdb)")[0])
+    assert "your prints above are from real threads" in session.screen
 
 
 @pytest.mark.slow

@@ -56,3 +56,9 @@ def test_threads_wait_for_a_handler_that_has_called_the_program(tmp_path, capsys
     steps, _ = run(tmp_path, setup, "logging.error(Slow())")
     assert capsys.readouterr().err == "slow\n" * 150
     assert steps[-1][1] - steps[0][1] > 1.4  # one after the other
+
+
+def test_loop_that_only_logs_lets_other_threads_run(tmp_path):
+    setup = "import logging; logging.basicConfig(handlers=[logging.NullHandler()])"
+    steps, _ = run(tmp_path, setup, "while number == 0 and len(steps) < 101: logging.error('polling')")
+    assert len(steps) == 150
