@@ -52,6 +52,7 @@ if TYPE_CHECKING:
 ROWS_BELOW = 2  # of the first failure: pytest's last line, and the prompt
 ROWS_OF_STOP = 2  # in which pytest and xdist say that -x has ended the run
 SAME_MISTAKE = "likely the same mistake"
+UNEXPLAINED = "the run ended before the lab had explained the failure. In a debugger, leave with c, and not with q"
 SENTENCE = re.compile(r"  \S|Test\b| +likely cause: ")  # a line of the lab, but not of a hunt's scenario
 
 
@@ -287,6 +288,7 @@ class Terminal:
         for report in unexplained_reports(self.config):
             if not self._selected.is_settled(report.nodeid):
                 self.config.hook.pytest_runtest_logreport(report=report)
+                self._last_notes[report.lab.test] = [UNEXPLAINED]
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         self._remote_hunts.close()
@@ -344,7 +346,8 @@ class Terminal:
             self._write_note("\n".join(notes_on_run(self.config, self._selected.selection)))
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
-        if s and s.inspect and self.records:
+        has_finished = exitstatus != pytest.ExitCode.INTERRUPTED  # otherwise an empty list would prove nothing
+        if s and s.inspect and self.records and (has_finished or any(record.findings for record in self.records)):
             reporter.write_sep("=", INSPECTION_TITLE)
             lines = inspection_lines(sorted(self.records, key=self._selected.place_of), terminal_width(self.config))
             reporter.write_line(colour_code(self._wrapped("\n".join(lines)), self.config))

@@ -99,6 +99,7 @@ class UserHunt(HuntRunner):
             self.notes.append("the earlier failure may still be there: its scenario cannot be repeated")
         elif self.hunt.last and not (self.hunt.warned or self.explained.findings):
             self.print_line("  the scenario that failed in the last hunt passes now")
+            self.print_line("  a new search follows, which you can end with Ctrl-C")
             self.notes.append("the earlier failure seems to be fixed: its scenario passes now")
         return False
 
@@ -172,9 +173,7 @@ class UserHunt(HuntRunner):
         if not (found.is_cut_short and has_store):
             return ""
         if found.outcome.steps > MAX_READABLE_STEPS:
-            self.notes.append(
-                f"scroll up for a command that shrinks the {found.outcome.steps} steps further"
-            )
+            self.notes.append(f"scroll up for a command that shrinks the {found.outcome.steps} steps further")
         return self.command_for(TIME_TO_SHRINK, self.save(found.outcome, found.number).hunt_seed)
 
     def keep_failure(self, outcome: Outcome, number: int) -> None:

@@ -254,6 +254,15 @@ def test_real_threads_point_to_virtual_time_for_prints_and_pdb(student_with):
 
 
 @pytest.mark.slow
+def test_quitting_the_debugger_gives_no_all_clear(student_with):
+    student = student_with("fixed")
+    student.add("breakpoint()")
+    screen = run_in_terminal(*student.command, "--inspect", typed="quit\n").screen
+    assert "no wrong step" not in screen
+    assert "lab: the run ended before the lab had explained the failure" in screen
+
+
+@pytest.mark.slow
 def test_breakpoint_in_a_hunt_with_xdist_gets_a_note(student_with):
     student = student_with("generated")
     student.add("breakpoint()")
