@@ -57,7 +57,7 @@ def debugger_for_passed_trial(runner: ItemRunner, record: Record) -> Callable[[]
         return None
     stop = _stop_for(runner, record, None) if record.first_excerpt else None
     if stop is None:
-        runner.notes.append("--pdb knows no line for this warning: add breakpoint() to your code, and run its command")
+        runner.notes.append("--pdb cannot stop for this warning: add breakpoint() to your code, and run its command")
         return None
     width = terminal_width(runner.item.config)
     report = "\n".join([*wrap(record.message, width), *rows_of(explanation_of(record, width), width)])
@@ -71,7 +71,7 @@ def _how_to_stop(record: Record) -> str:
     reported = record.similar or record
     if reported.mode == "virtual" and not reported.isolated:
         return f"{limit}. For that, run:\n{reported.repeat} --pdb"
-    return f"{limit}: find a seed with --sim --trials 20"
+    return f"{limit}. Find a seed that fails in such a run, with --sim --trials 20"
 
 
 def _in_users_code(error: BaseException) -> BaseException | None:

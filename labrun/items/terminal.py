@@ -52,7 +52,6 @@ if TYPE_CHECKING:
 ROWS_BELOW = 2  # of the first failure: pytest's last line, and the prompt
 ROWS_OF_STOP = 2  # in which pytest and xdist say that -x has ended the run
 SAME_MISTAKE = "likely the same mistake"
-UNEXPLAINED = "the run ended before the lab had explained the failure. In a debugger, leave with c, and not with q"
 SENTENCE = re.compile(r"  \S|Test\b| +likely cause: ")  # a line of the lab, but not of a hunt's scenario
 
 
@@ -283,12 +282,15 @@ class Terminal:
             for title, text in colour_columns(sections)
         ]
 
-    def pytest_keyboard_interrupt(self) -> None:
-        """Report the failures whose explanation the user has interrupted."""
+    def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
+        """Report the failures whose explanation the user has interrupted, with Ctrl-C or by quitting a debugger."""
+        note = "the run ended before the lab had explained the failure"
+        if excinfo.errisinstance(pytest.exit.Exception):
+            note += ". For the whole report, leave the debugger with c, and not with q"
         for report in unexplained_reports(self.config):
             if not self._selected.is_settled(report.nodeid):
                 self.config.hook.pytest_runtest_logreport(report=report)
-                self._last_notes[report.lab.test] = [UNEXPLAINED]
+                self._last_notes[report.lab.test] = [note]
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         self._remote_hunts.close()

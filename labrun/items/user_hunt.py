@@ -99,7 +99,7 @@ class UserHunt(HuntRunner):
             self.notes.append("the earlier failure may still be there: its scenario cannot be repeated")
         elif self.hunt.last and not (self.hunt.warned or self.explained.findings):
             self.print_line("  the scenario that failed in the last hunt passes now")
-            self.print_line("  a new search follows, which you can end with Ctrl-C")
+            self.print_line("  a new search follows")
             self.notes.append("the earlier failure seems to be fixed: its scenario passes now")
         return False
 

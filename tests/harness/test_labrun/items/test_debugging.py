@@ -280,13 +280,14 @@ def test_breakpoint_in_an_isolated_server_gets_no_likely_cause(student_with):
 
 @pytest.mark.slow
 def test_command_continues_shrinking_that_was_cut_short(student_with):
-    student_with("generated")
+    student_with("generated").add('print("seen", 6 * 7)')
     shutil.rmtree(".pytest_cache")
     Path("hasty.py").write_text("import labrun.hunt.search as s\ns.MAX_SHRINK_RUNS = s.MAX_DENSE_SHRINK_RUNS = 1\n")
     first = run_in_terminal(*PROBLEMS["generated"].command.split(), "-p", "hasty", "--raft", "myraft.py", "--seed", 1)
     command = re.search(r"to continue it .*\n +(pytest .*)", first.text)[1]
     second = run_in_terminal(*shlex.split(command)[1:])
     assert "cut short" not in second.text
+    assert second.text.count("seen 42") == 1  # the shrinking runs stay hidden
     assert second.text.count("        cfg.") < first.text.count("        cfg.")
     third = run_in_terminal(*last_command(second))
     assert third.text.count("        cfg.") == second.text.count("        cfg.")
