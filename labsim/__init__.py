@@ -46,9 +46,9 @@ A world can fail. `run` then raises one of these errors, and no thread of the wo
 With `watch`, a function that selects files by their paths, a world looks for data races in these files: see
 `world.detector.races` and labsim.race.detector.
 
-Code in C that blocks is not virtual, and blocks the whole world. `logging` leaves the schedule as it is. Its records carry
-virtual times, and also reach the handlers of the process. The program sees four processors on any machine. If a real
-thread uses one of the world's locks, the world fails with Unsupported.
+Code in C that blocks is not virtual, and blocks the whole world. `logging` leaves the schedule as it is. Its records
+carry virtual times, and also reach the handlers of the process. The program sees four processors on any machine. If a
+real thread uses one of the world's locks, the world fails with Unsupported.
 
 Only one world can be open at a time, in one `with` statement, and only the thread that opened it may use it.
 """

@@ -146,7 +146,7 @@ def test_hunt_names_the_situations_that_it_never_reached(lab: Lab) -> None:
     pytest.LineMatcher(done.stdout.splitlines()).re_match_lines(
         [
             r"  the scenarios are timed for your heartbeats every 120 ms and election timeouts of up to about 0\.\d s",
-            r"  reached \d+ of \d+ situations; hunt longer to try \d+ more",
+            r"  the hunt aims at \d+ tricky situations, and has tested \d+; hunt longer to try \d+ more",
             r"  never reached in \d scenarios?: .*snapshot",
             r".* 1 passed",
         ]
@@ -173,7 +173,7 @@ def test_situation_that_the_design_rules_out_is_not_missed(lab: Lab) -> None:
     raft = SOLUTIONS / "right/prevote_by_flag.py"
     done = run_module("pytest", "-m", "2A", "--hunt", "1x", "--raft", raft, "--seed", 1, cwd=lab.pytester.path)
     pytest.LineMatcher(done.stdout.splitlines()).re_match_lines(
-        [r"  reached \d+ of 15 situations", r"  this design rules out 2 other situations"]
+        [r"  the hunt aims at 15 tricky situations, and has tested \d+", r"  this design rules out 2 other situations"]
     )
 
 
