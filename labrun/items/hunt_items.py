@@ -1,7 +1,7 @@
 """The hunt as a test of pytest: one for each part of the lab, and for each worker of xdist.
 
-Worker k uses the seed of trial k. A user's hunt (labrun.items.user_hunt) ends with the first failure. A hunt of --check
-reports each new symptom and goes on. It leaves shrinking to the command that the check prints.
+Worker k uses the seed of trial k. A user's hunt (labrun.items.hunts.user_hunt) ends with the first failure.
+A hunt of --check reports each new symptom and goes on. It leaves shrinking to the command that the check prints.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from labrun.command_line.collection import wanted_labs
 from labrun.hunt.plan import Outcome
 from labrun.hunt.search import Found
 from labrun.items import RUNNER, WORKER
-from labrun.items.hunt_runner import HuntFailure, HuntRunner
+from labrun.items.hunts.hunt_runner import HuntFailure, HuntRunner
+from labrun.items.hunts.user_hunt import UserHunt
 from labrun.items.identities import TRIAL
 from labrun.items.item_runner import ItemRunner
 from labrun.items.lifecycle.explaining import diagnose
 from labrun.items.trial_report import whole_message
 from labrun.items.unexplained import plain_failure
-from labrun.items.user_hunt import UserHunt
 from labrun.known_failures.store import (
     SavedScenario,
 )

@@ -24,9 +24,9 @@ from labrun.command_line.output_encoding import escape_what_output_cannot_hold
 from labrun.command_line.repeat_command import note_about_check
 from labrun.command_line.seeds import known_failures, save_seeds
 from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
+from labrun.items.debugging.progress import progress_line
 from labrun.items.failure_text import FailureTexts
 from labrun.items.identities import Selection, open_channel
-from labrun.items.progress import progress_line
 from labrun.items.run_summary import (
     INSPECTION_TITLE,
     counts_for_last_line,

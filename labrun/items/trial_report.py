@@ -16,7 +16,7 @@ import pytest
 from labrpc.harness.wording import joined, shown
 from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
-from labrun.items.captured_output import CAPTURED, prepare_output
+from labrun.items.debugging.captured_output import CAPTURED, prepare_output
 from labrun.items.shared_folder import InterruptedTrial
 from labrun.lab_files import has_references
 from labrun.layout.sections import Section, code_of, explanation_of, is_explanation, own_run

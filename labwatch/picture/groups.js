@@ -61,7 +61,7 @@ function groupsToOpen(trial) {
 // The group of the first server that the likely cause names, or else that has run the code which the report shows.
 function groupOfCause({ causes, excerpts = [], groupOf }) {
   const texts = [causes[0], ...excerpts.map(([title]) => title)];
-  return groupOf[texts.join("\n").match(/\b(?:server|service|controller) (\d+)/)?.[1]];
+  return groupOf[texts.join("\n").match(/\bserver (\d+)/)?.[1]];
 }
 
 // The group in which a thread has died, or which the failure names. Without a cause's group, the tracks supply a guess.

@@ -13,8 +13,8 @@ from labrun.command_line import pytest_internals
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings
 from labrun.items import WORKER, time_limit
+from labrun.items.debugging.progress import progress_line
 from labrun.items.identities import trial_of
-from labrun.items.progress import progress_line
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.solutions import Solutions
 from labrun.trials.real_time import RealTimeRun

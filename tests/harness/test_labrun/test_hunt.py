@@ -25,7 +25,7 @@ from labrun.hunt.rounds import Rounds
 from labrun.hunt.search import Hunt
 from labrun.hunt.shrink import candidates_for, smaller
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Scenario, Step
-from labrun.items.hunt_runner import from_saved, to_saved
+from labrun.items.hunts.hunt_runner import from_saved, to_saved
 from labrun.known_failures.store import SavedScenario
 from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.patterns import busy_service

@@ -253,7 +253,7 @@ def test_excessive_output_is_shortened(lab: Lab, xdist: list[str]) -> None:
             methods="    def ticker(self):\n        for i in range(10_000):\n            print(i, 'x' * 50)\n",
         )
     )
-    output = fails(lab, "expected one leader, got none", "... * characters left out ...", args=xdist)
+    output = fails(lab, "expected one leader, got none", "(* earlier lines; -s shows all prints)", args=xdist)
     assert len(output) < 100_000
 
 

@@ -343,7 +343,7 @@ def test_each_stored_name_of_a_fixed_scenario_is_known(tmp_path: Path, release: 
 def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: str) -> None:
     student = student_with(release, "check", tmp_path)
     output = failing_run(student, f"--hunt={LISTED_SCENARIOS[release]}x", "--inspect", "--seed=1")
-    assert "only the scenario that --check has listed runs" in output
+    assert "only the scenario that this command names runs" in output
     assert "ValueError: rare in hunts" in output
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labrun.items.captured_output import MAX_OUTPUT, prepare_output
+from labrun.items.debugging.captured_output import MAX_OUTPUT, prepare_output
 from labwatch import Journal
 
 

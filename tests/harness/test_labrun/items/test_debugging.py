@@ -13,7 +13,7 @@ import pytest
 from conftest import REPOSITORY, needs_fork
 from support.changes import changed, edit
 from support.paths import SOLUTIONS, copy_sources
-from support.terminal import run_in_terminal
+from test_labrun.items.pseudo_terminal import run_in_terminal
 from tools.correct_rafts import plain_raft
 
 pytestmark = [needs_fork, pytest.mark.usefixtures("lab")]
@@ -296,7 +296,7 @@ def test_command_continues_shrinking_that_was_cut_short(student_with):
 @pytest.mark.slow
 def test_terminal_shows_the_progress_and_a_pipe_does_not(lab, student_with):
     student = student_with("generated")
-    Path("eager.py").write_text("import labrun.items.progress as p\np.DELAY, p.INTERVAL = 0, 0.001\n")
+    Path("eager.py").write_text("import labrun.items.debugging.progress as p\np.DELAY, p.INTERVAL = 0, 0.001\n")
     again = student.paste("-p", "eager")
     assert "\r  repeating an earlier scenario, " in again.raw
     assert "\r  explaining the failure, " in again.raw

@@ -11,7 +11,7 @@ import pytest
 from conftest import Lab, needs_fork
 from support.changes import INHERITED, changed
 from support.course.unfinished_raft import without
-from support.terminal import run_in_terminal, visible
+from test_labrun.items.pseudo_terminal import run_in_terminal, visible
 from tools.correct_rafts import plain_raft
 
 WORDS = " ".join(f"word{n}" for n in range(30))

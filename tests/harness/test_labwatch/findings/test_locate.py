@@ -447,9 +447,7 @@ def test_facts_follow_the_operation_of_a_service(tmp_path: Path, old: str, new: 
 def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
     result = lab.run("-m", "2A", "-k", "Many", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "2", "--sim")
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(
-        ["*the paper forbids this: *", "*votedFor: ? -> None  in RequestVote (forgets_vote.py:*"]
-    )
+    result.stdout.fnmatch_lines(["*= lab: first warning, *", "the paper forbids this: *", "*^ votedFor: ? -> None"])
 
 
 def test_facts_follow_the_message_of_a_hunt(lab: Lab) -> None:

@@ -129,7 +129,7 @@ def test_group_of_the_failure_is_open_at_first(show, header, expected):
 
 def test_group_of_the_server_behind_the_cause_is_open_in_place_of_the_shards_owner(show):
     failure = {"message": "wrong", "tracks": OWNERS}  # group 2 owns the marked shard at the end
-    code = [["server.py:7 in Get, on service 1 at 0.3 s", "7 | return"]]
+    code = [["server.py:7 in Get, on server 1's service at 0.3 s", "7 | return"]]
     assert open_groups(show(three_groups(**failure, causes=["server 4 answered it"], excerpts=code))) == ["group 1"]
     assert open_groups(show(three_groups(**failure, causes=["it was executed twice"], excerpts=code))) == ["group 0"]
 

@@ -84,7 +84,7 @@ def test_fields_of_a_service_and_unknown_names(lab: Lab) -> None:
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(
         [
-            "* s  service ?  data*'colour'*: absent -> 'red'  in * (server.py:*)",
+            "* s  server ?'s service  data*'colour'*: absent -> 'red'  in * (server.py:*)",
             "this trial has no field voted_for; did you mean votedFor?",
             "the fields of the server are *, currentTerm, *",
         ]

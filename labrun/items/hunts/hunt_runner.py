@@ -31,11 +31,11 @@ from labrun.hunt.execute import Target
 from labrun.hunt.plan import Outcome, Plan, ScenarioRun, situation_of
 from labrun.hunt.search import Found, Hunt
 from labrun.hunt.steps import Scenario, Step
+from labrun.items.debugging.progress import progress_line
 from labrun.items.identities import TRIAL
 from labrun.items.item_runner import ItemRunner
 from labrun.items.lifecycle.claims import Answer, claims_of
 from labrun.items.lifecycle.explaining import diagnose
-from labrun.items.progress import progress_line
 from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.known_failures.store import SavedScenario, digest
 from labrun.record import Record, cause_of, facts_of, message_of

@@ -23,7 +23,7 @@ from labrun.guards.debugger_calls import debugger_replaced
 from labrun.hunt.plan import Outcome
 from labrun.hunt.search import Found
 from labrun.items import WORKER
-from labrun.items.hunt_runner import HuntRunner, to_saved
+from labrun.items.hunts.hunt_runner import HuntRunner, to_saved
 from labrun.items.lifecycle.judging import is_debugger_exit
 from labrun.known_failures.old_releases import OldFailures
 from labrun.known_failures.store import KnownFailure, SavedScenario, StoredSolution, has_tried_enough, lasting_doubt
