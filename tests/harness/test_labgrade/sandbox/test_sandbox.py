@@ -576,9 +576,14 @@ def test_sandboxes_of_a_root_grader_have_different_users(box: SandboxedLab) -> N
     ],
     ids=["processes", "threads"],
 )
-def test_processes_and_threads_are_limited(box: SandboxedLab, code: str) -> None:
+def test_processes_and_threads_are_limited(box: SandboxedLab, code: str, monkeypatch: pytest.MonkeyPatch) -> None:
     if "RLIMIT_NPROC" not in USUAL.resources(own_user=box.sandbox.own_user, user_namespace=box.sandbox.user_namespace):
         pytest.skip("this kernel cannot count the processes of one sandbox")
+    busy_users = set()  # the zombies of an earlier test would use up this small limit
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            busy_users.add(int((process / "status").read_text().partition("Uid:")[2].split()[0]))
+    monkeypatch.setattr(sandboxed_process, "USERS", sorted(set(sandboxed_process.USERS) - busy_users))
     code += """
 for n in range(100):
     try:
