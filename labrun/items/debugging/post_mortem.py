@@ -112,6 +112,8 @@ def _in_users_code(error: BaseException) -> BaseException | None:
 def _raised_at(stop: Stop, message: str, *, below: BaseException | None) -> BaseException:
     """Return an exception with the frames of a stop. Those of `below` come first, so that `up` reaches the test."""
     of_test = list(traceback.walk_tb(below.__traceback__)) if below else []
+    if of_test and "cfg" in of_test[-1][0].f_locals:  # as at the prompt in a test. The stop's world has ended
+        stop.frames[-1][0].f_globals.setdefault("cfg", of_test[-1][0].f_locals["cfg"])
     entry = None
     for frame, line in reversed([*of_test, *stop.frames]):
         entry = TracebackType(entry, frame, frame.f_lasti, line)
