@@ -108,9 +108,9 @@ class TrialReport:
         report.lab = self._record  # type: ignore[attr-defined]
 
     def _whole_message(self) -> str:
-        if self._error is None:
+        if self._error_of_trial is None:
             return self._record.message
-        return whole_message(self._error_of_trial or self._error, self._record.message)
+        return whole_message(self._error_of_trial, self._record.message)
 
     def _note_on_output(self, captured_output: Sequence[Section], *, is_own_run: bool) -> str:
         """Return a sentence about the output that the user has asked for, and that the last screen has no room for.
