@@ -32,8 +32,18 @@ class KVServer:
         self.maxraftstate = maxraftstate  # 3B: make a snapshot when the saved Raft state is about this large; -1: never
         # your code
 
-        self.applyCh = ApplyCh()  # applyCh.get() returns the next message, or None when this server has been killed
+        self.applyCh = ApplyCh()
         self.rf = Make(servers, me, persister, self.applyCh)
+        # Start a thread that reads applyCh. Its loop has this shape:
+        #
+        #     while True:
+        #         msg = self.applyCh.get()
+        #         if msg is None:  # this server has been killed
+        #             return
+        #         if msg.CommandValid:
+        #             ...  # execute msg.Command, the entry at msg.CommandIndex
+        #         elif msg.SnapshotValid:
+        #             ...  # 3B: restore msg.Snapshot, the state up to msg.SnapshotIndex
 
     def Get(self, args: GetArgs, reply: GetReply) -> None:
         """RPC handler: fill in the reply."""

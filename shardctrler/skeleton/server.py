@@ -32,8 +32,18 @@ class ShardCtrler:
         self.configs = [Config()]  # by number. Make a new one from self.configs[-1].copy()
         # your code
 
-        self.applyCh = ApplyCh()  # applyCh.get() returns the next message, or None when this server has been killed
+        self.applyCh = ApplyCh()
         self.rf = Make(servers, me, persister, self.applyCh)
+        # Start a thread that reads applyCh. Its loop has this shape:
+        #
+        #     while True:
+        #         msg = self.applyCh.get()
+        #         if msg is None:  # this server has been killed
+        #             return
+        #         if msg.CommandValid:
+        #             ...  # execute msg.Command, the entry at msg.CommandIndex
+        #         elif msg.SnapshotValid:
+        #             ...  # only if you make snapshots: restore msg.Snapshot
 
     def Join(self, args: JoinArgs, reply: JoinReply) -> None:
         """RPC handler: fill in the reply."""

@@ -45,8 +45,18 @@ class ShardKV:
         self.make_end = make_end  # turns a name from Config.Groups into an end
         # your code
 
-        self.applyCh = ApplyCh()  # applyCh.get() returns the next message, or None when this server has been killed
+        self.applyCh = ApplyCh()
         self.rf = Make(servers, me, persister, self.applyCh)
+        # Start a thread that reads applyCh. Its loop has this shape:
+        #
+        #     while True:
+        #         msg = self.applyCh.get()
+        #         if msg is None:  # this server has been killed
+        #             return
+        #         if msg.CommandValid:
+        #             ...  # execute msg.Command, the entry at msg.CommandIndex
+        #         elif msg.SnapshotValid:
+        #             ...  # restore msg.Snapshot, the state up to msg.SnapshotIndex
 
     def Get(self, args: GetArgs, reply: GetReply) -> None:
         """RPC handler: fill in the reply."""
