@@ -97,6 +97,7 @@ class Results:
     parts: dict[str, PartResults] = field(default_factory=dict)  # by their names
     entries: list[Entry] = field(default_factory=list)  # the first one with each key
     polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most
+    hint: str = ""  # the first one of a trial that has passed
     passes: dict[str, Passes] = field(default_factory=dict)  # by the digest of a known failure
     data: dict[str, str] = field(default_factory=dict)  # a digest of each other file that the code names, by its path
     outputs: set[str] = field(default_factory=set)  # those that have changed during a check, such as a log
@@ -179,7 +180,8 @@ class Results:
         return outcome.record.passed or (has_failure and bool(outcome.record.story))
 
     def _add_limits(self, part: Part, outcome: Outcome) -> None:
-        """Note what a trial or a hunt could not check, and what has slowed it down."""
+        """Note what a trial or a hunt could not check, what has slowed it down, and its hint."""
+        self.hint = self.hint or outcome.hint
         self.of_part(part).add_unchecked_rules(outcome.record.unchecked)
         if outcome.polling and outcome.polling.speedup > (self.polling.speedup if self.polling else 0):
             self.polling = outcome.polling

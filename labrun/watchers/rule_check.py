@@ -37,6 +37,7 @@ class RuleSet(NamedTuple):
     counts_from: Mapping[str, str]  # by rule: the mildest value of --extended-rules with which it counts, or "never"
     joint: frozenset[str] = frozenset()  # the rules about several servers, and not about one server's own decision
     timed: frozenset[str] = frozenset()  # the rules that measure how long a server has waited
+    mentioned: frozenset[str] = frozenset()  # the hints about a demand of the assignment that no test enforces
 
     def forgiven(self, policy: ExtendedRules) -> frozenset[str]:
         """Return the rules that count only with a stricter value of --extended-rules."""
@@ -69,6 +70,7 @@ class RuleCheck:
         self.unscored = {rule for rule, mildest in rules.counts_from.items() if mildest == "never"}
         self._reported = reported
         self._timed = rules.timed
+        self._mentioned = rules.mentioned
         self._ignores_timing = False
         self._is_incomplete = False
 
@@ -128,6 +130,11 @@ class RuleCheck:
     @property
     def hints(self) -> list[str]:
         return [finding.with_kind for finding in self.findings if finding.family is HINT]
+
+    @property
+    def mentioned_hint(self) -> str:
+        """The first hint that --check mentions, or ""."""
+        return next((finding.with_kind for finding in self.findings if finding.kind in self._mentioned), "")
 
     def counts(self, rule: str) -> bool:
         """Whether a rule or a kind of warning may fail a trial or cost points."""

@@ -65,6 +65,7 @@ class Outcome(msgspec.Struct, frozen=True, tag=True):
     coverage: dict[str, Tries] = {}  # of a hunt, by situation
     cases: dict[str, list[str]] = {}  # of a hunt's fixed scenarios; see Hunt
     polling: Polling | None = None  # in an inspected trial
+    hint: str = ""  # of the rules, if --check should mention it
     recorded: dict[str, Answer] = {}  # as in Task
     scenario: SavedScenario | None = None  # if the record describes a single scenario of a hunt that goes on
     reported_rules: tuple[str, ...] = ()  # those of the Task that were broken, which the record leaves out

@@ -208,4 +208,6 @@ def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
             cases=hunt.cases,
             doubts=tuple(getattr(runner, "doubts", ())),
         )
+    if runner.execution.rules and record.passed and not record.commands:  # commands may cause bursts of requests
+        return msgspec.structs.replace(outcome, hint=runner.execution.rules.mentioned_hint)
     return outcome

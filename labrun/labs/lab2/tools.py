@@ -22,7 +22,7 @@ class RaftTools(Tools):
         counts_from = {kind: rule.counts_from for kind, rule in RULES.items()}
         joint = frozenset(kind for kind, rule in RULES.items() if rule.is_joint)
         timed = frozenset(kind for kind, rule in RULES.items() if rule.is_about_time or "timer" in rule.variables)
-        return RuleSet(Monitor, counts_from, joint, timed)
+        return RuleSet(Monitor, counts_from, joint, timed, mentioned=frozenset({"many heartbeats"}))
 
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.lab2.diagnoses import DETECTORS, INSPECTIONS

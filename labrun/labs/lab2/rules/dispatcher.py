@@ -181,10 +181,10 @@ class Dispatcher:
         if is_new:
             leader.last_requests[e.to] = args
             self._logs.see_append(args, fields, leader, e)
+        if not args.entries:
+            self._traffic.see_heartbeat(args, e)
         if args.last is None:
             return
-        if not args.entries:
-            self._traffic.see_heartbeat(args.leadercommit, e)
         if args.leadercommit is not None and (is_new or (args.leadercommit and not self._commitment.trusts_successes)):
             self._commitment.check_commit(leader, args.leadercommit, e)
 

@@ -20,8 +20,9 @@ class Traffic:
         # The times of heartbeats, by sender, receiver and LeaderCommit: a leader may report each commit at once.
         self._heartbeats: dict[tuple[Any, ...], deque[float]] = defaultdict(lambda: deque(maxlen=MAX_HEARTBEATS))
 
-    def see_heartbeat(self, commit: int | None, e: j.Sent) -> None:
-        times = self._heartbeats[e.server, e.to, commit]
+    def see_heartbeat(self, args: Message, e: j.Sent) -> None:
+        """Count a request without entries. If its log fields are unknown, as in part 2A, only equal requests count."""
+        times = self._heartbeats[e.server, e.to, e.request.args if args.last is None else args.leadercommit]
         if len(times) == MAX_HEARTBEATS and times[0] >= e.time - 1.0:
             message = (
                 f"server {e.server} sent {len(times) + 1} heartbeats to server {e.to} in the second before "
