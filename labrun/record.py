@@ -113,6 +113,7 @@ class Record:
     situation: str = ""  # of the fixed scenario in which a hunt has found this
     cause_period: tuple[float, float] | None = None  # s; the times of the first and last event of the first cause
     failure_kind: str = ""  # of a check that has failed, such as "wrong result"; the words may change in any release
+    groups: tuple[str, ...] = ()  # after a hang in part 4B: a row with the state of each group
     all_findings: tuple[WordedFinding, ...] = ()  # read them with `found_by`; the grader does not store them
 
     def __post_init__(self) -> None:

@@ -20,10 +20,12 @@ from itertools import islice, repeat
 from typing import Generic, TypeVar
 
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_model import AnyModel, PlainModel
+from labwatch.findings.examined_model import AnyModel, PlainModel, Result
 from labwatch.findings.finding import Detector, Finding
 from labwatch.findings.locate import functions_of, locate
 from labwatch.groups import GroupView, in_group
+from labwatch.source.code import Variable
+from labwatch.state.recording import Owner
 
 MAX_LOCATED = 50  # facts of a finding, from which a few are shown
 
@@ -46,6 +48,13 @@ class GroupedModel(PlainModel, Generic[OfGroup]):
 
     def unchecked_steps(self) -> list[str]:
         return list(dict.fromkeys(line for model in self.of_groups.values() for line in model.unchecked_steps()))
+
+    def may_go_down(self, owner: Owner, variable: Variable, number: int) -> bool:
+        return self.of_groups[self.group_of(owner.server)].may_go_down(owner, variable, number)
+
+    def explain_result(self, result: Result) -> str:
+        sentences = (model.explain_result(result) for model in self.of_groups.values())
+        return next(filter(None, sentences), "")
 
     def name_of_group(self, server: int) -> str:
         return self.evidence.journal.groups[self.group_of(server)]

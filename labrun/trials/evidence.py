@@ -56,6 +56,7 @@ def gather_evidence(run: TrialRun, error: BaseException | None, warnings: Iterab
         durable=run.is_durable,
         has_busy_loop=watched.busy_loop is not None,
         has_endless_loop=error is not None and cause_of(error) == "spin",
+        has_timed_out=error is not None and cause_of(error) == "timeout",
         standstills=[(begin - journal.origin, end - journal.origin) for begin, end in watched.standstills],
         has_stalls=watched.has_stalls,
         needs_stalls=watched.needs_stalls,

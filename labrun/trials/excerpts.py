@@ -41,6 +41,7 @@ def with_explanation(record: Record, explanation: Explanation, run: TrialRun) ->
         fact_ranks=explanation.fact_ranks,
         fact_code=explanation.fact_code,
         code=explanation.code,
+        groups=explanation.table,
         mistake=str(explanation.mistake),
         mistake_kind=explanation.mistake.kind,
         mistake_place=explanation.mistake.place,

@@ -20,7 +20,8 @@ LARGE_FLOAT = re.compile(r"\b\d{5,}\.\d{3}\b")  # may be the reading of a simula
 def sanitize_explanation(explanation: Explanation, journal: Journal) -> Explanation:
     causes = []
     for finding, text, brief in explanation.found:
-        causes.append(Cause(finding, shown(text), None if brief is None else shown(brief)))
+        whole, short = sanitize_facts([text, brief or ""], journal)  # a cause may quote a change
+        causes.append(Cause(finding, whole, None if brief is None else short))
     return replace(
         explanation,
         facts=sanitize_facts(explanation.facts, journal),

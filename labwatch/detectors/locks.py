@@ -28,7 +28,7 @@ from labwatch.detectors.waits import (
 )
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import DEFECT, LOCK_CYCLE, LOCK_TAKEN_TWICE, SYMPTOM, Finding, detects
+from labwatch.findings.finding import DEFECT, LOCK_CYCLE, LOCK_TAKEN_TWICE, SYMPTOM, Finding, Link, detects
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line, SelfDeadlock
 from labwatch.state.recording import Blockage, Wait
@@ -56,7 +56,7 @@ def call_with_lock_held(trial: AnyModel) -> Iterator[Finding]:
             facts=list(_facts_of(_longest(at_line))) if at_line else (),
             servers=[call.server],
             lines=[call.line],
-            is_linked=None if is_awaited else False,
+            link=Link.POSSIBLE if is_awaited else Link.NONE,
             only_delays=True,
         )
 
@@ -91,33 +91,33 @@ def call_blocks_handlers(trial: AnyModel) -> Iterator[Finding]:
 
 @detects(LOCK_TAKEN_TWICE, DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))
 def lock_taken_twice(trial: AnyModel) -> Iterator[Finding]:
-    """A thread waits for a lock that it holds itself."""
-    source = trial.evidence.source
+    """A thread waits for a lock that it holds itself. That proves the cause of a stall."""
     for own in trial.evidence.self_deadlocks:
-        if own.held_at == own.at:
-            yield Finding(
-                f"{own.thread} waits at {own.at}, in {own.at.function}, for {own.lock}, which it has taken earlier and "
-                "not released",
-                "does each way through that function release the lock, also before `continue`?",
-                quoted=own.at,
-            )
-            continue
-        if source.functions_at(own.held_at) == source.functions_at(own.at) and own.held_at.number < own.at.number:
-            yield Finding(
-                f"{own.thread} waits at {own.at}, in {own.at.function}, for {own.lock}, which it already holds: the "
-                f"same function took it at {own.held_at}",
-                quoted=own.at,
-                lines=[own.at, own.held_at],
-            )
-            continue
-        between = _calls_between(own, trial)
-        yield Finding(
-            f"{own.thread} waits at {own.at}, in {own.at.function}, for {own.lock}, which it already holds: "
-            f"{own.held_at.function} took it, and is at {own.held_at}",
-            places=between,
-            quoted=[*between, own.held_at][0],
+        yield replace(_describe_self_deadlock(own, trial), link=Link.PROVED if has_stalled(trial) else Link.POSSIBLE)
+
+
+def _describe_self_deadlock(own: SelfDeadlock, trial: AnyModel) -> Finding:
+    source = trial.evidence.source
+    waits = f"{own.thread} waits at {own.at}, in {own.at.function}, for {own.lock}"
+    if own.held_at == own.at:
+        return Finding(
+            f"{waits}, which it has taken earlier and not released",
+            "does each way through that function release the lock, also before `continue`?",
+            quoted=own.at,
+        )
+    if source.functions_at(own.held_at) == source.functions_at(own.at) and own.held_at.number < own.at.number:
+        return Finding(
+            f"{waits}, which it already holds: the same function took it at {own.held_at}",
+            quoted=own.at,
             lines=[own.at, own.held_at],
         )
+    between = _calls_between(own, trial)
+    return Finding(
+        f"{waits}, which it already holds: {own.held_at.function} took it, and is at {own.held_at}",
+        places=between,
+        quoted=[*between, own.held_at][0],
+        lines=[own.at, own.held_at],
+    )
 
 
 def _calls_between(own: SelfDeadlock, trial: AnyModel) -> list[Line]:
@@ -197,13 +197,14 @@ def _held_lock(blockage: Blockage, state: StateIndex[Any]) -> Finding:
     holder, period = blockage.holder, describe_period(blockage.since, blockage.until, state)
     waiters = list(dict.fromkeys(waiter.stack[-1].function for waiter in blockage.waiters))
     names = listed(waiters, MAX_WAITERS) if len(waiters) > MAX_WAITERS else joined(waiters)
+    lines = _holding_caller(holder, state)
+    holding = f"{lines[0].function} ({lines[0]})" if lines else "it"
     said = (
-        f"{describe_wait(holder)} while it holds {blockage.lock}; because of this {holder.text or 'wait'}, {names} "
-        f"could not take that lock {period}"
+        f"{describe_wait(holder)} while {holding} holds {blockage.lock}; because of this {holder.text or 'wait'}, "
+        f"{names} could not take that lock {period}"
     )
     question = "can it release the lock while it waits?"
     facts = list(_facts_of(blockage))
-    lines = _holding_caller(holder, state)
     kind = ""
     if awaited := _behind(holder, state):
         other = awaited.holder

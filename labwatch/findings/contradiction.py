@@ -17,6 +17,7 @@ from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.findings.handlers import changes_in_handler, decisions_in_handler, guards_of_acceptance
 from labwatch.findings.obstacles import why_unchanged
+from labwatch.findings.origins.trail import message_behind
 from labwatch.findings.sources import request_built
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
 from labwatch.source import Line
@@ -64,7 +65,6 @@ class Contradiction:
         self.fields = known_fields or _fields_changed_by_handlers(actions, state)
         self.main_field = self.fields[0] if self.fields else ()
         self.last_changes = state.last_changes(self.last.owner, self.fields, self.last.time)  # before the last action
-        self.decrease = _first_decrease(self)
 
     def facts(self) -> Iterator[Fact]:
         for source in SOURCES:
@@ -153,34 +153,6 @@ def checks_of_the_handlers_between(wrong: Contradiction) -> Iterator[Fact]:
             yield from _check_in_handler(wrong.state, action.handled, wrong.main_field)
 
 
-def number_that_decreased(wrong: Contradiction) -> Iterator[Fact]:
-    """Yield the change that has lowered one of the fields, and its reason. Most numbers of a protocol only grow.
-
-    Screen: index-that-decreases.
-    """
-    if wrong.decrease:
-        yield from wrong.state.with_reason(wrong.decrease, wrong.last.time)
-
-
-def _first_decrease(wrong: Contradiction) -> Change | None:
-    """Return the first decrease among the fields' last changes, and the main field's changes between the actions."""
-    state = wrong.state
-    changes = list(wrong.last_changes)
-    for owner in state.changes:
-        if owner.identity == wrong.last.owner.identity:  # the server may have restarted in between
-            changes += state.between(owner, [wrong.main_field], wrong.first.time, wrong.last.time)
-    decreases = [change for change in changes if _is_decrease(change)]
-    return min(decreases, key=state.position.__getitem__, default=None)
-
-
-def _is_decrease(change: Change) -> bool:
-    """Whether a number in a field has decreased. An item of a list or dict does not count, nor does -1 for "none"."""
-    is_item = change.path != change.variable
-    if is_item or type(change.old) is not int or type(change.new) is not int:
-        return False
-    return 0 <= change.new < change.old
-
-
 def last_changes_of_the_fields(wrong: Contradiction) -> Iterator[Fact]:
     """Yield the changes that gave the fields their values in the last action. Screen: raft-GetState."""
     for change in wrong.last_changes:
@@ -190,7 +162,7 @@ def last_changes_of_the_fields(wrong: Contradiction) -> Iterator[Fact]:
 
 def reason_for_the_last_change(wrong: Contradiction) -> Iterator[Fact]:
     """Yield the main field's last change, and the condition that has allowed it. Screen: raft-is_majority."""
-    if wrong.last_changes and not wrong.decrease:  # a decrease says more, and has its own reason
+    if wrong.last_changes:
         yield from wrong.state.with_reason(wrong.last_changes[0], wrong.last.time)
 
 
@@ -204,6 +176,12 @@ def check_of_the_first_handler(wrong: Contradiction) -> Iterator[Fact]:
         return
     if not any(concerns(change, wrong.main_field) for change in changes_in_handler(wrong.state, call)):
         yield from _check_in_handler(wrong.state, call, wrong.main_field)
+
+
+def sender_of_the_last_value(wrong: Contradiction) -> Iterator[Fact]:
+    """If the main field has its value from a message, yield the line of the other server that has chosen it."""
+    for change in wrong.last_changes[:1]:
+        yield from message_behind(change, wrong.state)
 
 
 def _check_in_handler(state: StateIndex[Any], call: Call, field: Variable) -> Iterator[Fact]:
@@ -226,8 +204,8 @@ SOURCES: tuple[Callable[[Contradiction], Iterator[Fact]], ...] = (
     line_of_the_last_save,
     line_of_the_last_action,
     checks_of_the_handlers_between,
-    number_that_decreased,
     last_changes_of_the_fields,
     reason_for_the_last_change,
     check_of_the_first_handler,
+    sender_of_the_last_value,
 )

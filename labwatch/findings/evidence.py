@@ -34,6 +34,7 @@ class Evidence:
     durable: bool = False  # whether servers must save their state before they answer
     has_busy_loop: bool = False  # whether a loop of the solution never waits
     has_endless_loop: bool = False  # whether the trial was stopped because a thread computed for seconds
+    has_timed_out: bool = False  # whether a limit of real time, such as --timeout, has ended the trial
     standstills: Sequence[tuple[float, float]] = ()  # periods (s) in which the machine did not let the process run
     has_stalls: bool = False  # whether the test has stalled a thread
     needs_stalls: bool | None = None  # whether the failure vanishes without them; None if that was not tried

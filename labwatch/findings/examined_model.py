@@ -5,6 +5,7 @@ A lab derives its own model from ExaminedModel, and overrides the methods that d
 
 from __future__ import annotations
 
+import ast
 import functools
 import math
 from collections.abc import Iterator, Sequence
@@ -17,6 +18,7 @@ from labwatch.findings.state_index import StateIndex
 from labwatch.messages import sent_fields
 from labwatch.source import Source
 from labwatch.source.code import Code, Variable
+from labwatch.state.recording import Origin, Owner
 from labwatch.trial_model import Call, CallModel, CallType, Server, ServerType, TrialModel
 
 
@@ -27,6 +29,13 @@ class Moment(NamedTuple):
     server: int
 
 
+class Footprint(NamedTuple):
+    """The code that a failed operation has passed through: in its client, its handlers, and where it was executed."""
+
+    functions: frozenset[tuple[str, str]]  # each as its file and its name
+    fields: Sequence[Variable]  # that its conditions have read; none without a recording
+
+
 class Scene(NamedTuple):
     """When and where a trial has failed, as far as that is known. A test may notice a wrong result much later."""
 
@@ -34,6 +43,16 @@ class Scene(NamedTuple):
     is_wrong_result: bool = False  # or a broken rule; a delay alone causes neither
     bystanders: frozenset[int] = frozenset()  # the servers that had no part in the failed operation
     wrong_answers: Sequence[Moment] = ()  # to the operations that contradict each other
+    operation: Footprint | None = None  # None unless a client's operation has failed
+
+
+class Result(NamedTuple):
+    """The result of a call into the lab or a library, from which a failing line has got a value."""
+
+    call: ast.Call
+    origin: Origin  # with the line of the call, and the thread and the time at which its result was used
+    attributes: Variable  # that the failing line has read in the result
+    is_none: bool  # whether the value was None
 
 
 class ExaminedModel(TrialModel[CallType, ServerType]):
@@ -93,6 +112,14 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
     def field(self, variable: str) -> Variable:
         """The field that holds a variable of a Finding, or () if it is unknown."""
         return ()
+
+    def may_go_down(self, owner: Owner, variable: Variable, number: int) -> bool:
+        """Whether the protocol lowers a field that has a certain number."""
+        return False
+
+    def explain_result(self, result: Result) -> str:
+        """Say why a call into the lab has returned a value that the solution did not expect; "" if it has not."""
+        return ""
 
     def action(self, event: j.OfServer) -> Iterator[Fact]:
         """Describe what a server did in one of the lab's own events, with the line that did it."""

@@ -47,6 +47,7 @@ class Explanation:
     facts_with_line: tuple[str, ...] = ()  # a screen with code shows these only as notes
     code: str = ""  # the line that the main finding blames, as "FILE:LINE | CODE"
     highlights: tuple[Highlight, ...] = ()  # the lines to show
+    table: tuple[str, ...] = ()  # rows about the state of the servers at the failure
     source: Source | None = None  # that has these lines
     mistake: Mistake = Mistake()
 

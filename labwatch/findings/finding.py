@@ -5,6 +5,8 @@
         if ...:
             yield Finding("in 5 of 6 terms no candidate won", "are election timeouts random?")
 
+A question must not ask what the trial shows. `asking` takes its parts as `Doubt`s, and leaves out the answered ones.
+
 A lab lists its detectors with causes before their effects. A finding `explains` the kinds and families that follow from
 it, and a later finding of these is left out (labwatch.findings.present).
 """
@@ -14,8 +16,8 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
-from enum import Enum, auto
-from typing import TYPE_CHECKING, Generic, Literal, TypeVar
+from enum import Enum, IntEnum, auto
+from typing import TYPE_CHECKING, Generic, Literal, NamedTuple, TypeVar
 
 if TYPE_CHECKING:
     from labwatch.findings.fact import Fact
@@ -56,12 +58,26 @@ CONSEQUENCES: dict[Family, Iterable[Family]] = {
 }
 """The families that may follow from each finding of a family."""
 
+
+class Link(IntEnum):
+    """How well the trial connects a finding with its failure. labwatch.findings.links decides."""
+
+    NONE = auto()
+    POSSIBLE = auto()
+    PROVED = auto()
+
+
+MAX_UNLINKED = 4  # findings of one detector, after which the search for a linked one ends
+
 STRICT = "this rule is stricter than safety"
 """A caveat for a rule that the protocol requires, although a server can break it without a wrong result."""
 
 SHARED_OBJECT = "shared object"  # the kind of a finding about one object in two fields
 EXCEPTION = "exception"
 """The kind of the finding with the line that has raised the exception of a failure."""
+
+ORIGIN = "origin of a value"
+"""The kind of the finding with the line that has made a wrong value (labwatch.findings.origins)."""
 
 LOCK_CYCLE, LOCK_TAKEN_TWICE = "lock cycle", "lock taken twice"
 """The kinds of findings about threads that wait for each other's locks, or for their own."""
@@ -87,7 +103,9 @@ class Finding:
     preamble: tuple[str, ...] = ()  # phrases before the observation, such as "in the Raft"
     group: range | None = None  # its servers, if the trial has several groups
     has_effect: bool = False  # of a wrong step: whether the run went on in a way that lets it explain later trouble
-    is_linked: bool | None = None  # to the failure, if its detector knows; see labwatch.findings.links
+    link: Link = Link.POSSIBLE  # NONE or PROVED, if its detector has seen whether it had an effect
+    is_about_operation: bool = False  # whether its detector has begun at the failed operation, its handler or its entry
+    needs_restart: bool = False  # whether it can do harm only after a restart
     only_delays: bool = False  # whether its only possible effect is that servers are slow
     explains: tuple[str | Family, ...] = ()  # what follows from it, besides the CONSEQUENCES of its family
     events: Sequence[Event] = ()  # the first and the last one contradict each other; those in between are context
@@ -100,6 +118,7 @@ class Finding:
     quoted: Line | None = None  # a line whose code the report shows, if none is blamed
     lines: Sequence[Line | None] = ()  # further lines to show
     facts: Sequence[Fact] = ()  # if the detector has read the recording itself
+    table: Sequence[Sequence[str]] = ()  # the state of the servers at the failure, which precedes the causes
     recorded: Sequence[Change | Decision | Saved | Fact] = ()  # of a wrong step: the step itself, and then its context
 
     def __post_init__(self) -> None:
@@ -133,6 +152,24 @@ class Finding:
     def with_kind(self) -> str:
         """The text of a warning or a hint, as in "needless election: server 2 started ..."."""
         return f"{self.kind}: {self.observation}"
+
+
+class Doubt(NamedTuple):
+    """One thing that a solution may have failed to do, and the functions to look at for it."""
+
+    question: str  # such as "does the leader advance commitIndex"
+    is_done: bool = False  # whether the journal or the recording shows that the code has done it
+    places: Sequence[Line | None] = ()
+
+
+def asking(finding: Finding, *doubts: Doubt) -> Finding:
+    """Return a finding with the questions that its trial has not answered, and with their functions first."""
+    open_doubts = [doubt for doubt in doubts if not doubt.is_done]
+    questions = [doubt.question for doubt in open_doubts]
+    if len(questions) > 1:
+        questions[-1] = f"and {questions[-1]}"
+    places = [place for doubt in open_doubts for place in doubt.places]
+    return replace(finding, question=f"{', '.join(questions)}?" if questions else "", places=[*places, *finding.places])
 
 
 Model = TypeVar("Model", contravariant=True)
@@ -169,6 +206,19 @@ def only_if(applies: Callable[[Model], object], *detectors: Detector[Model]) -> 
     return [restrict(detector) for detector in detectors]
 
 
+def about_operation(*detectors: Detector[Model]) -> list[Detector[Model]]:
+    """Return detectors whose findings say that they are about the failed operation."""
+
+    def mark(detector: Detector[Model]) -> Detector[Model]:
+        def find(model: Model) -> Iterator[Finding]:
+            for finding in detector.find(model):
+                yield replace(finding, is_about_operation=True)
+
+        return replace(detector, find=find)
+
+    return [mark(detector) for detector in detectors]
+
+
 def first_missing(stages: Iterable[Detector[Model]], model: Model) -> Finding | None:
     """Return the finding of the first stage that has not happened. Each stage may rely on those before it."""
     for stage in stages:
@@ -178,13 +228,19 @@ def first_missing(stages: Iterable[Detector[Model]], model: Model) -> Finding | 
 
 
 def earliest(*detectors: Detector[Model]) -> Detector[Model]:
-    """Combine detectors of wrong steps. The earliest step comes first, because later ones may follow from it."""
+    """Combine detectors of wrong steps. The earliest step comes first, because later ones may follow from it.
+
+    Each detector gives its first step, and further ones only while these may have been harmless.
+    """
 
     def find(model: Model) -> list[Finding]:
-        first_findings: list[Finding] = []  # of each detector
+        steps: list[Finding] = []
         for detector in detectors:
-            first_findings += itertools.islice(detector(model), 1)
-        return sorted(first_findings, key=lambda finding: finding.events[-1].number)
+            for step in itertools.islice(detector(model), MAX_UNLINKED):
+                steps.append(step)
+                if not step.needs_restart:
+                    break
+        return sorted(steps, key=lambda step: step.events[-1].number)
 
     return Detector(find, "wrong step", WRONG_STEP)
 

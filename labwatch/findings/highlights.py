@@ -2,7 +2,7 @@
 
 The candidates, in order:
 
-1. The line of an exception, and the lines that the cause blames or names.
+1. The line of an exception, the line that has made a wrong value, and the lines that the cause blames or names.
 2. The recorded facts behind the cause: first the line that built a wrong message. A condition says why something
    happened, so it precedes a change.
 3. The functions that the cause names.
@@ -24,7 +24,7 @@ from typing import Any, Literal, NamedTuple
 from labrpc.harness.stacks.source_files import is_docstring
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import Finding
+from labwatch.findings.finding import ORIGIN, Finding
 from labwatch.findings.locate import functions_of, locate
 from labwatch.findings.passes import in_same_pass
 from labwatch.findings.state_index import StateIndex, concerns
@@ -63,9 +63,10 @@ def find_highlights(findings: Sequence[Finding], facts: Sequence[Fact], trial: A
     first, *others = candidates
     caller = _caller_of_helper(first.line, recorded, trial)
     if caller:
-        by_function = _first_functions([first, Highlight(caller), *others], MAX_FUNCTIONS + 1, trial)
+        origins = [Highlight(finding.quoted) for finding in findings if finding.kind == ORIGIN and finding.quoted]
+        by_function = _first_functions([first, *origins, Highlight(caller), *others], MAX_FUNCTIONS + 1, trial)
     else:
-        comparisons = _comparisons_in_helpers(first.line, trial)
+        comparisons = _comparisons_in_helpers(_first_condition(candidates, trial), trial)
         assignments = _missing_assignments(first.line, recorded, trial)
         by_function = _first_functions([first, *comparisons, *assignments, *others], MAX_FUNCTIONS, trial)
 
@@ -91,7 +92,8 @@ def find_highlights(findings: Sequence[Finding], facts: Sequence[Fact], trial: A
     deciding = [each for each in of_first if each.fact and each.fact.has_code]  # conditions
     if not any(finding.lines for finding in findings):  # otherwise the detector knows where else to look
         deciding += of_first[:1]
-    return *highlights, *_deciding_values(deciding, trial), *inputs
+    chosen = *highlights, *_deciding_values(deciding, trial), *inputs
+    return tuple(highlight for highlight in chosen if highlight.line.file not in trial.evidence.references)
 
 
 def _rank(fact: Fact) -> tuple[bool, ...]:
@@ -238,6 +240,14 @@ def _is_helper(line: Line, trial: AnyModel) -> bool:
     statements = [node for node in ast.walk(functions[0]) if isinstance(node, ast.stmt) and not is_docstring(node)]
     statements.remove(functions[0])  # the `def` itself
     return len(statements) <= MAX_HELPER
+
+
+def _first_condition(candidates: Sequence[Highlight], trial: AnyModel) -> Line:
+    """Return the first candidate's line. If that line only stores a value, a condition before it has decided."""
+    first = candidates[0].line
+    guards = [guard.location for guard, _ in trial.code.guards(first)]
+    conditions = (each.line for each in candidates if each.line.location in guards)
+    return first if trial.code.condition(first) else next(conditions, first)
 
 
 def _comparisons_in_helpers(line: Line, trial: AnyModel) -> Iterator[Highlight]:

@@ -1,52 +1,111 @@
 """The one rule that decides, in all labs, whether a finding may explain a failure.
 
 A solution often has several mistakes, and most have done no harm in a given trial. A report that begins with one of
-those sends its reader to the wrong code. So each finding is compared with the failure's `Scene`:
+those sends its reader to the wrong code. So each finding is compared with the failure's `Scene`, and gets a `Link`:
 
-    unlinked   It has happened after the failure or on other servers, its line has never run, it can only have delayed
-               a trial that has a wrong result, or its detector has seen that it had no effect. It is never first, gets
-               no excerpt, and hides no other finding.
-    proved     Its detector has followed it to the failing operation, entry or server. It comes first.
-    possible   Any other finding. These keep the order of the lab's detectors, which has causes before their effects.
+    NONE       It has happened after the failure or on other servers, or its line has never run. Or it can only have
+               delayed a trial that has a wrong result, it needs a restart that has not come, or its detector has seen
+               that it had no effect. It is never first, gets no excerpt, and hides no other finding.
+    PROVED     Its detector has seen its effect, or it is about the failed operation, that operation's handler or its
+               entry. It comes first.
+    POSSIBLE   Any other finding.
 
-Only the failure's own exception and a linked stall (labwatch.findings.stalls) precede these findings.
+Findings with the same link keep the order of the lab's detectors, which has causes before their effects. A finding
+hides its consequences only if their link is no stronger than its own.
+
+Only the failure's own exception, a linked stall (labwatch.findings.stalls) and the origin of a wrong value
+(labwatch.findings.origins) precede these findings.
 """
 
 from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 
-from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.finding import Family, Finding
+from labwatch import journal as j
+from labwatch.findings.examined_model import AnyModel, Footprint
+from labwatch.findings.finding import Family, Finding, Link
 from labwatch.findings.locate import locate
-from labwatch.findings.state_index import MAX_TRANSITION_TIME
+from labwatch.findings.state_index import MAX_TRANSITION_TIME, concerns
 from labwatch.findings.wording import has_happened
 from labwatch.source import Line
+from labwatch.state.recording import Change
+
+MAX_PAUSE = 6.0  # s between two steps of a test that advances. The labs' tests let their clerks work for 5 s
 
 
-def link_of(finding: Finding, exception: Finding | None, trial: AnyModel) -> bool | None:
-    """Return True for a proved link, None for a possible one, and False for none. `exception` has ended the trial."""
+def link_of(finding: Finding, exception: Finding | None, trial: AnyModel) -> Link:
+    """Decide how well a finding is linked to the failure. `exception` has ended the trial."""
     if trial.state and not has_happened(finding, trial):
-        return False
-    if finding.is_linked is not None or finding.family is Family.CONTEXT:
-        return finding.is_linked  # its detector has decided, or it is a circumstance of the whole run
+        return Link.NONE
+    if finding.needs_restart and not _restart_has_followed(finding, trial):
+        return Link.NONE
+    if finding.link is not Link.POSSIBLE or finding.family is Family.CONTEXT:
+        return finding.link  # its detector has decided, or it is a circumstance of the whole run
 
     scene = trial.scene
+    # If labgob has dropped a field of a message, the lab may have misread the operation.
+    operation = None if trial.evidence.complaints else scene.operation
+    if operation and finding.is_about_operation:
+        return Link.PROVED
     if finding.period and finding.period[0] > scene.time + MAX_TRANSITION_TIME:
-        return False
+        return Link.NONE
     if finding.servers and set(finding.servers) <= scene.bystanders:
-        return False
+        return Link.NONE
     if finding.only_delays and scene.is_wrong_result:
-        return False
+        return Link.NONE
     if exception is not None and not _concerns_exception(finding, exception, trial):
-        return False
-    return None
+        return Link.NONE
+    if finding.family is Family.PITFALL:  # the detector of a pitfall reports only what has had its typical effect
+        return Link.PROVED
+    is_about_code = finding.family is Family.DEFECT or finding.blamed is not None
+    if operation and is_about_code and _lies_on_way_of(operation, finding):
+        return Link.PROVED
+    return Link.POSSIBLE
+
+
+def strength_of(finding: Finding) -> Link:
+    """Return the strongest link of the consequences that a finding hides. A circumstance distorts all observations."""
+    return Link.PROVED if finding.family is Family.CONTEXT else finding.link
 
 
 def in_order_of_evidence(findings: Sequence[Finding]) -> list[Finding]:
     """Return the findings that may explain a failure, with the proved ones first."""
-    linked = [finding for finding in findings if finding.is_linked is not False]
-    return sorted(linked, key=lambda finding: not finding.is_linked)
+    linked = [finding for finding in findings if finding.link is not Link.NONE]
+    return sorted(linked, key=lambda finding: finding.link, reverse=True)
+
+
+def was_cut_short(trial: AnyModel) -> bool:
+    """Whether a limit of real time has ended a test that still advanced. Then no finding explains the failure."""
+    evidence = trial.evidence
+    if not evidence.has_timed_out or evidence.has_busy_loop or evidence.journal.dropped:
+        return False
+    steps = [event.time for event in j.before_clean_up(evidence.journal.events) if _is_step_of_test(event)]
+    return trial.end - max(steps, default=0.0) < MAX_PAUSE
+
+
+def _is_step_of_test(event: j.Event) -> bool:
+    """Whether the test has changed the cluster, or has gone on to its next check or pause."""
+    if isinstance(event, j.Check):
+        return event.step == "began"
+    return isinstance(event, j.Start | j.Crash | j.Connect | j.Partition)
+
+
+def _restart_has_followed(finding: Finding, trial: AnyModel) -> bool:
+    """Whether a server has restarted after a finding. A rule that has failed the trial needs no restart."""
+    error = trial.evidence.error
+    if error is None or error.is_broken_rule:
+        return True
+    since = finding.period[0] if finding.period else 0.0
+    return any(start.time >= since for server in trial.servers.values() for start in server.starts[1:])
+
+
+def _lies_on_way_of(operation: Footprint, finding: Finding) -> bool:
+    """Whether a finding has a line in the functions of the failed operation, or has changed a field that it reads."""
+    lines = [*_own_lines(finding), *filter(None, finding.places)]
+    lines += [fact.stack[0] for fact in finding.facts if fact.stack]
+    if any((line.file, line.function) in operation.functions for line in lines):
+        return True
+    return any(isinstance(step, Change) and concerns(step, *operation.fields) for step in finding.recorded)
 
 
 def _concerns_exception(earlier: Finding, exception: Finding, trial: AnyModel) -> bool:

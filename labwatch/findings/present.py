@@ -10,10 +10,11 @@ from typing import TypeVar
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.explanation import Cause, Explanation, Mistake, no_cause, no_facts
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time, own_facts
-from labwatch.findings.finding import EXCEPTION, SHARED_OBJECT, Detector, Family, Finding
+from labwatch.findings.finding import EXCEPTION, MAX_UNLINKED, ORIGIN, SHARED_OBJECT, Detector, Family, Finding, Link
 from labwatch.findings.highlights import find_highlights
-from labwatch.findings.links import in_order_of_evidence, link_of
+from labwatch.findings.links import in_order_of_evidence, link_of, strength_of, was_cut_short
 from labwatch.findings.locate import functions_of, locate
+from labwatch.findings.origins.choice import find_origin
 from labwatch.findings.stalls import STALLED, explain_by_stall, list_stalled_lines
 from labwatch.findings.wording import has_happened, quote, word, word_briefly
 from labwatch.source import Line
@@ -22,22 +23,25 @@ UNRELATED = "perhaps unrelated"  # the preamble of a finding without a link to t
 REMARK = "remark"  # the preamble of a slip
 
 MAX_CAUSES = 3  # the slips follow them
-MAX_UNLINKED = 4  # findings of one detector, after which the search for a linked one ends
 
 Model = TypeVar("Model", bound=AnyModel)
 
 
 def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     """Explain a trial. An internal error costs only the cause or the facts in which it happens, and is reported."""
+    if was_cut_short(trial):
+        fact = f"real time ran out while the test was still advancing, at {trial.end:.3f} s: allow it more time"
+        return Explanation(facts=(fact,))
+
     findings = list(without_consequences(trial, [each for each in detectors if each.family is not Family.SLIP]))
     exceptions = [finding for finding in findings if _is_exception(finding)]
     others = [finding for finding in findings if not _is_exception(finding)]
     linked = [*exceptions, *in_order_of_evidence(others)]
     stalls = _linked_stalls(linked, trial)
-    linked = [*stalls, *linked]
+    linked = [*stalls, *linked] if stalls else _with_origin(linked, trial)
     unrelated = [] if stalls else list(_run(Detector(list_stalled_lines, "stalled lines", Family.HINT), trial))
     for finding in others:
-        if finding.is_linked is False and finding.observation:
+        if finding.link is Link.NONE and finding.observation and not finding.needs_restart:
             unrelated.append(replace(finding, question="").after(UNRELATED))
     slips = _find_slips(trial, detectors)
 
@@ -57,51 +61,72 @@ def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
             causes.append(Cause(finding, word(finding, trial), word_briefly(finding, explanation.highlights, trial)))
         except Exception as e:
             causes.append(Cause(finding, no_cause(e)))
-    return replace(explanation, found=tuple(causes), source=trial.evidence.source)
+    table = _aligned([row for finding in linked for row in finding.table])
+    return replace(explanation, found=tuple(causes), table=table, source=trial.evidence.source)
+
+
+def _aligned(rows: Sequence[Sequence[str]]) -> tuple[str, ...]:
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    return tuple("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
 
 
 # --- running the detectors ---
 
 
 def without_consequences(trial: Model, detectors: Iterable[Detector[Model]]) -> Iterator[Finding]:
-    """Yield one finding of each detector, unless it follows from an earlier one that is linked to the failure.
-
-    A detector does not run if its whole kind or family is explained.
-    """
-    explained: set[str | Family] = set()
+    """Yield one finding of each detector, unless it follows from an earlier one whose link is at least as strong."""
+    explained = _Explained()
     exception = None
     for detector in detectors:
-        if detector.kind in explained or detector.family in explained:
+        if explained.hides(Link.PROVED, detector.kind, detector.family):
             continue
-        unexplained = (found for found in _run(detector, trial) if found.kind not in explained)
-        finding = _first_with_a_link(unexplained, exception, trial)
-        if finding is None:
+        finding = _first_with_a_link(_run(detector, trial), explained, exception, trial)
+        # A detector may rely on earlier ones, so a consequence also hides its internal error.
+        if finding is None or explained.hides(finding.link, detector.kind, detector.family):
             continue
         if _is_exception(finding):
             exception = finding
-        if finding.family is Family.STAGE and Family.SYMPTOM in explained:
+        if finding.family is Family.STAGE and explained.hides(finding.link, Family.SYMPTOM):
             finding = replace(finding, observation="")  # an earlier cause says more, but the stage's facts may help
         yield finding
 
-        if finding.is_linked is False:
+        if finding.link is Link.NONE:
             continue
         if finding.observation:  # later facts should be about the servers that the user has just read about
             trial.named_servers += finding.servers
-        if has_happened(finding, trial):
-            explained |= finding.consequences
-        else:  # without a recording, the blamed line may never have run, so it hides no other kind of finding
-            explained.add(finding.kind)
+        # Without a recording, the blamed line may never have run, so it hides no other kind of finding.
+        explained.add(strength_of(finding), finding.consequences if has_happened(finding, trial) else {finding.kind})
 
 
-def _first_with_a_link(findings: Iterator[Finding], exception: Finding | None, trial: AnyModel) -> Finding | None:
-    """Return a detector's first finding that may explain the failure, or else its first one, with `is_linked`."""
-    first = None
-    for found in islice(findings, MAX_UNLINKED):
-        finding = replace(found, is_linked=link_of(found, exception, trial))
-        if finding.is_linked is not False:
+class _Explained:
+    """The kinds and families that follow from the findings so far, each with the strongest link of such a finding."""
+
+    def __init__(self) -> None:
+        self._links: dict[str | Family, Link] = {}
+
+    def add(self, link: Link, consequences: Iterable[str | Family]) -> None:
+        for consequence in consequences:
+            self._links[consequence] = max(link, self._links.get(consequence, link))
+
+    def hides(self, link: Link, *kinds: str | Family) -> bool:
+        return any(kind in self._links and self._links[kind] >= link for kind in kinds)
+
+
+def _first_with_a_link(
+    findings: Iterator[Finding], explained: _Explained, exception: Finding | None, trial: AnyModel
+) -> Finding | None:
+    """Return a detector's first finding that may explain the failure, or else its first one, with its `link`."""
+    unlinked: list[Finding] = []
+    for found in findings:
+        finding = replace(found, link=link_of(found, exception, trial))
+        if explained.hides(finding.link, finding.kind):
+            continue
+        if finding.link is not Link.NONE:
             return finding
-        first = first or finding
-    return first
+        unlinked.append(finding)
+        if len(unlinked) == MAX_UNLINKED:
+            break
+    return unlinked[0] if unlinked else None
 
 
 def _run(detector: Detector[Model], trial: Model) -> Iterator[Finding]:
@@ -137,6 +162,16 @@ def _is_exception(finding: Finding) -> bool:
 def _linked_stalls(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
     """Return the stall that has led to the failure or to one of the findings, if there is one."""
     return list(_run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial))
+
+
+def _with_origin(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
+    """Put the line that has made a wrong value before the causes. That fact takes the place of their guesses."""
+    origins = list(_run(Detector(lambda trial: find_origin(trial, findings), ORIGIN, Family.CONTEXT), trial))
+    if not origins:
+        return list(findings)
+    exceptions = [finding for finding in findings if _is_exception(finding)]
+    others = [replace(finding, question="") for finding in findings if not _is_exception(finding)]
+    return [*exceptions, *origins, *others]
 
 
 def _find_slips(trial: Model, detectors: Sequence[Detector[Model]]) -> list[Finding]:
@@ -176,9 +211,9 @@ def _all_facts(findings: Sequence[Finding], trial: AnyModel) -> Iterator[Fact]:
     """Yield the facts of some findings, the most telling one first."""
     yield from _facts_with_heading(findings)
     if any(map(_is_exception, findings)):
-        # A shared object has no sentence. So the report would not mention it if the exception's facts filled the list.
+        # The exception's own facts would fill the list.
         for finding in findings:
-            if finding.kind == SHARED_OBJECT:
+            if finding.kind in (ORIGIN, SHARED_OBJECT):
                 yield from finding.facts
     for finding in findings:
         yield from locate(finding, trial)
@@ -194,12 +229,13 @@ def _facts_with_heading(findings: Sequence[Finding]) -> Iterator[Fact]:
 
 
 def _findings_with_excerpts(findings: Sequence[Finding]) -> list[Finding]:
-    """Return the findings whose code a report shows: an exception, and the first cause."""
+    """Return the findings whose code a report shows: an exception, the origin of a value, and the first cause."""
     exceptions = [finding for finding in findings if _is_exception(finding)]
-    causes = [finding for finding in findings if finding.observation]
-    if not causes:  # a finding without a sentence may still have a line, such as an endless loop
+    origins = [finding for finding in findings if finding.kind == ORIGIN]
+    causes = [finding for finding in findings if finding.observation and finding.kind != ORIGIN]
+    if not causes and not origins:  # a finding without a sentence may still have a line, such as an endless loop
         causes = [finding for finding in findings if finding.quoted and finding.kind != EXCEPTION]
-    return exceptions + causes[:1]
+    return exceptions + origins + causes[:1]
 
 
 def _code_of(fact: Fact, trial: AnyModel) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from labwatch import journal as j
@@ -15,17 +15,26 @@ from labwatch.trial_model import Call, quote_sent, request_fields
 
 def request_built(state: StateIndex[Any], sent: j.Sent) -> Iterator[Fact]:
     """Describe where a server has built a request. Screen: source-of-a-snapshot-term."""
-    owner = state.owner_of(sent)
-    built = _last_built(state, owner, sent.number, sent.request.args_type.__name__, request_fields(sent))
-    if built:
+    if built := building_of(state, sent):
         yield _fact_about(built, f"built {quote_sent(sent)} for server {sent.to}")
+
+
+def building_of(state: StateIndex[Any], sent: j.Sent) -> Message | None:
+    """Return where a request was built: by a server, by the service on it, or by a client."""
+
+    def is_sender(owner: Owner) -> bool:
+        if owner.is_client:
+            return sent.server == -1 - owner.server  # as the journal numbers clients
+        return (owner.server, owner.incarnation) == (sent.server, sent.incarnation)
+
+    return _last_built(state, is_sender, sent.number, sent.request.args_type.__name__, request_fields(sent))
 
 
 def message_built(state: StateIndex[Any], owner: Owner, passed: Origin, message: Value) -> Iterator[Fact]:
     """Describe where an owner has built a message that it has passed on, as to a queue. Screen: raft-next_message."""
     if not isinstance(message, Object):
         return
-    built = _last_built(state, owner, passed.event + 1, message.cls, message.fields)
+    built = _last_built(state, lambda builder: builder == owner, passed.event + 1, message.cls, message.fields)
     if built is None:
         return
     functions_at = state.source.functions_at
@@ -41,11 +50,11 @@ def _fact_about(built: Message, text: str) -> Fact:
 
 
 def _last_built(
-    state: StateIndex[Any], owner: Owner, event: int, cls: str, fields: Mapping[str, Value]
+    state: StateIndex[Any], is_sender: Callable[[Owner], bool], event: int, cls: str, fields: Mapping[str, Value]
 ) -> Message | None:
-    """Return where an owner last built an object with a message's class and numbers, before the event with a number."""
+    """Return where a sender last built an object with a message's class and numbers, before the event with a number."""
     for built in reversed(state.recording.built):
-        if built.owner != owner or built.origin.event >= event:
+        if built.origin.event >= event or not is_sender(built.owner):
             continue
         candidate = built.value
         if not isinstance(candidate, Object) or candidate.cls != cls:

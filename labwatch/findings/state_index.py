@@ -19,7 +19,7 @@ from labwatch.findings.fact import Fact, describe_change, describe_place
 from labwatch.source.code import Code, Variable
 from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, by_owner, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text, values_at
-from labwatch.trial_model import CallType, TrialModel, quote_request
+from labwatch.trial_model import Call, CallModel, CallType, TrialModel, quote_request
 
 MAX_TRANSITION_TIME = 0.005  # s between two changes of a Transition without a lock
 MAX_VALUES = 4  # operands and fields that are shown with a decision
@@ -114,6 +114,11 @@ class StateIndex(Generic[CallType]):
     @functools.cached_property
     def _changed_variables(self) -> dict[Variable, None]:
         return dict.fromkeys(change.variable for change in self.recording.changes)
+
+    @functools.cached_property
+    def all_calls(self) -> dict[int, Call]:
+        """The Calls by their numbers. A lab's own model may leave out those of clients, or those between groups."""
+        return CallModel(self.events.values()).calls
 
     def time_since(self, earlier: float, origin: Origin) -> float:
         """Return the seconds from an earlier time until a thread's step, without those in which it was stalled."""

@@ -10,6 +10,7 @@ import ast
 from collections.abc import Iterator
 
 from labrpc.harness.stacks.source_files import is_docstring, name_of
+from labwatch.source.data_flow import nodes_at
 from labwatch.source.index import Source
 from labwatch.source.lines import Line
 
@@ -102,3 +103,15 @@ def untyped_fields(source: Source) -> Iterator[tuple[Line, str, str, object]]:
 def executed_calls(source: Source, *names: str) -> Iterator[tuple[ast.Call, Line]]:
     """The executed calls of the functions, methods or classes with these names."""
     return ((call, line) for call, line in source.executed(ast.Call) if name_of(call.func) in names)
+
+
+def misread_timeout(line: Line, source: Source) -> str:
+    """If a line that waits passes a number of seconds as `block`, as in `done.get(0.5)`, say so."""
+    for node in nodes_at(line, source):
+        match node:
+            case ast.Call(ast.Attribute(attr="get" | "acquire" as method), [seconds], []):
+                is_number = isinstance(seconds, ast.Constant) and type(seconds.value) in (int, float)
+                if is_number or name_of(seconds).isupper():
+                    timeout = f"{method}(timeout={ast.unparse(seconds)})"
+                    return f"the first argument of `{method}` only says whether to block, so write `{timeout}`"
+    return ""

@@ -10,6 +10,8 @@ from labwatch.source.code import Code, Variable
 from labwatch.source.index import Source
 from labwatch.source.lines import Line
 
+REMOVING_METHODS = {"pop", "remove", "discard", "clear"}
+
 
 def last_reached(line: Line, source: Source, code: Code) -> Line | None:
     """Return the last line that has run on the way to a line, following its callers. The source needs a recording.
@@ -34,11 +36,14 @@ def last_reached(line: Line, source: Source, code: Code) -> Line | None:
 def unrun_assignment(field: Variable, file: str, source: Source, code: Code) -> Line | None:
     """Return a line in a file that would change a field in a running server, but has never run.
 
-    Prefer a line in a function that has run, because a condition there has skipped it.
+    Prefer a line in a function that has run, because a condition there has skipped it. A removal does not count,
+    because a field that has never changed has nothing to remove.
     """
     unrun = []
     for line in code.writers(field):
         names_the_field = names_in([line], source).issuperset(field)  # and not only an object around the field
+        if names_in([line], source) & REMOVING_METHODS or isinstance(source.statement(line), ast.Delete):
+            continue
         if line.file == file and names_the_field and not source.has_run(line) and not _runs_only_at_start(line, source):
             unrun.append(line)
     for line in unrun:

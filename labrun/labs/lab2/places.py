@@ -15,6 +15,7 @@ import re
 from collections.abc import Container, Iterator
 
 from labrpc.harness.stacks.source_files import name_of
+from labrun.labs.lab2.apply_channel import lines_that_use_channel
 from labrun.labs.lab2.model.history import HANDLERS, History
 from labrun.labs.lab2.model.message_fields import kind_of
 from labrun.labs.lab2.variables import Name, Variables, is_field
@@ -114,9 +115,7 @@ class Places(CallGraph):
 
     def puts(self) -> list[Line]:
         """The lines that put messages on applyCh."""
-        puts = self.source.attributes("put")
-        channels = {self.source.lines[put].location for put in puts if "apply" in ast.unparse(put.value).lower()}
-        return [line for line in self.readers("put") if line.location in channels]
+        return [self.enclosed(line) for line in lines_that_use_channel("put", self.source)]
 
     # --- variables ---
 
@@ -154,9 +153,11 @@ class Places(CallGraph):
 
     def pauses_in_with(self) -> Iterator[Line]:
         """Lines with `sleep` or `applyCh.put` in the body of a `with`, most likely of a lock."""
+        puts = {line.location for line in self.puts()}
         for block, _ in self.source.executed(ast.With):
-            calls = self.source.executed(ast.Call, inside=block)
-            yield from (line for call, line in calls if ast.unparse(call.func).endswith(("sleep", "applyCh.put")))
+            for call, line in self.source.executed(ast.Call, inside=block):
+                if name_of(call.func) == "sleep" or line.location in puts:
+                    yield line
 
     def invalid_messages(self) -> Iterator[Line]:
         """Lines that construct an ApplyMsg from keywords, without CommandValid and SnapshotValid."""

@@ -29,9 +29,12 @@ from typing import TYPE_CHECKING, Any
 
 import labgob
 from labrpc.harness.command_summary import MAX_SHOWN
+from labrpc.harness.stacks.source_files import name_of
+from labrun.labs.lab2.apply_channel import explain_message, lines_that_use_channel
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab3.places import ServicePlaces
 from labwatch import journal as j
+from labwatch.findings.examined_model import Result
 from labwatch.source import Source
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Part
@@ -299,6 +302,12 @@ class ServiceModel(RaftModel):
         """The model of the Rafts leaves out the Calls of clerks."""
         yield from super().replies()
         yield from ((call.method, call.reply) for call in self.evidence.harness.clerk_calls if call.reply is not None)
+
+    def explain_result(self, result: Result) -> str:
+        receiving = {line.location for line in lines_that_use_channel("get", self.service.source)}
+        if name_of(result.call.func) == "get" and result.origin.stack[0].location in receiving:
+            return explain_message(result, self.evidence.recording)
+        return ""
 
     def unchecked_steps(self) -> list[str]:
         return [] if self.evidence.trusts_base else super().unchecked_steps()

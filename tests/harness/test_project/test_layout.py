@@ -50,6 +50,7 @@ FOLDERS = {
     "labrun.isolated": ["library_folders protocol", "server judge"],
     "labrun.labs.lab2": [
         "apply_messages",
+        "apply_channel",
         "model",
         "variables",
         "places narrator",

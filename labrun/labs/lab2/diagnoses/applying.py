@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from labrpc.harness.wording import joined, short_repr, time_of
+from labrun.labs.lab2.apply_messages import puts_in
 from labrun.labs.lab2.diagnoses.common import are_equal
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall, RaftServer
@@ -15,7 +16,7 @@ from labrun.labs.lab2.model.message_text import field_of_entry
 from labrun.labs.lab2.model.recognition import is_command
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import WRONG_STEP, Finding, detects
+from labwatch.findings.finding import WRONG_STEP, Doubt, Finding, asking, detects
 from labwatch.findings.handlers import changes_in_handler
 from labwatch.findings.state_index import concerns
 
@@ -247,22 +248,29 @@ def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapsho
     index = put.index
     puts = trial.places.puts()
     observation = f"at {time_of(put)} server {put.server} put index {index} on applyCh"
-    one_thread = "does one thread put both snapshots and entries on applyCh, in order?"
+    has_one_thread = _has_one_putting_thread(trial, put)
+    one_thread = Doubt("does one thread put both snapshots and entries on applyCh", has_one_thread, puts)
     if index > previous_index and (arrival := _snapshot_received(trial, put, index - 1)):
         observation += f" without the snapshot up to index {index - 1}, which it had received at {time_of(arrival)}"
-        return Finding(observation, one_thread, places=[*puts, trial.places.handler("install")])
+        passing_on = [trial.places.handler("install"), *puts]
+        in_order = Doubt("does each accepted snapshot reach applyCh before the entries after it", places=passing_on)
+        return asking(Finding(observation), one_thread, in_order)
 
     snapshots = [event for event in trial.servers[put.server].applied_snapshots if event.time <= put.time]
     since_start = [snapshot for snapshot in snapshots if snapshot.incarnation == put.incarnation]
     newer_snapshots = [snapshot for snapshot in since_start if snapshot.index >= index]
     if newer_snapshots:
-        if trial.source.head("CondInstallSnapshot") and len({put.function for put in puts}) == 1:
-            one_thread = "does it hold back entries from a snapshot's `put` until CondInstallSnapshot has answered?"
         observation += f", after a snapshot up to index {newer_snapshots[-1].index} at {time_of(newer_snapshots[-1])}"
-        return Finding(observation, one_thread, places=puts)
+        if install := trial.source.head("CondInstallSnapshot"):
+            question = "does it hold back entries from a snapshot's `put` until CondInstallSnapshot has answered"
+            in_order = Doubt(question, places=[*puts, install])
+        else:
+            in_order = Doubt("does a snapshot cancel the older entries that wait for their `put`", places=puts)
+        return asking(Finding(observation), one_thread, in_order)
     if previous_index:
         starters = trial.places.starters(puts[-1]) if puts else []
-        question = f"can the threads from {joined(starters[:2])} put at once?" if len(starters) > 1 else ""
+        may_overlap = len(starters) > 1 and not (trial.state and has_one_thread)
+        question = f"can the threads from {joined(starters[:2])} put at once?" if may_overlap else ""
         return Finding(
             f"{observation} after index {previous_index}", question, places=puts, lines=starters[:2] if question else ()
         )
@@ -282,6 +290,14 @@ def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapsho
             places=[trial.source.head("Snapshot"), *trial.places.readers("ReadRaftState")],
         )
     return Finding(f"{observation} first, and it must be 1", places=puts)
+
+
+def _has_one_putting_thread(trial: RaftModel, put: j.Applied) -> bool:
+    """Whether one thread has put all of an instance's messages on applyCh. Without a recording, one function must."""
+    if trial.state is None:
+        return len({line.function for line in trial.places.puts()}) == 1
+    owner = trial.state.owner_of(put)
+    return len({each.origin.ident for each in puts_in(trial.state.recording) if each.owner == owner}) == 1
 
 
 def _snapshot_received(trial: RaftModel, put: j.OfServer, index: int) -> j.Began | None:
@@ -322,4 +338,5 @@ def snapshot_not_saved(trial: RaftModel) -> Iterator[Finding]:
                     events=[made, saved],
                     variables=("base",),
                     places=[trial.source.head("Snapshot"), *trial.places.saves()],
+                    needs_restart=not any(trial.calls_of("install")),  # a leader may send what it has saved
                 )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.cluster import RaftCall
@@ -14,6 +15,7 @@ from labwatch.findings.handlers import accepting_lines
 from labwatch.source import Line
 
 ELECTION_TIMEOUT = 1.5  # s without a leader after which every Raft that passes the lab has started an election
+MAX_START_TIME = 0.02  # s from a change or a save to the return of Start, or to the first request of an election
 
 
 def answered_at(call: RaftCall) -> float:
@@ -38,9 +40,9 @@ def unsent(trial: RaftModel, kind: str, observation: str, facts: Sequence[Fact])
         return Finding(
             f"{observation}: the Call at {lines[0]} is not reached, because {reason}", lines=[lines[0], *reason.lines]
         )
-    question = with_hidden_errors(f"is the Call at {lines[0]} reached?", trial)
     way = trial.places.way_to_call(kind)
-    return Finding(observation, question, places=way[1:], facts=facts, lines=lines[:1])
+    finding = Finding(observation, f"is the Call at {lines[0]} reached?", places=way[1:], facts=facts, lines=lines[:1])
+    return with_hidden_errors(finding, trial)
 
 
 def never_accepting(trial: RaftModel, refused: RaftCall) -> list[Line]:
@@ -49,11 +51,12 @@ def never_accepting(trial: RaftModel, refused: RaftCall) -> list[Line]:
     return [] if any(map(trial.source.has_run, lines)) else lines[-1:]
 
 
-def with_hidden_errors(question: str, trial: RaftModel) -> str:
-    """Extend a question for users of a thread pool."""
+def with_hidden_errors(finding: Finding, trial: RaftModel) -> Finding:
+    """Extend a finding's question for users of a thread pool."""
     if not trial.source.reads("submit"):
-        return question
-    return f"{question.removesuffix('?')}, or does the pool hide an exception until result() is called?"
+        return finding
+    question = f"{finding.question.removesuffix('?')}, or does the pool hide an exception until result() is called?"
+    return replace(finding, question=question)
 
 
 def where(line: object) -> str:

@@ -12,9 +12,13 @@ from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
 from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labwatch import journal as j
 from labwatch.detectors.waits import with_waiting_thread
-from labwatch.findings.finding import STAGE, Finding, detects
+from labwatch.findings.finding import STAGE, Doubt, Finding, asking, detects
+from labwatch.findings.handlers import changes_in_handler
+from labwatch.findings.state_index import concerns
 from labwatch.state.recording import Owner
 from labwatch.trial_model import quote_request
+
+HEARTBEAT_INTERVAL = 0.15  # s. The lab allows about ten heartbeats a second
 
 
 @detects("no candidate", STAGE)
@@ -98,7 +102,9 @@ def gets_votes(phase: LastPhase) -> Iterator[Finding]:
         places.insert(0, trial.places.election())
     elif not refusals_of_free_voters:
         observation += ", and was no longer free to vote in that term"
-        question = "does a voter adopt a newer term, and are election timeouts random and drawn anew each time?"
+        question = "are election timeouts random, and drawn anew each time?"
+        if refusal.reply_term < refusal.term:
+            question = f"does a voter adopt a newer term, and {question}"
         places += trial.writers("timer")
     elif not any(call.sent.server == voter and call.sent.time >= phase.calm for call in requests):
         observation += ", and never asked for votes itself"
@@ -234,29 +240,42 @@ def new_election(phase: LastPhase) -> Finding:
         return Finding()
     sent = ([start for start in starts if start.server in trial.named_servers[:1]] or starts)[-1]
     observation = f"server {sent.server} asked for votes at {time_of(sent)}"
-    question = "does the leader keep sending heartbeats, does each reset the timer, and is the timeout much longer?"
+    in_handler, sending = [trial.places.handler("append")], trial.places.way_to_call("append")
     heard = [c for c, began in trial.received("append") if began.server == sent.server and began.time < sent.time]
     granted = (began for call, began in trial.received("vote") if call.reply.votegranted)
     votes = [began for began in granted if began.server == sent.server and began.time < sent.time]
+    doubts = _doubts_about_heartbeats(phase, sent, heard)
     if (sent.server, sent.incarnation, trial.calls[sent.call].term - 1) in trial.leaders:
         observation += ", although it led the term before"
-        question = "does a leader ignore its election timer?"
+        doubts = [Doubt("does a leader ignore its election timer", places=[*in_handler, *sending])]
     elif votes and sent.time - votes[-1].time < REACTION_TIME:
         observation += f", {sent.time - votes[-1].time:.2f} s after it had granted a vote"
-        question = "does a granted vote reset the election timer?"
+        doubts = [Doubt("does a granted vote reset the election timer", places=[trial.places.handler("vote")])]
     elif heard:
         last = heard[-1].sent
         observation += f", {sent.time - last.time:.2f} s after the last AppendEntries to it"
         newest = [c for c in trial.calls_of("append") if c.sent.server == last.server and c.sent.time < sent.time][-1]
         if newest.sent.time + REACTION_TIME < sent.time < (newest.returned or phase.end):
             observation += f", while the leader's Call to server {newest.sent.to} had not returned"
-            question = "does each Call have a thread of its own?"
+            doubts = [Doubt("does each Call have a thread of its own", places=sending)]
     count = counted(sum(start.time >= phase.calm for start in starts), "election")
-    return Finding(
+    finding = Finding(
         f"the servers began {count} from {phase.calm:.3f} s on; {observation}",
-        question,
-        places=[trial.places.handler("append"), *trial.places.way_to_call("append")],
         facts=recorded(phase, StageFacts.new_election, sent),
         servers=[sent.server],
         times=[phase.calm, sent.time],
     )
+    return asking(finding, *doubts)
+
+
+def _doubts_about_heartbeats(phase: LastPhase, request: j.Sent, heard: list[RaftCall]) -> list[Doubt]:
+    """Ask why a server has begun an election. `heard` are the AppendEntries that it had got before its request."""
+    trial, state = phase.trial, phase.trial.state
+    has_just_heard = bool(heard) and request.time - heard[-1].sent.time < HEARTBEAT_INTERVAL
+    changes = changes_in_handler(state, heard[-1]) if state and heard else []
+    has_reset = any(concerns(change, trial.variables["timer"]) for change in changes)
+    return [
+        Doubt("does the leader keep sending heartbeats", has_just_heard, trial.places.way_to_call("append")),
+        Doubt("does each heartbeat reset the election timer", has_reset, [trial.places.handler("append")]),
+        Doubt("is the timeout much longer than the time between heartbeats", places=trial.writers("timer")),
+    ]

@@ -6,8 +6,11 @@ import functools
 
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
+from labrun.labs.lab2.variables import Name
 from labwatch import journal as j
+from labwatch.findings.track import by_key
 from labwatch.state.recording import Owner
+from labwatch.state.values import ABSENT, Value
 
 LAST_PHASE = 1.5  # s before the failure, unless the test has changed the network later
 
@@ -83,6 +86,24 @@ class LastPhase:
         """All requests of the leader's term to which a follower's reply has arrived."""
         calls = (call for call in self.trial.calls.values() if call.delivered and call.kind in ("append", "install"))
         return [call for call in calls if (call.term, call.sent.to) == (self.term, peer)]
+
+    def has_changed(self, owner: Owner, name: Name, since: float) -> bool:
+        """Whether the recording shows that a server has changed a variable since a time (s)."""
+        state = self.trial.state
+        changes = state.between(owner, [self.trial.variables[name]], since, self.end) if state else []
+        return any(not change.is_initial for change in changes)
+
+    def value_of(self, owner: Owner, name: Name) -> Value:
+        """Return a server's variable at the end, or ABSENT if no recording shows it."""
+        state = self.trial.state
+        return state.value(owner, self.trial.variables[name], state.position_at(self.end)) if state else ABSENT
+
+    def has_reached(self, owner: Owner, name: Name, index: int, peer: int | None = None) -> bool:
+        """Whether the recording shows at least an index in a variable, or in its item for a peer."""
+        value = self.value_of(owner, name)
+        if peer is not None:
+            value = by_key(value).get(peer - self.trial.numbers.start)
+        return type(value) is int and value >= index
 
     def applied(self, server: int) -> int:
         known = self.trial.servers[server]

@@ -6,15 +6,16 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labrpc.harness.wording import counted, joined, named_servers, time_of
-from labrun.labs.lab2.diagnoses.common import never_accepting, unsent, with_hidden_errors
+from labrun.labs.lab2.diagnoses.common import MAX_START_TIME, never_accepting, unsent, with_hidden_errors
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.stage_facts import StageFacts, recorded
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.detectors.waits import with_waiting_thread
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import STAGE, Finding, detects
+from labwatch.findings.finding import STAGE, Doubt, Finding, asking, detects
 from labwatch.findings.sources import request_built
+from labwatch.state.recording import Owner
 from labwatch.trial_model import quote_request
 
 MANY_REFUSALS = 10  # with different indices, which show that a leader goes back in small steps
@@ -81,17 +82,7 @@ def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
     if last_call.yes is False and (found := _snapshot_with_another_term(phase, last_call)):
         return found
     if installs := [call for call in phase.links[peer] if call.kind == "install"]:
-        return Finding(
-            f"server {peer} stays behind, although {leader} sent it {counted(len(installs), 'snapshot')} from "
-            f"{time_of(installs[0].sent)} on",
-            "does InstallSnapshot replace the follower's log, and does the leader then set nextIndex to the index "
-            "after the snapshot?",
-            kind="snapshot not installed",
-            places=[trial.places.handler("install"), trial.places.call_site("install")],
-            facts=facts,
-            servers=[peer, leader.server],
-            times=[installs[0].sent.time],
-        )
+        return _snapshots_in_vain(phase, installs, facts)
     if last_call.yes is False and (has_sent_entries or last_call.previous is not None):
         return _refusals(phase, appends or [last_call], facts)
     if not phase.wanted:  # the leader has no command
@@ -112,13 +103,46 @@ def _why_behind(phase: LastPhase, peer: int, last_call: RaftCall) -> Finding:
     finding = Finding(
         f"{leader} accepted a command with index {phase.wanted}, but its last AppendEntries to server {peer} "
         f"{contents}",
-        "does Start append to the log, and does the leader send all entries from nextIndex on?",
         kind="no entries sent",
-        places=[*trial.places.way_to_call("append")[:2], trial.source.head("Start")],
         facts=facts,
         servers=[leader.server, peer],
     )
+    started = max(took.time for took in trial.accepted if took.server == leader.server)
+    finding = asking(
+        finding,
+        Doubt("does the leader send all entries from nextIndex on", places=trial.places.way_to_call("append")[:2]),
+        Doubt(
+            "does Start append to the log",
+            phase.has_changed(leader, "log", started - MAX_START_TIME),
+            [trial.source.head("Start")],
+        ),
+    )
     return with_waiting_thread(finding, trial, [leader.server], trial.places.call_sites("append"))
+
+
+def _snapshots_in_vain(phase: LastPhase, installs: list[RaftCall], facts: list[Fact]) -> Finding:
+    trial, first, last = phase.trial, installs[0].sent, installs[-1]
+    leader, follower = phase.servers[first.server], phase.servers[first.to]
+    index = last.args.lastincludedindex or 0
+    finding = Finding(
+        f"{follower} stays behind, although {leader} sent it {counted(len(installs), 'snapshot')} from "
+        f"{time_of(first)} on",
+        kind="snapshot not installed",
+        facts=facts,
+        servers=[first.to, first.server],
+        times=[first.time],
+    )
+    is_installed = index > 0 and phase.has_reached(follower, "base", index)
+    has_gone_on = any(call.kind == "append" and call.sent.time > first.time for call in phase.links[first.to])
+    return asking(
+        finding,
+        Doubt("does InstallSnapshot replace the follower's log", is_installed, [trial.places.handler("install")]),
+        Doubt(
+            "does the leader set nextIndex to the index after the snapshot",
+            has_gone_on and any(call.previous == index for call in phase.links[first.to]),
+            [trial.places.call_site("install")],
+        ),
+    )
 
 
 def _snapshot_with_another_term(phase: LastPhase, refused: RaftCall) -> Finding | None:
@@ -156,25 +180,33 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
         return unsent(trial, "install", said, facts)
     snapshots = trial.servers[last.sent.to].snapshots
     follower_covers = max((e.index for e in snapshots if e.time < last.sent.time), default=0)
+    in_handler = [trial.places.handler("append")]
+    going_back = [*trial.places.leader_setters("next"), trial.places.call_site("append")]
+    indices = {call.previous for call in refused}
     if last.previous is not None and last.previous < follower_covers and trial.counts_from_one():
         said += f", and has a snapshot up to index {follower_covers}"
-        question = "does the handler skip the entries that its snapshot covers, or make the leader send later ones?"
+        question = "does the handler skip the entries that its snapshot covers, or make the leader send later ones"
+        doubts = [Doubt(question, places=[*in_handler, *going_back])]
     elif last.previous == 0:
-        question = "does the handler accept a request that begins before the first entry, and set Success?"
-    elif len({call.previous for call in refused}) >= MANY_REFUSALS:
-        question = "does a refusal say how far the leader must go back, and does it go so far (the end of section 5.3)?"
+        question = "does the handler accept a request that begins before the first entry, and set Success"
+        doubts = [Doubt(question, places=in_handler)]
+    elif len(indices) >= MANY_REFUSALS:
+        question = "does a refusal say how far the leader must go back, and does it go so far (the end of section 5.3)"
+        doubts = [Doubt(question, places=[*in_handler, *going_back])]
     else:
-        question = "does the leader go back after a refusal, and do both compare the term at PrevLogIndex?"
-    places = [trial.places.handler("append"), *trial.places.leader_setters("next"), trial.places.call_site("append")]
-    return Finding(
+        has_gone_back = (last.previous or 0) < (refused[0].previous or 0)
+        doubts = [
+            Doubt("does the leader go back after a refusal", has_gone_back, going_back),
+            Doubt("do both servers compare the term at PrevLogIndex", places=[*in_handler, *going_back[-1:]]),
+        ]
+    finding = Finding(
         said,
-        question,
-        places=places,
         facts=facts,
         servers=[last.sent.to, last.sent.server],
         times=[refused[0].sent.time],
         lines=never_accepting(trial, last),
     )
+    return asking(finding, *doubts)
 
 
 @detects("majority not committed", STAGE)
@@ -197,12 +229,10 @@ def commits(phase: LastPhase) -> Iterator[Finding]:
     if phase.applied(leader.server) < index:
         observation = f"{named_servers(followers)} acknowledged entry {index} to the leader, {leader}, "
         observation += "which makes a majority, but "
-        question = "does the leader update matchIndex after a reply, count its own copy, and advance commitIndex?"
-        places = [*trial.places.committing(), *trial.places.after_call("append")]
+        doubts = _doubts_about_commit(phase, leader, followers)
     elif any(phase.applied(peer) < index for peer in followers):
         observation = f"{leader} applied entry {index}, but "
-        question = "does the leader send its commitIndex?"
-        places = trial.places.way_to_call("append")
+        doubts = [Doubt("does the leader send its commitIndex", places=trial.places.way_to_call("append"))]
     else:
         return
 
@@ -212,14 +242,21 @@ def commits(phase: LastPhase) -> Iterator[Finding]:
     else:
         observation += "no field of AppendEntries is recognised as LeaderCommit"
     facts = recorded(phase, StageFacts.not_committed, leader)
-    yield Finding(
-        observation,
-        with_hidden_errors(question, trial),
-        places=places,
-        facts=facts,
-        servers=[leader.server, *followers],
-        times=[phase.newest.sent.time],
-    )
+    finding = Finding(observation, facts=facts, servers=[leader.server, *followers], times=[phase.newest.sent.time])
+    yield with_hidden_errors(asking(finding, *doubts), trial)
+
+
+def _doubts_about_commit(phase: LastPhase, leader: Owner, followers: list[int]) -> list[Doubt]:
+    places, index = phase.trial.places, phase.wanted
+    has_committed = phase.has_reached(leader, "commit", index)
+    has_noted = has_committed or all(phase.has_reached(leader, "match", index, peer) for peer in followers)
+    committing = places.leader_setters("commit")
+    noting = [*places.committing(), *places.after_call("append")]
+    return [
+        Doubt("does the leader update matchIndex after a reply", has_noted, noting),
+        Doubt("does the leader count its own copy, and advance commitIndex", has_committed, committing),
+        Doubt("does the leader send its commitIndex", not has_committed, places.way_to_call("append")),
+    ]
 
 
 @detects("entry of an older term waits", STAGE)
@@ -245,17 +282,26 @@ def applies(phase: LastPhase) -> Iterator[Finding]:
     last = phase.applied(owner.server)
     said = f"entry {index} is committed, but {owner} put nothing {f'after index {last} ' if last else ''}on applyCh"
     facts, puts = recorded(phase, StageFacts.not_applied, owner, index), trial.places.puts()
-    if not trial.source.uses("put"):
+    if not puts and not trial.source.uses("put"):
         found = Finding(said, "which thread calls applyCh.put?", facts=facts)
     elif puts and (reason := trial.places.why_uncalled(puts)):
         found = Finding(
             f"{said}; applyCh is used at {puts[0]}, but {reason}", facts=facts, lines=[puts[0], *reason.lines]
         )
     elif owner == phase.leader:
-        question = with_hidden_errors("is the thread that applies running, and woken after each commit?", trial)
-        found = Finding(said, question, places=[*puts, *trial.writers("commit")], facts=facts)
+        has_started = trial.state is not None and any(map(trial.source.function_has_run, puts))
+        found = asking(
+            Finding(said, facts=facts),
+            Doubt("is the thread that applies started", has_started, puts),
+            Doubt("does each commit wake the thread that applies", places=[*puts, *trial.writers("commit")]),
+        )
+        found = with_hidden_errors(found, trial)
     else:
-        question = "does AppendEntries store the entries, update commitIndex, and wake the thread that applies?"
-        places = [trial.places.handler("append"), *puts]
-        found = Finding(f"{said}, unlike its leader", question, places=places, facts=facts)
+        in_handler = [trial.places.handler("append")]
+        has_committed = phase.has_reached(owner, "commit", index)
+        found = asking(
+            Finding(f"{said}, unlike its leader", facts=facts, places=puts),
+            Doubt("does AppendEntries store the entries and update commitIndex", has_committed, in_handler),
+            Doubt("does each commit wake the thread that applies", places=in_handler),
+        )
     yield with_waiting_thread(replace(found, servers=[owner.server]), trial, [owner.server], puts)

@@ -6,12 +6,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labrpc.harness.wording import time_of
+from labrun.labs.lab2.diagnoses.common import MAX_START_TIME
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labwatch import journal as j
 from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
 from labwatch.source import Line
-
-MAX_START_TIME = 0.02  # s from a save to the return of Start, or to the first request of an election
 
 
 @detects("nothing saved", DEFECT, explains=(WRONG_STEP, SYMPTOM))

@@ -96,7 +96,4 @@ def _with_start_of_election(trial: RaftModel, finding: Finding) -> Finding:
 def _may_be_cause(trial: RaftModel, finding: Finding) -> bool:
     if finding.kind in OF_EMPTY_REPLIES:  # the handler may have set the value in a field that is not sent
         return not any(map(trial.has_incomplete_reply, trial.calls.values()))
-    if finding.kind == "snapshot saved alone":  # it does harm only after a restart
-        restarts = (start for server in trial.servers.values() for start in server.starts[1:])
-        return any(start.number > finding.events[-1].number for start in restarts)
     return True

@@ -15,6 +15,7 @@ from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.handlers import decision_to_refuse
 from labwatch.findings.obstacles import why_not_reached, why_unchanged, why_waiting
+from labwatch.findings.origins.trail import message_behind
 from labwatch.findings.sources import message_built, request_built
 from labwatch.findings.state_index import StateIndex, is_constant
 from labwatch.state.recording import Owner
@@ -176,6 +177,7 @@ class StageFacts:
 
         if moves:
             yield state.fact(moves[-1])
+            yield from message_behind(moves[-1], state)
         if call.yes is not True:
             yield from islice(self._refusal(call), 1)
         if not moves or moves[-1].time < self._since:  # the leader sends the same request again and again
@@ -199,7 +201,7 @@ class StageFacts:
         yield from self._last_put(owner)
         last_commits = state.last_changes(owner, [self._variables["commit"]])
         since = last_commits[0].time if last_commits else self._since
-        puts = state.source.uses("put")
+        puts = self._trial.places.puts() or state.source.uses("put")
         obstacle = list(why_not_reached(state, owner, puts, since))
         yield from obstacle or why_waiting(state, owner, puts)
 

@@ -13,7 +13,7 @@ from labrun.labs.lab2.diagnoses.common import ELECTION_TIMEOUT, by_link
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
-from labwatch.findings.finding import DEFECT, FLOOD, STAGE, Finding, detects
+from labwatch.findings.finding import DEFECT, FLOOD, STAGE, Finding, Link, detects
 from labwatch.source import Line
 
 IDLE_TIME = 1.0  # s in which the test counts the RPCs of an idle cluster
@@ -64,7 +64,7 @@ def calls_itself(trial: RaftModel) -> Iterator[Finding]:
             servers=[sent.server],
             times=[sent.time],
             places=trial.places.way_to_call(own[0].kind)[::-1],
-            is_linked=None if was_deposed else False,
+            link=Link.POSSIBLE if was_deposed else Link.NONE,
         )
 
 

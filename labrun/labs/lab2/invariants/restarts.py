@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any, NamedTuple, TypeVar
 
 from labrpc.harness.wording import time_of
@@ -276,6 +277,7 @@ def _describe_loss(name: Name, restart: Restart, after: str, before: str, *, has
     blamed_change = initial_change
     blamed_line = state.source.head("Make")
     further_lines: list[Line] = []
+    variables: tuple[Name, ...] = ()
     context: list[Change | j.Saved | Fact | None] = [
         initial_change,
         old_track.last_change(restart.save),
@@ -283,7 +285,11 @@ def _describe_loss(name: Name, restart: Restart, after: str, before: str, *, has
         _last_change_of_copy(restart, server.variables[name]),
     ]
 
-    if not any(state.source.has_run(reader) for reader in readers):
+    if name == "log" and _has_same_items(restart):
+        # The entries have come back, but at other indices.
+        question = "does the Save contain the index of the last discarded entry?"
+        variables = ("base",)
+    elif not any(state.source.has_run(reader) for reader in readers):
         # The solution has not read its saved state at all.
         kind = "nothing restored"
         question = "does Make call ReadRaftState of its persister?"
@@ -302,7 +308,7 @@ def _describe_loss(name: Name, restart: Restart, after: str, before: str, *, has
             blamed_change = None
             blamed_line = explanation.stack[0]
 
-    return wrong_step(
+    loss = wrong_step(
         kind,
         observation,
         question,
@@ -314,6 +320,13 @@ def _describe_loss(name: Name, restart: Restart, after: str, before: str, *, has
         lines=further_lines,
         has_effect=has_effect,
     )
+    return replace(loss, variables=variables)
+
+
+def _has_same_items(restart: Restart) -> bool:
+    """Whether the list of a restored log is equal to the one at the last Save."""
+    saved, restored = restart.old.log.at(restart.save), restart.new.log.first
+    return saved is not None and restored is not None and saved.items == restored.items
 
 
 def _save_before_reading(restart: Restart, readers: list[Line]) -> Fact | None:

@@ -27,6 +27,7 @@ class Leadership:
 
     server: int
     term: int
+    first: float  # s, when the first one was sent
     last: float = 0.0  # s, when the last one was sent
     successes: list[tuple[float, int, int]] = field(default_factory=list)  # s, follower, and the acknowledged index
 
@@ -141,7 +142,7 @@ class History(ClusterModel):
             server, term = call.sent.server, call.term
             if call.args.term is None or call.sent.to == server:
                 continue
-            leader = found.setdefault((server, term), Leadership(server, term))
+            leader = found.setdefault((server, term), Leadership(server, term, call.sent.time))
             leader.last = call.sent.time
             if call.yes and call.delivered:
                 leader.successes.append((call.delivered.time, call.sent.to, call.acknowledged))

@@ -24,13 +24,13 @@ from labrun.labs.lab3.diagnoses import (
     wrong_answers,
     wrong_effects,
 )
-from labrun.labs.lab3.diagnoses.raft_below import delivers_one_log, has_served_well
+from labrun.labs.lab3.diagnoses.raft_below import link_of_raft
 from labrun.labs.lab3.diagnoses.wrong_result import WrongResult, wrong_get
 from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
 from labwatch.findings.examined_model import AnyModel, Scene
-from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Detector, Finding, detects, only_if
+from labwatch.findings.finding import DEFECT, WRONG_STEP, Detector, Finding, Link, about_operation, detects, only_if
 
 
 class HasWrongResult(Protocol):
@@ -45,8 +45,9 @@ def of_raft(*detectors: Detector[RaftModel]) -> list[Detector[ServiceModel]]:
         if trial.evidence.trusts_base:
             return
         for finding in detector.find(trial):
-            if detector.family is WRONG_STEP and has_served_well(trial.service):
-                finding = replace(finding, is_linked=False)
+            link = link_of_raft(trial.service)
+            if finding.link is Link.POSSIBLE and (link is Link.PROVED or detector.family is WRONG_STEP):
+                finding = replace(finding, link=link)
             yield stages.in_the_raft(finding)
 
     return [Detector(functools.partial(label, d), d.kind, d.family, d.explains) for d in detectors]
@@ -73,18 +74,6 @@ def of_wrong_result(*detectors: Detector[WrongResult]) -> list[Detector[HasWrong
 
     return [Detector(functools.partial(explain, d), d.kind, d.family, d.explains) for d in detectors]
 
-
-@detects(wrong_answers.wrong_answer.kind, SYMPTOM)
-def _wrong_answer_despite_sound_logs(result: WrongResult) -> Iterator[Finding]:
-    """Messages with missing values, of which labgob has complained, would prove nothing."""
-    evidence = result.services[0].trial.evidence
-    if evidence.failure == "wrong result" and all(map(delivers_one_log, result.services)):
-        for finding in wrong_answers.wrong_answer(result):
-            yield replace(finding, is_linked=None if evidence.complaints else True)
-
-
-PROVED_BY_THE_LOG = of_wrong_result(_wrong_answer_despite_sound_logs)
-"""A wrong answer that the logs prove. It precedes the Raft's mistakes, which would take it for their effect."""
 
 DISTORTIONS: list[Detector[AnyModel]] = [
     circumstances.endless_loop,
@@ -113,12 +102,14 @@ class KeyValueModel(ServiceModel):
     def scene(self) -> Scene:
         if self.evidence.failure == "wrong result" and self.wrong_result:
             return self.wrong_result.scene
+        if self.evidence.is_hang and not self.evidence.journal.dropped:
+            return stages.scene_of_hang([self.service])
         return super().scene
 
 
 @detects(replicated_state.OUTSIDE_THE_LOG, DEFECT)
 def changed_outside_the_log(trial: KeyValueModel) -> Iterator[Finding]:
-    return replicated_state.changed_by_another_thread(trial.service, trial.wrong_result)
+    return replicated_state.changed_by_another_thread(trial.service, trial.wrong_result, trial.scene)
 
 
 DETECTORS: list[Detector[KeyValueModel]] = [
@@ -129,16 +120,17 @@ DETECTORS: list[Detector[KeyValueModel]] = [
     *of_service(unwritten.unwritten_part),
     *general.DEFECTS,
     locks.call_with_lock_held,
-    *PROVED_BY_THE_LOG,
     *of_service(commands.changed_command),
     commands.changed_in_log,
     *of_raft(*raft.MISTAKES),
+    *of_service(wrong_answers.answered_in_minority),
+    *about_operation(*of_wrong_result(wrong_answers.wrong_answer)),
     changed_outside_the_log,
-    *of_service(wrong_answers.answered_in_minority, service_progress.saved_data_grows),
+    *of_service(service_progress.saved_data_grows),
     *general.WAITS,
     *of_service(service_progress.slow_step),
-    *of_wrong_result(wrong_answers.wrong_answer, wrong_effects.field_lost_in_snapshot),
-    *of_wrong_result(*WRONG_EFFECTS, trail.lost_in_one_group, trail.unexplained_result),
+    *about_operation(*of_wrong_result(wrong_effects.field_lost_in_snapshot, *WRONG_EFFECTS, trail.lost_in_one_group)),
+    *of_wrong_result(trail.unexplained_result),
     *DISTORTIONS,
     *only_if(lambda trial: trial.evidence.is_hang, *of_raft(*raft.SYMPTOMS)),
     *general.WAITING_LOOPS,

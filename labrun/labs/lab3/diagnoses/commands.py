@@ -11,7 +11,7 @@ from labrpc.harness.command_summary import describe_command
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
+from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, Link, detects
 from labwatch.findings.state_index import StateIndex, concerns
 from labwatch.state.recording import Change
 from labwatch.state.values import Key, path_text
@@ -66,7 +66,7 @@ def changed_in_log(trial: RaftModel) -> Iterator[Finding]:
             f"{path_text(change.path)}, so a server that gets this entry later, or restarts, applies another command",
             "is a dict, list or object copied on its way into a command, and out of one?",
             certainty="warning",
-            is_linked=None if spread else False,
+            link=Link.POSSIBLE if spread else Link.NONE,
             blamed=line,
             facts=[*state.facts([change, *islice(same, 1)]), *sharing],
             lines=[fact.stack[0] for fact in sharing],

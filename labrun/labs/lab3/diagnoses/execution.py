@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import Any
 
 from labrun.labs.lab2.apply_messages import receipts_in
+from labrun.labs.lab3.diagnoses.handling import Handler
 from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex, fields_of
+from labwatch.findings.examined_model import Footprint
 from labwatch.findings.fact import Fact
 from labwatch.findings.obstacles import why_unchanged
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Decision
 from labwatch.state.values import Key
+
+MAX_ATTEMPTS = 3  # the first and the last Calls and entries of an operation that stand for all its retries
 
 
 class Execution:
@@ -72,17 +77,32 @@ class Execution:
     def decision_about_data(self) -> list[Fact]:
         """Describe the innermost condition behind the first change in a table, and that change.
 
-        If the entry has changed no table, this is the decision with which the service has come nearest to doing so.
+        A table of waiting handlers does not count. If the entry has changed no other table, say why.
         """
-        state, heading = self._state, f"received entry {self.index}; "
+        state = self._state
         for change in self.changes:
             decision = state.decision_behind(change)
-            if decision and isinstance(change.path[-1], Key):
-                return [state.decided(decision, heading), state.fact(change)]
-        about_data = [each for each in self.decisions if state.code.variables_read(each.line)]
-        outer_functions = {each.line.function for each in self.decisions[:1]}
-        inner = [each for each in about_data if each.line.function not in outer_functions]
-        return [state.decided(each, heading) for each in inner[:1]]
+            if decision and isinstance(change.path[-1], Key) and Key(self.index) not in change.path[:2]:
+                return [state.decided(decision, f"received entry {self.index}; "), state.fact(change)]
+        return self.why_without_effect()
+
+    def why_without_effect(self) -> list[Fact]:
+        """Describe the condition on a field that has turned the entry away, and the last change that it has read.
+
+        In `kind == "A" and n == self.n`, an entry of another kind gets no further than the first operand.
+        """
+        state = self._state
+        loop = {each.line.function for each in self.decisions[:1]}
+        about_fields = [each for each in self.decisions if state.code.variables_read(each.line)]
+        inner = [each for each in about_fields if each.line.function not in loop] or about_fields
+        for decision in inner:
+            if state.code.leaves(decision.line):
+                has_turned_away = decision.outcome
+            else:
+                has_turned_away = not decision.outcome and len(decision.operands) > 1
+            if has_turned_away:
+                return list(islice(state.with_inputs(decision, f"received entry {self.index}; "), 2))
+        return [state.decided(each, f"received entry {self.index}; ") for each in inner[:1]]
 
     def why_not_remembered(self) -> Iterator[Fact]:
         """If the service has executed the entry, say why the fields that let it pass have remained as they were.
@@ -150,6 +170,34 @@ class Execution:
             if isinstance(change.new, dict) or not keys or keys[-1].value in of_request:
                 return change
         return None
+
+
+def footprint_of(services: Sequence[ServiceIndex], operations: Sequence[AnyOperation]) -> Footprint:
+    """Return the functions that some operations have passed through, and the fields that these have read for them."""
+    named: list[Line] = []  # by their jobs, which needs no recording
+    recorded: list[Line] = []
+    for service in services:
+        for operation in operations:
+            named += [*service.clerk(operation), *service.handler(operation), *service.places.applying()]
+            recorded += _recorded_lines(service, operation)
+
+    state = services[0].trial.state
+    fields = [field for line in dict.fromkeys(recorded) for field in state.code.variables_read(line)] if state else []
+    functions = frozenset((line.file, line.function) for line in (*named, *recorded))
+    return Footprint(functions, list(dict.fromkeys(fields)))
+
+
+def _recorded_lines(service: ServiceIndex, operation: AnyOperation) -> Iterator[Line]:
+    """Yield the conditions that a group has tested for an operation, and the lines that have stored its effect."""
+    calls = [call for call in service.calls(operation) if call.server in service.trial.numbers]
+    for call in (*calls[:MAX_ATTEMPTS], *calls[-MAX_ATTEMPTS:]):
+        for decision in Handler.of(service, call).decisions():
+            yield decision.line
+    entries = service.applied_entries(operation)
+    for entry in (*entries[:MAX_ATTEMPTS], *entries[-MAX_ATTEMPTS:]):
+        if execution := Execution.at(service, entry.took.server, entry.index):
+            yield from (decision.line for decision in execution.decisions)
+            yield from (change.origin.line for change in execution.stores if change.origin.line)
 
 
 def shows_stores(service: ServiceIndex) -> bool:

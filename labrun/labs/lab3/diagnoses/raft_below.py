@@ -11,10 +11,10 @@ from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
 from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch import journal as j
-from labwatch.findings.finding import first_missing
+from labwatch.findings.finding import Link, first_missing
 
 
-def delivers_one_log(service: ServiceIndex) -> bool:
+def _delivers_one_log(service: ServiceIndex) -> bool:
     """Whether all instances got the same commands without a gap, each at the index that Start had returned."""
     commands = {index: repr(entry.took.command) for index, entry in service.log.items()}
     for known in service.trial.servers.values():
@@ -31,12 +31,18 @@ def delivers_one_log(service: ServiceIndex) -> bool:
     return not service.trial.evidence.journal.dropped
 
 
-def has_served_well(service: ServiceIndex) -> bool:
-    """Whether a group's Rafts have done all that their service needs, in a trial with a wrong result or a hang."""
+def link_of_raft(service: ServiceIndex) -> Link:
+    """Return the link of a mistake of a group's Rafts: NONE if they have done all that their service needs."""
     trial = service.trial
-    if not (trial.evidence.is_hang or trial.evidence.failure == "wrong result") or not delivers_one_log(service):
-        return False
-    has_snapshots = any(known.made_snapshots for known in trial.servers.values())
-    if has_snapshots and (trial.state is None or lost_in_snapshot(service)):
-        return False  # only the fields show whether a Raft has passed on the right snapshot
-    return not trial.evidence.is_hang or first_missing(stages.STAGES, LastPhase(trial)) is None
+    if not (trial.evidence.is_hang or trial.evidence.failure == "wrong result"):
+        return Link.POSSIBLE
+    if not _delivers_one_log(service):
+        return Link.PROVED
+    if trial.evidence.is_hang and first_missing(stages.STAGES, LastPhase(trial)):
+        return Link.PROVED
+    if any(known.made_snapshots for known in trial.servers.values()):
+        if trial.state is None:  # only the fields show whether a Raft has passed on the right snapshot
+            return Link.POSSIBLE
+        if lost_in_snapshot(service):
+            return Link.PROVED
+    return Link.NONE

@@ -10,30 +10,37 @@ from labrun.labs.lab3.diagnoses.stages import hanging_operation
 from labrun.labs.lab3.diagnoses.wrong_effects import has_executed
 from labrun.labs.lab3.diagnoses.wrong_result import WrongResult
 from labrun.labs.lab3.service_model import ServiceIndex
-from labwatch.findings.finding import Finding
-from labwatch.state.recording import Change
+from labwatch.findings.examined_model import Scene
+from labwatch.findings.finding import Finding, Link
+from labwatch.findings.state_index import concerns
+from labwatch.state.recording import Change, Owner
 from labwatch.state.values import ABSENT, Key, path_text
 
 OUTSIDE_THE_LOG = "change outside the log"
 
 
-def changed_by_another_thread(service: ServiceIndex, result: WrongResult | None) -> Iterator[Finding]:
+def changed_by_another_thread(service: ServiceIndex, result: WrongResult | None, scene: Scene) -> Iterator[Finding]:
     """Describe the first change outside the log that can have led to the failure, or else the first harmless one."""
     state = service.trial.state
     changes = list(_changes_outside_the_log(service))
     if state is None or not changes:
         return
-    suspect = next(_suspects(service, changes, result), None)
+    suspects = _suspects(service, changes, result)
+    if service.trial.evidence.is_hang and scene.operation:
+        fields = scene.operation.fields
+        suspects = (each for each in suspects if concerns(each, *fields) or _servers_differ(service, each))
+    suspect = next(suspects, None)
     change = suspect or changes[0]
     yield Finding(
         f"at {change.time:.3f} s, {change.origin.stack[-1].function} changed {path_text(change.path)} on server "
         f"{change.owner.server}, although it is not the thread that reads applyCh, so the other servers do not "
         "make this change at the same index",
-        is_linked=None if suspect else False,
+        link=Link.POSSIBLE if suspect else Link.NONE,
         servers=[change.owner.server],
         times=[change.time],
         blamed=change.origin.line,
         facts=[state.fact(change)],
+        recorded=[change],
     )
 
 
@@ -86,6 +93,15 @@ def _suspects(service: ServiceIndex, changes: Sequence[Change], result: WrongRes
         if result and result.harm == "repeated" and items & clerk_ids(service, result.write) and _is_raised(change):
             continue  # a higher number lets no old request pass
         yield change
+
+
+def _servers_differ(service: ServiceIndex, change: Change) -> bool:
+    """Whether a group's running servers disagree about a changed field at the end. Otherwise they have caught up."""
+    trial, state = service.trial, service.trial.state
+    assert state is not None
+    owners = [Owner(change.owner.part, server, incarnation) for server, incarnation in trial.live.items()]
+    values = [state.value(owner, change.variable, state.position_at(state.end)) for owner in owners]
+    return any(value != values[0] for value in values)
 
 
 def _is_raised(change: Change) -> bool:

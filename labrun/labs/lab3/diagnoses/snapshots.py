@@ -17,7 +17,7 @@ from labrpc.harness.wording import counted
 from labrun.labs.lab2.apply_messages import Put, receipts_in
 from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import Finding
+from labwatch.findings.finding import Doubt, Finding, asking
 from labwatch.findings.state_index import MAX_TRANSITION_TIME, StateIndex
 from labwatch.source import Line
 from labwatch.source.code import Variable
@@ -25,6 +25,7 @@ from labwatch.state.recording import Change, Origin, Owner, fields_after
 from labwatch.state.values import ABSENT, Key, Object, Path, Value, parts_of, path_text, value_text, values_at
 
 MAX_VALUE = 24  # characters
+RESTARTED = "restarted with"
 
 
 class _Checkpoint(NamedTuple):
@@ -35,6 +36,13 @@ class _Checkpoint(NamedTuple):
     log_index: int
     fields: Object
     restored: str  # how the server has got a snapshot; "" if it has executed the entry
+
+
+class _Loss(NamedTuple):
+    """A part of a field that a snapshot has changed."""
+
+    text: str
+    rest: Value  # that part after the snapshot
 
 
 class _Making(NamedTuple):
@@ -74,7 +82,7 @@ def _checkpoints(
     known = service.trial.servers[owner.server]
     time = known.starts[owner.incarnation - 1].time
     index = max((snapshot.index for snapshot in known.snapshots if snapshot.time < time), default=0)
-    restored = "restarted with"
+    restored = RESTARTED
     changes = deque(state.changes[owner])
     fields: dict[str, Value] = {}
     for receipt in receipts:
@@ -110,7 +118,7 @@ def _has_clerks_key(change: Change) -> bool:
 
 def _losses(
     original: _Checkpoint, restored: _Checkpoint, variables: Sequence[Variable]
-) -> Iterator[tuple[Variable, str]]:
+) -> Iterator[tuple[Variable, _Loss]]:
     """Describe the tables that differ. A service may rightly forget a counter, or results that it keeps by index."""
     for variable in variables:
         before, after = values_at(original.fields, variable), values_at(restored.fields, variable)
@@ -118,7 +126,7 @@ def _losses(
             yield from ((variable, loss) for loss in _differences(variable, before, after))
 
 
-def _differences(path: Path, before: Value, after: Value) -> Iterator[str]:
+def _differences(path: Path, before: Value, after: Value) -> Iterator[_Loss]:
     if before == after or _is_empty(before):
         return
     old, new = parts_of(before), parts_of(after)
@@ -126,11 +134,12 @@ def _differences(path: Path, before: Value, after: Value) -> Iterator[str]:
         for step, part in old.items():
             yield from _differences((*path, step), part, new[step])
     elif len(new) < len(old) and type(before) is type(after):
-        yield f"{path_text(path)} had {counted(len(new), 'item')} instead of {len(old)}"
+        yield _Loss(f"{path_text(path)} had {counted(len(new), 'item')} instead of {len(old)}", after)
     elif value_text(after, MAX_VALUE) == value_text(before, MAX_VALUE):  # they differ only in what is left out
-        yield f"{path_text(path)} had other contents"
+        yield _Loss(f"{path_text(path)} had other contents", after)
     else:
-        yield f"{path_text(path)} was {value_text(after, MAX_VALUE)} instead of {value_text(before, MAX_VALUE)}"
+        values = f"{value_text(after, MAX_VALUE)} instead of {value_text(before, MAX_VALUE)}"
+        yield _Loss(f"{path_text(path)} was {values}", after)
 
 
 def _is_empty(value: Value) -> bool:
@@ -143,7 +152,7 @@ def _describe_loss(
     executed: dict[int, _Checkpoint],
     restored: _Checkpoint,
     variable: Variable,
-    loss: str,
+    loss: _Loss,
 ) -> Finding:
     """Describe a loss, and show first the side that has caused it: making the snapshot, or restoring it."""
     index = restored.log_index
@@ -152,14 +161,19 @@ def _describe_loss(
     restoring = list(state.facts(assignments[-1:]))
     finding = Finding(
         f"server {restored.owner.server} {restored.restored} the snapshot of index {index} at {restored.time:.3f} s, "
-        f"and then {loss}",
-        "does the snapshot contain this field, and does the server restore it, and then keep it?",
+        f"and then {loss.text}",
         kind="lost in a snapshot",
-        places=service.places.first_readers("Encode", "dumps", "Decode", "loads"),
         facts=restoring,
         servers=[restored.owner.server],
         times=[restored.time],
     )
+
+    if restored.restored == RESTARTED and not _has_got_snapshot(service, restored):
+        return replace(
+            finding,
+            observation=f"{finding.observation}; it did not call ReadSnapshot of its persister when it started",
+            places=service.source.reads("ReadSnapshot"),
+        )
 
     expected = values_at(executed[index].fields, variable)
     actual = values_at(restored.fields, variable)
@@ -188,7 +202,20 @@ def _describe_loss(
     if making and is_restored and matching:
         nearest = min(matching, key=lambda other: abs(other - index))
         return _with_wrong_index(finding, making, f"as after entry {nearest}")
-    return finding
+    is_contained = is_restored and bool(loss.rest) and not _is_empty(loss.rest)
+    return asking(
+        finding,
+        Doubt("does the snapshot contain this field", is_contained, encoding),
+        Doubt("does the server restore the field, and then keep it", places=decoding),
+    )
+
+
+def _has_got_snapshot(service: ServiceIndex, restart: _Checkpoint) -> bool:
+    """Whether a restarted service may have got its snapshot: from the persister, or from its Raft on applyCh."""
+    known = service.trial.servers[restart.owner.server]
+    if any(event.incarnation == restart.owner.incarnation for event in known.applied_snapshots):
+        return True
+    return any(map(service.source.has_run, service.source.reads("ReadSnapshot")))
 
 
 def _value_before(state: StateIndex[Any], owner: Owner, variable: Variable, position: int) -> Value:

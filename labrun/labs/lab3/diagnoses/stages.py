@@ -6,7 +6,7 @@ import ast
 import functools
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -14,15 +14,17 @@ from labrpc.harness.wording import counted, describe_fields, named_servers, time
 from labrun.labs.lab2.diagnoses import stages as raft
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.log_stages import applies
-from labrun.labs.lab3.diagnoses.execution import Execution
+from labrun.labs.lab3.diagnoses.execution import Execution, footprint_of
 from labrun.labs.lab3.diagnoses.handling import Handler, last_decision_of_clerk, lines_of
 from labrun.labs.lab3.diagnoses.without_messages import PhaseOfStandIns, has_stand_ins, latest_election
 from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex, fields_of, looks_refused
 from labwatch import journal as j
 from labwatch.detectors.locks import line_of
+from labwatch.findings.examined_model import Scene
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import STAGE, Finding, detects, first_missing
+from labwatch.findings.finding import STAGE, Finding, about_operation, detects, first_missing
 from labwatch.source import Line, Source
+from labwatch.source.code_patterns import misread_timeout
 from labwatch.source.lines import distinct
 
 if TYPE_CHECKING:
@@ -42,6 +44,12 @@ def hanging_operation(harness: Any) -> AnyOperation | None:
     operations = [*(call.operation for call in harness.clerk_calls), *harness.history]
     still_open = [operation for operation in operations if operation.returned == math.inf]
     return min(still_open, key=lambda operation: operation.called, default=None)
+
+
+def scene_of_hang(services: Sequence[ServiceIndex]) -> Scene:
+    """Return the scene of a trial whose operation has not returned. `services` has the index of each group."""
+    operation = hanging_operation(services[0].harness)
+    return Scene(operation=footprint_of(services, [operation]) if operation else None)
 
 
 class Hang:
@@ -255,10 +263,10 @@ def handler_returns(hang: Hang) -> Iterator[Finding]:
         question = "does a follower refuse at once?"
     elif hang.phase.leader and started[0].term != hang.phase.term:
         observation += f", in term {started[0].term}, and {hang.phase.leader} leads term {hang.phase.term}"
-        question = "does the handler or the clerk give up after a timeout, in case the leader is deposed?"
+        question = _ask_about_timeout(hang, lines, ", in case the leader is deposed")
     elif hang.phase.applied(call.server) < (started[0].index or 0):
         observation += f", and Raft has not delivered entry {started[0].index}"
-        question = "does the handler or the clerk give up after a timeout?"
+        question = _ask_about_timeout(hang, lines)
     else:
         observation += f", although Raft has delivered the entries up to {hang.phase.applied(call.server)}"
         question = "is the handler woken, also for a repeated operation, or before it begins to wait?"
@@ -267,6 +275,12 @@ def handler_returns(hang: Hang) -> Iterator[Finding]:
     yield Finding(
         observation, question, servers=[call.server], times=[call.sent], lines=lines, places=places, facts=facts
     )
+
+
+def _ask_about_timeout(hang: Hang, lines: list[Line], reason: str = "") -> str:
+    """Ask whether a handler gives up. If its line seems to have a timeout, say what the number means instead."""
+    misreading = misread_timeout(lines[0], hang.trial.evidence.source) if lines else ""
+    return misreading or f"does the handler or the clerk give up after a timeout{reason}?"
 
 
 def _went_to_a_leader(hang: Hang, call: ClerkCall) -> bool:
@@ -341,8 +355,8 @@ def clerk_accepts_the_reply(hang: Hang) -> Iterator[Finding]:
     )
 
 
-OF_SERVERS = [service_reads, raft_works, handler_returns]
-OF_CLERK = [clerk_asks_the_leader, clerk_accepts_the_reply]
+OF_SERVERS = [service_reads, raft_works, *about_operation(handler_returns)]
+OF_CLERK = about_operation(clerk_asks_the_leader, clerk_accepts_the_reply)
 
 
 @detects("stalled operation", STAGE)

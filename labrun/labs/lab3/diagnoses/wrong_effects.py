@@ -57,7 +57,7 @@ def executed_twice(result: WrongResult) -> Iterator[Finding]:
     server = answer.server if answer and service is reading else service.trial.numbers[0]
 
     if len(entries) > 1:
-        first, last = entries[0].index, entries[-1].index
+        first, last = entries[0].index, _index_of_repetition(result, service, server)
         observation = f"{write} was executed twice: entries {first} and {last} of the log contain it"
         if str(entries[0].took.command) != str(entries[-1].took.command):
             yield from repeated_with_another_number(service, write, observation)
@@ -70,6 +70,16 @@ def executed_twice(result: WrongResult) -> Iterator[Finding]:
         yield Finding(observation, places=service.places.applying(), facts=facts)
     else:
         yield repetition_has_passed(result, service, server, f"{write.as_call} was executed twice")
+
+
+def _index_of_repetition(result: WrongResult, service: ServiceIndex, server: int) -> int:
+    """Return the later entry for which a server has executed a write again, or else the write's last entry."""
+    _, *later = service.applied_entries(result.write)
+    for entry in later:
+        execution = Execution.at(service, server, entry.index, until=result.read.returned)
+        if execution and execution.stores:
+            return entry.index
+    return later[-1].index
 
 
 def groups_that_executed(result: WrongResult) -> list[ServiceIndex]:

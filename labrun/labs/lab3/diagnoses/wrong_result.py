@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Literal
 
 from kvraft._harness.contradictions import Contradiction, first_contradiction
 from kvraft._harness.operation import Operation
-from labrun.labs.lab3.diagnoses.execution import Execution
+from labrun.labs.lab3.diagnoses.execution import Execution, footprint_of
 from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex
 from labwatch.findings.examined_model import Moment, Scene
 
@@ -74,7 +74,8 @@ class WrongResult:
             if operation and (answer := self.answer(operation)):
                 _, answered = self.service_of(operation).handling_period(answer)
                 answers.append(Moment(answered, answer.server))
-        return Scene(self.read.returned, is_wrong_result=True, wrong_answers=answers)
+        footprint = footprint_of(self.services, list(filter(None, (self.read, self.write))))
+        return Scene(self.read.returned, is_wrong_result=True, wrong_answers=answers, operation=footprint)
 
 
 def wrong_get(services: Sequence[ServiceIndex]) -> WrongResult | None:

@@ -10,7 +10,6 @@ from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
 from labrun.labs.lab3.diagnoses import (
     DISTORTIONS,
-    PROVED_BY_THE_LOG,
     WRONG_EFFECTS,
     commands,
     of_raft,
@@ -28,7 +27,7 @@ from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
 from labwatch.detectors.waits import has_stalled
-from labwatch.findings.finding import DEFECT, Detector, Finding, detects, only_if
+from labwatch.findings.finding import DEFECT, Detector, Finding, about_operation, detects, only_if
 from labwatch.grouped_model import in_each_group
 
 
@@ -37,33 +36,38 @@ def changed_outside_the_log(trial: ShardedModel) -> list[Finding]:
     """The earliest change comes first."""
     findings = []
     for group in trial.of_groups.values():
-        for finding in replicated_state.changed_by_another_thread(group.service, trial.wrong_result):
+        for finding in replicated_state.changed_by_another_thread(group.service, trial.wrong_result, trial.scene):
             findings.append(group.with_name(finding))
     return sorted(findings, key=lambda finding: finding.times[0])
 
 
 OF_SAVED_DATA: list[Detector[GroupModel]] = [*of_service(service_progress.saved_data_grows), untrimmed_log]
 
+OF_WRONG_RESULT: list[Detector[ShardedModel]] = [
+    *of_wrong_result(wrong_effects.field_lost_in_snapshot),
+    results.executed_in_two_groups,
+    *of_wrong_result(*WRONG_EFFECTS),
+    configurations.wrong_configuration,
+    shard_trail.lost_value,
+]
+
 DETECTORS: list[Detector[ShardedModel]] = [
     *general.WITHOUT_JOURNAL,
     floods.flood_between_groups,
     circumstances.incomplete_journal,
+    hangs.states_of_groups,
     *general.PITFALLS,
     *in_each_group(*of_service(unwritten.unwritten_part)),
     *general.DEFECTS,
     locks.call_with_lock_held,
-    *PROVED_BY_THE_LOG,
     *in_each_group(commands.changed_in_log, *of_raft(*raft.MISTAKES)),
+    *about_operation(*of_wrong_result(wrong_answers.wrong_answer)),
     changed_outside_the_log,
     *in_each_group(*only_if(GroupModel.has_saved_too_much, *OF_SAVED_DATA)),
     *general.WAITS,
     *only_if(has_stalled, locks.call_blocks_handlers),
     results.saved_too_much,
-    *of_wrong_result(wrong_answers.wrong_answer, wrong_effects.field_lost_in_snapshot),
-    results.executed_in_two_groups,
-    *of_wrong_result(*WRONG_EFFECTS),
-    configurations.wrong_configuration,
-    shard_trail.lost_value,
+    *about_operation(*OF_WRONG_RESULT),
     *of_wrong_result(trail.unexplained_result),
     *in_each_group(*DISTORTIONS),
     hangs.hanging_operation,

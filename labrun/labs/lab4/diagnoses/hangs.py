@@ -9,24 +9,51 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from labrpc.harness.wording import joined
 from labrun.labs.lab2.diagnoses import log_stages
 from labrun.labs.lab3.diagnoses import stages, without_messages
 from labrun.labs.lab4.diagnoses.shard_way import ShardWay
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
-from labrun.labs.lab4.diagnoses.stopped_shard import StoppedShard, describe_call, last_telling_call
-from labwatch.findings.fact import Fact
-from labwatch.findings.finding import STAGE, Finding, detects, first_missing
+from labrun.labs.lab4.diagnoses.stopped_shard import StoppedShard
+from labwatch.findings.finding import CONTEXT, STAGE, Finding, detects, first_missing
 
 
 @detects("hanging operation", STAGE)
 def hanging_operation(trial: ShardedModel) -> Iterator[Finding]:
-    if not trial.evidence.is_hang:
+    if trial.evidence.is_hang:
+        yield from _missing_stages(trial, _way_of_key(trial))
+
+
+@detects("states of the groups", CONTEXT)
+def states_of_groups(trial: ShardedModel) -> Iterator[Finding]:
+    """Whatever has caused the hang of a key's operation, its reader needs the state of each group."""
+    way = _way_of_key(trial) if trial.evidence.is_hang else None
+    if way is None:
         return
-    operation = stages.hanging_operation(trial.evidence.harness)
-    key = getattr(operation, "key", None)
-    way = None if key is None else ShardWay(trial, key)
-    for finding in _missing_stages(trial, way):
-        yield _with_last_call(finding, trial, way) if way else finding
+    rows = [_describe_state(group, way) for group in trial.shard_groups]
+    leaders = [group.leader for group in trial.shard_groups if group.leader is not None]
+    if len(leaders) == len(rows) > 1 and len({(state, fetched) for _, state, _, fetched in rows}) == 1:
+        _, state, _, fetched = rows[0]
+        rows = [("all groups", state, f"leaders: servers {joined(leaders)}", fetched)]  # leaves room for more code
+    yield Finding(table=rows)
+
+
+def _describe_state(group: GroupModel, way: ShardWay) -> tuple[str, ...]:
+    down = [server for server in group.numbers if server not in group.live]
+    if group.down_since is not None:
+        state = f"shut down at {group.down_since:.2f} s"
+    else:
+        state = f"up without server {joined(down)}" if down else "up"
+    leader = "no leader" if group.leader is None else f"leader: server {group.leader}"
+    newest = max(way.fetched(group), default=0)
+    fetched = f"fetched configuration {newest}" if newest else "fetched no configuration"
+    return group.name, state, leader, fetched if way.knows_replies else ""
+
+
+def _way_of_key(trial: ShardedModel) -> ShardWay | None:
+    """Return the way of the hanging operation's shard, or None for an operation of the controller."""
+    key = getattr(stages.hanging_operation(trial.evidence.harness), "key", None)
+    return None if key is None else ShardWay(trial, key)
 
 
 def _missing_stages(trial: ShardedModel, way: ShardWay | None) -> Iterator[Finding]:
@@ -78,13 +105,3 @@ def _owner(trial: ShardedModel, way: ShardWay) -> GroupModel | None:
     if hang is None or hang.config is None:
         return way.owner
     return next((group for group in trial.shard_groups if group.numbers == hang.awaited), None)
-
-
-def _with_last_call(finding: Finding, trial: ShardedModel, way: ShardWay) -> Finding:
-    """Add the last Call between the groups as a fact, which shows whether their transfers go on."""
-    calls = way.calls_of()
-    if not calls:
-        return finding
-    call = last_telling_call(trial, calls)
-    last_call = Fact(call.sent.time, None, f"the last Call between the groups: {describe_call(trial, call)}")
-    return replace(finding, facts=[*finding.facts, last_call], times=finding.period or ())

@@ -111,10 +111,10 @@ class ShardWay:
 
     def fetched_by(self, senders: Container[int], until: float = math.inf) -> set[int]:
         """The numbers of the configurations in the controller's replies that have reached some servers or clerks."""
-        replies = [call.ended for call in self._calls_to_controller(senders) if call.ended and call.delivered]
+        replies = [call.ended for call in self.calls_to_controller(senders) if call.ended and call.delivered]
         return {number for time, number, _ in configs_in_replies(replies, self._controller) if time <= until}
 
-    def _calls_to_controller(self, senders: Container[int]) -> list[Call]:
+    def calls_to_controller(self, senders: Container[int | None]) -> list[Call]:
         calls = self._trial.calls.values()
         return [call for call in calls if call.sent.server in senders and call.sent.to in self._controller]
 
@@ -124,7 +124,7 @@ class ShardWay:
         places = group.service.places.polling()
         if self.knows_replies and not fetched:
             observation = f"{group.name} never got a configuration from the controller"
-            if requests := self._calls_to_controller(group.numbers):
+            if requests := self.calls_to_controller(group.numbers):
                 observation += f", although it sent {quote_sent(requests[-1].sent)}"
                 question = "does it ask for the next number, and repeat that until the controller has it?"
             else:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import ast
 import functools
-from collections.abc import Sequence
+import math
+from collections.abc import Iterator, Sequence
 from typing import cast
 
 from labrun.labs.lab2.apply_messages import receipts_in
-from labrun.labs.lab3.diagnoses.stages import LONG
+from labrun.labs.lab3.diagnoses.stages import LONG, scene_of_hang
 from labrun.labs.lab3.diagnoses.without_messages import has_stand_ins, latest_election
 from labrun.labs.lab3.diagnoses.wrong_result import WrongResult, wrong_get
 from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
@@ -16,14 +17,21 @@ from labrun.labs.lab4.diagnoses.controller import ControllerIndex, configuration
 from labrun.labs.lab4.ownership import configs_in_replies, configurations
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import Scene
+from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
+from labwatch.findings.obstacles import why_not_reached
 from labwatch.grouped_model import GroupedModel
 from labwatch.groups import in_group
 from labwatch.journal import Sent
 from labwatch.source import Line, Source
-from labwatch.state.recording import Change
+from labwatch.source.code import Variable
+from labwatch.state.recording import Change, Owner
+from labwatch.state.values import Key
 from shardctrler._harness.invariants import Violation, violations
 from shardkv.api import key2shard
+
+LATELY = 5.0  # s before the failure, in which a group that still tries to move a shard has made a Call
+INSTANT = 0.001  # s in which a service applies an entry
 
 
 class GroupModel(ServiceModel):
@@ -50,14 +58,49 @@ class GroupModel(ServiceModel):
         return self.evidence.references.issuperset(self.service.source.paths)
 
     @functools.cached_property
+    def down_since(self) -> float | None:
+        """The time (s) from which on no majority of the group has run; None if one runs at the end."""
+        ends = sorted(max(known.crashes.values()) for server, known in self.servers.items() if self._is_down(server))
+        minority = (self.n - 1) // 2
+        return ends[minority] if len(ends) > minority else None
+
+    @property
+    def last_run(self) -> float:
+        """The last time (s) at which a majority of the group ran."""
+        return self.end if self.down_since is None else self.down_since
+
+    def _is_down(self, server: int) -> bool:
+        return server not in self.live and bool(self.servers[server].crashes)
+
+    @property
     def leader(self) -> int | None:
         """The running server that has lately sent as the leader of the newest term."""
+        return self.leader_at(self.end)
+
+    def leader_at(self, time: float) -> int | None:
+        """Return the server that ran just before a time (s), and had lately sent as the leader of the newest term."""
         if has_stand_ins(self):
-            election = latest_election(self, self.end)
-            return election.server if election and election.server in self.live else None
-        lately = (each for each in self.leaderships() if each.last > self.end - LONG and each.server in self.live)
-        newest = max(lately, key=lambda leadership: leadership.term, default=None)
-        return newest.server if newest else None
+            election = latest_election(self, time)
+            return election.server if election and self.instance_at(election.server, time) else None
+        lately = [each for each in self.leaderships() if each.first <= time and each.last > time - LONG]
+        running = [each for each in lately if self.instance_at(each.server, time)]
+        return max(running, key=lambda leadership: leadership.term).server if running else None
+
+    def instance_at(self, server: int, time: float) -> Owner | None:
+        """Return the service that ran on a server just before a time (s), if one did."""
+        known = self.servers[server]
+        incarnation = sum(start.time < time for start in known.starts)
+        is_running = incarnation > 0 and known.crashes.get(incarnation, math.inf) >= time
+        return Owner("service", server, incarnation) if is_running else None
+
+    def why_not_reached(self, lines: Sequence[Line]) -> Iterator[Fact]:
+        """Say what has kept the threads of the group's leader from some lines, in the last seconds in which it ran."""
+        if self.state is None:
+            return
+        end = min(self.state.end, self.last_run)
+        leader = self.leader_at(end)
+        if leader is not None and (service := self.instance_at(leader, end)):
+            yield from why_not_reached(self.state, service, lines, end - min(LATELY, end / 2), end)
 
     @functools.cached_property
     def _configuration_changes(self) -> list[tuple[int, Change]]:
@@ -91,12 +134,30 @@ class GroupModel(ServiceModel):
                 return change
         return None
 
+    def notes_of_shard(self, number: int, shard: int) -> list[Fact]:
+        """Describe what the group's leader has stored under a shard's number when it took a configuration."""
+        taking = self.taking_of(number, self.leader_at(self.last_run))
+        if self.state is None or taking is None:
+            return []
+        notes = []
+        for change in self.state.changes[taking.owner]:
+            is_at_once = change.origin.ident == taking.origin.ident and abs(change.time - taking.time) < INSTANT
+            keys = [step.value for step in change.path if isinstance(step, Key)]
+            if is_at_once and any(key == shard or (isinstance(key, tuple) and key[-1:] == (shard,)) for key in keys):
+                notes.append(self.state.fact(change))
+        return notes
+
     def taking_configurations(self) -> list[Line]:
         """Return the line at which the group has last stored a configuration, or else the one that asks for it."""
         if self._configuration_changes:
             _, change = self._configuration_changes[-1]
             return list(change.origin.stack[:1])
         return self.service.places.polling()
+
+    def may_go_down(self, owner: Owner, variable: Variable, number: int) -> bool:
+        """The id of a shard's owner is a number, too."""
+        is_owner = variable[-1] == "Shards" or f"group {number}" in self.evidence.journal.groups.values()
+        return is_owner or super().may_go_down(owner, variable, number)
 
     def with_name(self, finding: Finding) -> Finding:
         """Return a finding that names this group, if the trial has several."""
@@ -169,6 +230,8 @@ class ShardedModel(GroupedModel[GroupModel]):
 
     @functools.cached_property
     def scene(self) -> Scene:
+        if self.evidence.is_hang and not self.evidence.journal.dropped:
+            return scene_of_hang([group.service for group in self.shard_groups or [self.controller]])
         result = self.wrong_result if self.evidence.failure == "wrong result" else None
         if result is None:
             return super().scene

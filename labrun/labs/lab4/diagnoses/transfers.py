@@ -9,7 +9,8 @@ from labrun.labs.lab3.diagnoses.handling import Handler
 from labrun.labs.lab4.diagnoses.shard_way import Transfer
 from labwatch.findings.fact import Fact
 from labwatch.findings.state_index import MAX_TRANSITION_TIME
-from labwatch.state.recording import Owner
+from labwatch.journal import Took
+from labwatch.state.recording import Origin, Owner
 
 MAX_START_TIME = 0.05  # s from the arrival of a transfer until its receiver passes it to Start
 
@@ -39,21 +40,14 @@ def source_of(transfer: Transfer) -> list[Fact]:
 def acceptance_of(transfer: Transfer) -> list[Fact]:
     """Describe how the receiver has treated a transfer: its decision about the entry, and its call of Start.
 
-    If it has passed nothing to Start, this is the last decision of its handler.
+    If it has passed nothing to Start, this is the last decision of its handler, or the first one about its reply.
     """
     receiver, server = transfer.receiver, transfer.to_server
-    state = receiver.state
-    arrival = transfer.call.delivered if transfer.is_reply else transfer.call.began
-    receiving = state.recording.origins.get(arrival.number) if state and arrival else None
-    if state is None or arrival is None or receiving is None:
+    state, receiving = receiver.state, _arrival_of(transfer)
+    if state is None or receiving is None:
         return []
-    # The thread of a handler goes on to other requests.
-    end = transfer.call.ended.number if transfer.call.ended and not transfer.is_reply else math.inf
-    for took in receiver.accepted:
-        origin = state.recording.origins.get(took.number)
-        is_soon = arrival.number < took.number < end and took.time <= arrival.time + MAX_START_TIME
-        if not (origin and is_soon and origin.ident == receiving.ident):
-            continue
+    if took := start_after(transfer):
+        origin = state.recording.origins[took.number]
         owner = Owner("service", server, took.incarnation)
         # The function that has made the Call, or the handler, has decided to log the transfer.
         functions = {line.function for line in receiving.stack} or {transfer.method}
@@ -61,4 +55,31 @@ def acceptance_of(transfer: Transfer) -> list[Fact]:
         starting = Fact(origin.time, owner, f"passed it on to Start, index {took.index}", stack)
         execution = Execution.at(receiver.service, server, took.index or 0)
         return [*(execution.decision_about_data() if execution else ()), starting]
-    return [] if transfer.is_reply else Handler(receiver.service, transfer.call).last_decisions()
+
+    if not transfer.is_reply:
+        return Handler(receiver.service, transfer.call).last_decisions()
+    for decision in state.recording.decisions:
+        if decision.ident == receiving.ident and decision.event >= receiving.event:
+            return [state.decided(decision, f"got the reply to {transfer.method}; ")]
+    return []
+
+
+def start_after(transfer: Transfer) -> Took | None:
+    """Return the call of Start with which the thread that got a transfer has logged it, if the recording shows one."""
+    state, receiving = transfer.receiver.state, _arrival_of(transfer)
+    if state is None or receiving is None:
+        return None
+    # The thread of a handler goes on to other requests.
+    end = transfer.call.ended.number if transfer.call.ended and not transfer.is_reply else math.inf
+    for took in transfer.receiver.accepted:
+        origin = state.recording.origins.get(took.number)
+        is_soon = receiving.event < took.number < end and took.time <= receiving.time + MAX_START_TIME
+        if origin and is_soon and origin.ident == receiving.ident:
+            return took
+    return None
+
+
+def _arrival_of(transfer: Transfer) -> Origin | None:
+    state = transfer.receiver.state
+    arrival = transfer.call.delivered if transfer.is_reply else transfer.call.began
+    return state.recording.origins.get(arrival.number) if state and arrival else None

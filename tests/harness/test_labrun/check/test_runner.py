@@ -331,6 +331,12 @@ def test_warnings_and_unchecked_rules_are_shown_once() -> None:
     assert "server 2" not in text_of(screen)
 
 
+def test_hint_is_shown_once_and_does_not_prevent_done() -> None:
+    screen = Machine(details=lambda job: {"hint": f"many heartbeats: with seed {job.first_seed}"}).check()
+    assert screen.is_done
+    assert text_of(screen).count("hint: many heartbeats") == 1
+
+
 def test_machine_without_isolation_says_so() -> None:
     machine = Machine(can_isolate=False, policy=replace(POLICY, mode="real"))
     assert "could not run: isolated servers" in text_of(machine.check(20))

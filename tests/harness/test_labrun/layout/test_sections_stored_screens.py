@@ -22,7 +22,9 @@ def pytest_configure():
 
 def heuristics():
     """Yield each function whose docstring names a screen, with the result that stands for finding nothing."""
-    for file in sorted([*REPOSITORY.glob("labwatch/findings/*.py"), *REPOSITORY.glob("labrun/labs/*/diagnoses/*.py")]):
+    for file in sorted(
+        [*REPOSITORY.glob("labwatch/findings/**/*.py"), *REPOSITORY.glob("labrun/labs/*/diagnoses/*.py")]
+    ):
         module = ".".join(file.relative_to(REPOSITORY).with_suffix("").parts)
         tree = ast.parse(file.read_text("utf-8"))
         scopes = {"": tree} | {f"{node.name}.": node for node in tree.body if isinstance(node, ast.ClassDef)}

@@ -14,7 +14,7 @@ from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.trials.tools import tools_of
 from labwatch import detectors
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_model import PlainModel, Scene
+from labwatch.findings.examined_model import Footprint, PlainModel, Scene
 from labwatch.findings.finding import (
     CONTEXT,
     DEFECT,
@@ -24,11 +24,15 @@ from labwatch.findings.finding import (
     WARNING,
     WRONG_STEP,
     Detector,
+    Doubt,
     Finding,
+    Link,
+    about_operation,
+    asking,
     earliest,
 )
 from labwatch.findings.present import present
-from labwatch.source import Source
+from labwatch.source import Line, Raised, Source
 from raft.raft import RequestVoteArgs, RequestVoteReply
 from support.changes import changed
 from support.diagnosis import diagnose, read
@@ -71,7 +75,7 @@ def test_finding_that_follows_from_an_earlier_one_is_left_out(found_by, kinds):
 
 
 def test_finding_without_a_link_follows_as_a_remark_and_explains_nothing():
-    explanation = explain(finds("a", PITFALL, is_linked=False), finds("b", SYMPTOM))
+    explanation = explain(finds("a", PITFALL, link=Link.NONE), finds("b", SYMPTOM))
     assert explanation.causes == ("saw b", "perhaps unrelated: saw a")
     assert explanation.mistake.kind == "b"
 
@@ -91,7 +95,51 @@ def test_finding_outside_the_scene_is_never_first(fields):
 
 
 def test_proved_link_comes_before_a_possible_one():
-    assert explain(finds("a", DEFECT), finds("b", SYMPTOM, is_linked=True)).kinds == ("b", "a")
+    assert explain(finds("a", DEFECT), finds("b", SYMPTOM, link=Link.PROVED)).kinds == ("b", "a")
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "kinds"),
+    [(Link.POSSIBLE, Link.PROVED, "ba"), (Link.POSSIBLE, Link.POSSIBLE, "a"), (Link.PROVED, Link.PROVED, "a")],
+)
+def test_finding_hides_only_consequences_whose_link_is_no_stronger(first, second, kinds):
+    assert explain(finds("a", WRONG_STEP, link=first), finds("b", SYMPTOM, link=second)).kinds == tuple(kinds)
+
+
+def test_finding_about_the_failed_operation_is_linked_by_construction():
+    trial = PlainModel(Evidence(FakeTrial().journal, Source([])))
+    found_by = [finds("a", DEFECT, (SYMPTOM,)), *about_operation(finds("b", SYMPTOM))]
+    assert present(trial, found_by).kinds == ("a",)
+    trial.scene = Scene(operation=Footprint(frozenset(), ()))
+    assert present(trial, found_by).kinds == ("b", "a")
+
+
+@pytest.mark.parametrize(("restarts", "kinds"), [(True, ("a",)), (False, ("b",))])
+def test_finding_that_needs_a_restart_is_linked_only_after_one(restarts, kinds):
+    trial = FakeTrial()
+    if restarts:
+        trial.restart(1)
+    evidence = Evidence(trial.journal, Source([]), error=Raised("LabFailure", None))
+    found_by = [finds("a", WRONG_STEP, needs_restart=True, times=[0.0]), finds("b", SYMPTOM)]
+    assert present(PlainModel(evidence), found_by).kinds == kinds
+
+
+@pytest.mark.parametrize(("idle_time", "kinds"), [(1.0, ()), (20.0, ("a",))], ids=["advancing", "stuck"])
+def test_time_limit_gets_a_cause_only_if_the_test_has_stopped_advancing(idle_time, kinds):
+    trial = FakeTrial()
+    trial.now += idle_time
+    trial.vote(0, 1, 1)
+    explanation = present(PlainModel(Evidence(trial.journal, Source([]), has_timed_out=True)), [finds("a", SYMPTOM)])
+    assert explanation.kinds == kinds
+    assert any("still advancing" in fact for fact in explanation.facts) == (not kinds)
+
+
+def test_answered_question_is_left_out_with_its_functions():
+    one, other = Line("a.py", 1, "one"), Line("a.py", 9, "other")
+    doubts = Doubt("is it sent", True, [one]), Doubt("is it stored", False, [other]), Doubt("is it saved")
+    finding = asking(Finding("lost"), *doubts)
+    assert (finding.question, finding.places) == ("is it stored, and is it saved?", [other])
+    assert asking(Finding("lost"), doubts[0]).question == ""
 
 
 def test_linked_finding_of_a_detector_displaces_its_unlinked_one():
@@ -111,7 +159,7 @@ def test_slip_is_shown_beside_any_number_of_causes():
     assert explain(finds("a", SLIP), *others).kinds == tuple("bcda")
 
 
-def test_detector_of_a_consequence_does_not_run():
+def test_internal_error_in_the_detector_of_a_consequence_is_left_out():
     faulty = Detector(lambda trial: 1 / 0, "b", SYMPTOM)
     assert explain(finds("a", SYMPTOM), faulty).kinds == ("a",)
     assert explain(faulty, finds("a", SYMPTOM)).kinds == ("internal error", "a")
@@ -158,7 +206,7 @@ def test_every_kind_that_is_referred_to_exists():
 
 
 def test_detectors_for_any_lab_say_nothing_about_raft():
-    files = [*(REPOSITORY / "labwatch/detectors").glob("*.py"), *(REPOSITORY / "labwatch/findings").glob("*.py")]
+    files = [*(REPOSITORY / "labwatch/detectors").glob("*.py"), *(REPOSITORY / "labwatch/findings").rglob("*.py")]
     nodes = [node for file in files for node in ast.walk(ast.parse(file.read_bytes()))]
     docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
     texts = [node.value for node in nodes if isinstance(node, ast.Constant) and node not in docstrings]

@@ -471,9 +471,8 @@ def test_diagnosis_ignores_files_that_are_not_imported(tmp_path: Path) -> None:
     (tmp_path / "other.py").write_text("def f(persister):\n    return persister.ReadRaftState()\n")
     raft = tmp_path / "myraft.py"
     raft.write_text(changed(PLAIN, {"persister.ReadRaftState()": "b''"}))
-    assert any(
-        "does Make call ReadRaftState" in cause for cause in diagnose_first_failure(raft, "TestPersist12C").causes
-    )
+    (cause,) = diagnose_first_failure(raft, "TestPersist12C").causes
+    assert "does Make call ReadRaftState" in cause
 
 
 def test_source_skips_files_with_syntax_errors(tmp_path: Path) -> None:

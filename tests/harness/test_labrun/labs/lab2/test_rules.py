@@ -1185,6 +1185,21 @@ def test_wasteful_messages_give_a_hint(led_trial: FakeTrial) -> None:
     assert not led_trial.broken
 
 
+@dataclass
+class Heartbeat:
+    Term: int = 0
+    LeaderId: int = 0
+
+
+@pytest.mark.parametrize(("interval", "hints"), [(0.05, ["many heartbeats"]), (0.1, [])])
+def test_heartbeats_of_part_2a_are_counted(trial: FakeTrial, interval: float, hints: list[str]) -> None:
+    trial.vote(0, 1, 1)
+    for _ in range(20):
+        trial.now += interval
+        trial.send(0, 2, Heartbeat(1, 0), PlainReply, method="AppendEntries")
+    assert [hint.partition(":")[0] for hint in trial.monitor.hints] == hints
+
+
 def test_commits_reported_at_once_are_no_heartbeats(led_trial: FakeTrial) -> None:
     for index in range(20):
         led_trial.send(0, 2, appending(0, 1, commit=index), PlainReply)

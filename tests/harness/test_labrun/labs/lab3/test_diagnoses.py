@@ -243,4 +243,4 @@ def test_start_that_waits_for_the_next_heartbeat_is_named(tmp_path: Path) -> Non
 def test_raft_that_ignores_snapshots_is_named_for_a_long_log(tmp_path: Path) -> None:
     (tmp_path / "myraft.py").write_text(changed(INHERITED, methods="    def Snapshot(self, *args):\n        pass\n"))
     (cause,) = first_failure(tmp_path / "myraft.py", "TestSnapshotSize3B").causes
-    assert "See Snapshot (myraft.py:9) " in cause
+    assert "See Snapshot (myraft.py:9)" in cause

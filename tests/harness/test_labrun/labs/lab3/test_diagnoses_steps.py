@@ -123,7 +123,7 @@ ENCODES_TOO_EARLY = {"self.snapshot())": "earlier)", EXECUTE: f"                
     ("edits", "question"),
     [
         (ENCODES_TOO_EARLY, "exactly the entries up to the index"),
-        ({RESTORE: ""}, "does the server restore it"),
+        ({RESTORE: ""}, "it did not call ReadSnapshot"),
         ({RESTORE: f"{RESTORE}        self.data = {{}}\n"}, "why does a later line change it"),
     ],
 )

@@ -211,9 +211,7 @@ def test_hang_names_the_owner_its_answer_and_the_refused_transfer(tmp_path):
     assert "the key is in shard 7, which group 101 owns in the newest configuration, number 2" in failure.message
     assert re.search(r"Calls to group 101: server [678] answered Err='ErrWrongGroup'", failure.message)
     (cause,) = failure.causes
-    assert re.search(
-        r"group 100 still sent InstallShards\(Num=2\) .* of group 101 answered \(Err='ErrNotReady'\)", cause
-    )
+    assert re.search(r"group 100 sent InstallShards\(Num=2\) again .* 101 answered \(Err='ErrNotReady'\)", cause)
     assert re.search(rf"server [678]'s service .*`gid == 101` was true.*{line_with('gid == 101', mine)}", failure.facts)
     assert "servers 6, 7 and 8: in Raft.ticker" in failure.threads
     assert re.search(r"server [345] send_shards: ", failure.threads)

@@ -1,0 +1,133 @@
+"""Find the origin of the value that has made a line of the solution raise an exception.
+
+A value offends if it is None and the exception says so, if it has the type that lacks an attribute, or if it is a
+negative index. An index that is only too large, or a missing key, may be right, and the failing line may lack a check.
+So it is followed only to a field of the same server, and only if nothing has removed an item since.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Callable, Iterator
+from itertools import takewhile
+
+from labwatch.findings.examined_model import AnyModel, Result
+from labwatch.findings.fact import Fact
+from labwatch.findings.finding import CONTEXT, ORIGIN, Finding, Link
+from labwatch.findings.origins.trail import Follower, Step, Trail
+from labwatch.source import Line
+from labwatch.source.data_flow import nodes_at
+from labwatch.state.recording import Origin
+from labwatch.state.values import ABSENT, Object, Value
+
+MISSING_ATTRIBUTE = re.compile(r"'(?P<type>\w+)' object has no attribute '(?P<name>\w+)'")
+LOOKUP_ERRORS = ("IndexError", "KeyError")
+
+Offends = Callable[[Value], bool]
+
+
+def origin_of_exception(trial: AnyModel, *, has_cause: bool) -> Finding | None:
+    """Say where the offending value of the failure's exception has come from.
+
+    `has_cause` says whether a finding explains the exception already. Screen: negative-index-in-a-request.
+    """
+    error = trial.evidence.error
+    if error is None or error.line is None:
+        return None
+    trails = list(_trails(error.line, error.text, trial))
+    is_none = "NoneType" in error.text
+    for trail in trails:
+        if isinstance(trail.end, ast.Call):
+            result = Result(trail.end, trail.origin, trail.attributes, is_none and trail.is_copy)
+            if sentence := trial.explain_result(result):
+                return _finding(sentence, trail.line, [])
+
+    offends = _offence_in(error.text)
+    ways = [steps for trail in trails if offends and (steps := _steps_of_value(trail, offends))]
+    steps = max(ways, key=len, default=())[::-1]  # in the order of time
+    if not steps and not has_cause and error.text.startswith(LOOKUP_ERRORS):
+        steps = _last_change_of_index(trails, trial)
+    if not steps:
+        return None
+    sentence = "; ".join(_describe(step) for step in steps)
+    return _finding(sentence, steps[0].fact.stack[0], [step.fact for step in steps])
+
+
+def _finding(sentence: str, line: Line, facts: list[Fact]) -> Finding:
+    return Finding(sentence, kind=ORIGIN, family=CONTEXT, link=Link.PROVED, quoted=line, facts=facts)
+
+
+def _trails(line: Line, error: str, trial: AnyModel) -> Iterator[Trail]:
+    """Yield the trails of the expressions in the failing line that may have caused an error."""
+    source, state = trial.evidence.source, trial.state
+    raised = state.recording.raised if state else None
+    if raised:
+        start = Trail(raised.owner, raised.origin, raised.changes)
+    else:  # a thread may raise an exception during the clean-up, which is not recorded
+        caller = trial.evidence.error.caller if trial.evidence.error else None
+        start = Trail(None, Origin(trial.end, 0, "", -1, (line, caller) if caller else (line,)), 0)
+    for suspect in _suspects(nodes_at(start.line, source), error):
+        yield from Follower(source, state).follow(suspect, start)
+
+
+def _suspects(nodes: list[ast.AST], error: str) -> list[ast.expr]:
+    """Return the object that lacks an attribute, or the indices that are out of range, or else all operands."""
+    if missing := MISSING_ATTRIBUTE.search(error):
+        return [node.value for node in nodes if isinstance(node, ast.Attribute) and node.attr == missing["name"]]
+    if error.startswith(LOOKUP_ERRORS):
+        return [node.slice for node in nodes if isinstance(node, ast.Subscript)]
+    inner = {node.value for node in nodes if isinstance(node, ast.Attribute)}
+    operands = [node for node in nodes if isinstance(node, ast.Name | ast.Attribute) and node not in inner]
+    receivers = [node.func for node in nodes if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute)]
+    return [node for node in operands if isinstance(node.ctx, ast.Load)] + [method.value for method in receivers]
+
+
+def _offence_in(error: str) -> Offends | None:
+    """Return the test for an offending value; None if the error's text does not tell."""
+    if "NoneType" in error:
+        return lambda value: value is None
+    if missing := MISSING_ATTRIBUTE.search(error):
+        return lambda value: (value.cls if isinstance(value, Object) else type(value).__name__) == missing["type"]
+    if error.startswith(LOOKUP_ERRORS):
+        return lambda value: type(value) is int and value < 0
+    return None
+
+
+def _steps_of_value(trail: Trail, offends: Offends) -> tuple[Step, ...]:
+    """Return a trail's steps with an offending value. A message's number may be computed from a field."""
+    steps = tuple(takewhile(lambda step: offends(step.value), trail.steps))
+    if steps and steps[-1].change is None and type(steps[-1].value) is int and len(trail.steps) > len(steps):
+        steps = trail.steps[: len(steps) + 1]
+    if len(steps) == 1 and steps[0].change and steps[0].change.is_initial and steps[0].value is not None:
+        return ()  # a field may rightly begin at -1
+    return tuple(step for step in steps if step.fact.stack)
+
+
+def _last_change_of_index(trails: list[Trail], trial: AnyModel) -> tuple[Step, ...]:
+    """Return the newest change of a field from which an index is computed, unless the failing code has made it.
+
+    Screen: index-from-a-field.
+    """
+    state = trial.state
+    raised = state.recording.raised if state else None
+    first_steps = [trail.steps[0] for trail in trails if trail.steps]
+    if state is None or raised is None or raised.owner is None or any(step.change is None for step in first_steps):
+        return ()
+    newest = max(first_steps, key=lambda step: step.fact.position, default=None)
+    if newest is None or newest.change is None or newest.change.is_initial or not newest.fact.stack:
+        return ()
+    if newest.fact.stack[0].function in [line.function for line in raised.origin.stack]:
+        return ()
+    containers = state.code.variables_read(raised.origin.stack[0])
+    for change in state.between(raised.owner, containers, newest.change.time, raised.origin.time):
+        if change.new is ABSENT or (change.start is not None and len(change.new) < len(change.old)):
+            return ()
+    return (newest,)
+
+
+def _describe(step: Step) -> str:
+    fact, change = step.fact, step.change
+    if change and change.is_initial:
+        return f"{fact.owner} set {fact.text} ({fact.stack[0]})"
+    return f"at {fact.time:.3f} s {fact.owner} {'changed ' if change else ''}{fact.text} ({fact.stack[0]})"

@@ -1,0 +1,50 @@
+"""The origins of values in correct solutions. The stored screens have those in failures."""
+
+from __future__ import annotations
+
+import math
+
+import pytest
+
+from labrun import HOME
+from labrun.solution import locate
+from labrun.solution.solutions import Solutions
+from labrun.trials.examination import Examination
+from labrun.trials.virtual_time import VirtualTimeRun, Window
+from labwatch.findings.origins.new_behaviour import first_new_behaviour
+from labwatch.findings.origins.trail import message_behind
+from support.diagnosis import is_service, lab_and_file_of
+from support.paths import SOLUTIONS
+
+pytestmark = pytest.mark.filterwarnings("ignore")
+
+
+def recorded_model(path, test):
+    lab, file = lab_and_file_of(test)
+    own = lab.subject if is_service(path / "server.py" if path.is_dir() else path) else lab.pieces[0]
+    found = Solutions.of(*(locate.find(str(path) if p == own else p.default, HOME, p) for p in lab.pieces))
+    trial = VirtualTimeRun(found, file, test, 1, lambda line: None, window=Window())
+    trial.run()
+    return Examination(trial).model
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("solution", "test"),
+    [("styles/ticker.py", "TestPersist22C"), ("plain_shards/shardkv", "TestMissChange")],
+    ids=["votes and nextIndex", "owners of shards"],
+)
+def test_numbers_that_the_protocol_lowers_are_no_news(solution, test):
+    trial = recorded_model(SOLUTIONS / solution, test)
+    fields = list({(change.owner.part, change.variable[:1]) for change in trial.state.in_order})
+    assert first_new_behaviour(trial, fields, math.inf) is None
+
+
+def test_number_that_a_field_has_from_a_message_leads_to_its_sender():
+    state = recorded_model(SOLUTIONS / "../../tools/correct_rafts/plain_raft.py", "TestFailAgree2B").state
+    sources = set()
+    for change in state.in_order:
+        for fact in message_behind(change, state):
+            assert fact.owner.server != change.owner.server
+            sources.add((change.field, fact.stack[0].function))
+    assert {("votedFor", "vote_request"), ("nextIndex", "take_entries")} <= sources
