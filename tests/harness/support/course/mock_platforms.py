@@ -1,0 +1,255 @@
+"""Moodle, and Gradescope with Canvas, for generated terms. They know the score that each attempt deserves.
+
+The mock of Moodle follows `update_grade`, `get_user_grade` and `add_attempt` in mod/assign/locallib.php.
+"""
+
+import csv
+import io
+import json
+import math
+import zipfile
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from support.course.recorded_course import CANVAS_COLUMN, STUDENTS
+from support.course.term_model import ALL_POINTS, TESTS, raft
+
+DAY = timedelta(days=1)
+DUE = datetime.fromisoformat("2026-12-04T23:59-05:00")
+EXTENSION = DUE + DAY
+PENALTIES = [0.1, 0.3, 0.5]
+POLICY = {"mode": "sim", "trials": 1, "seed": 1, "late_penalty": PENALTIES, "points": TESTS}
+TEAM = ["Ada Bos", "Ben Eng"]
+
+
+@dataclass
+class Attempt:
+    time: datetime
+    status: str = "Reopened"
+    code: str = ""
+    points: int = 0  # that the graded code deserves, before a penalty
+    grade: float | None = None
+    graded_at: datetime | None = None
+    is_kept: bool = False  # whether the staff has entered the grade, and wants it to stay
+
+    @property
+    def is_submitted(self):
+        return self.status == "Submitted for grading"
+
+
+class Platform:
+    def __init__(self, course, rng, *, has_due):
+        """`has_due` says whether the policy has the key `due`."""
+        self.course = course
+        self.rng = rng
+        self.has_due = has_due
+        self.now = DUE - DAY
+        self.attempts = {student: [] for student in STUDENTS}
+        self.files = 0
+        self.waived = set()  # the students whom the staff has declared on time
+        self.mistakes = []  # of the grader
+
+    def tick(self):
+        self.now += timedelta(minutes=2)
+        self.files += 1
+        return self.now
+
+    def fill(self, attempt):
+        attempt.time = self.tick()
+        attempt.status = "Submitted for grading"
+        attempt.points = self.rng.randint(1, ALL_POINTS)
+        attempt.code = raft(attempt.points, self.files)
+
+    def team_of(self, student):
+        return [student]
+
+    def deadline_of(self, student):
+        return DUE
+
+    def score_by_dates(self, student, attempt):
+        """The latest deadline in a team counts."""
+        deadline = max(map(self.deadline_of, self.team_of(student)))
+        days = min(math.ceil((attempt.time - deadline) / DAY), len(PENALTIES))
+        return round(attempt.points * (1 - PENALTIES[days - 1]), 2) if days > 0 else attempt.points
+
+    def true_score(self, student, attempt):
+        return attempt.points if student in self.waived else self.score_by_dates(student, attempt)
+
+    def last_attempts(self):
+        return {student: attempts[-1] for student, attempts in self.attempts.items() if attempts}
+
+    def gradebook(self):
+        return {student: attempt.grade for student, attempt in self.last_attempts().items() if attempt.is_submitted}
+
+    def download_submissions(self, attempts=None):
+        self.tick()
+        for name, text in self.export(attempts or self.last_attempts()).items():
+            self.course.write(f"download{self.files}/{name}", text, self.files)
+        return f"download{self.files}/*"
+
+    def download_class_list(self):
+        self.tick()
+        text = io.StringIO()
+        csv.writer(text).writerows(self.class_list())
+        self.course.write(f"class{self.files}.csv", text.getvalue(), self.files)
+        return f"class{self.files}.csv"
+
+    def upload(self):
+        upload = self.course.upload(self.gradebook())
+        for student, row in self.course.rows().items():
+            attempt, score = self.attempts[student][-1], upload.scores[student]
+            if score == attempt.grade or self.is_skipped(attempt, row):
+                continue
+            if not attempt.is_submitted:
+                self.mistakes.append(f"the upload uses up an attempt of {student}")
+            elif attempt.is_kept:
+                self.mistakes.append(f"the upload replaces the kept grade of {student}")
+            elif score < (attempt.grade or 0) and student not in upload.asked:
+                self.mistakes.append(f"the upload lowers the grade of {student} without a question")
+            elif score != self.true_score(student, attempt):
+                self.mistakes.append(f"the upload gives {student} {score}, not {self.true_score(student, attempt)}")
+            self.import_grade(student, score)
+
+    def is_skipped(self, attempt, row):
+        return False
+
+    def import_grade(self, student, grade):
+        attempt = self.attempts[student][-1]
+        attempt.grade = grade
+        attempt.graded_at = self.tick()
+        attempt.is_kept = False
+
+
+class Moodle(Platform):
+    def __init__(self, course, rng, reopening, *, has_due, has_edits):
+        """With `has_edits`, students may change an attempt that has a grade."""
+        super().__init__(course, rng, has_due=has_due)
+        self.reopening = reopening
+        self.has_edits = has_edits
+        self.max_attempts = rng.choice([2, 3, 9])
+        self.gets_feedback = rng.random() < 0.7
+
+    def hand_in(self, student):
+        attempts = self.attempts[student]
+        if not attempts:
+            attempts.append(Attempt(self.now))
+        attempt = attempts[-1]
+        if attempt.grade is not None and not self.has_edits:
+            return
+        self.fill(attempt)
+        if len(attempts) > 1 and attempt.grade is None and self.rng.random() < 0.3:
+            if self.now < DUE:
+                attempt.code = attempts[-2].code
+                attempt.points = attempts[-2].points
+            else:
+                attempt.status = "Draft (not submitted)"
+
+    def export(self, attempts):
+        with_files = {student: attempt for student, attempt in attempts.items() if attempt.code}
+        return {f"{x}_{STUDENTS[x]}_assignsubmission_file/raft.py": attempt.code for x, attempt in with_files.items()}
+
+    def class_list(self):
+        times = "Last modified (submission)", "Last modified (grade)"
+        yield "Identifier", "Full name", "Status", "Grade", "Maximum grade", *times
+        for student, number in STUDENTS.items():
+            attempt = self.last_attempts().get(student, Attempt(None, "No submission"))
+            status = attempt.status
+            if attempt.time and attempt.time > DUE:
+                delay = attempt.time - DUE
+                hours, minutes = divmod(delay.seconds // 60, 60)
+                status += (
+                    f" - {delay.days} days {hours} hours late"
+                    if delay.days
+                    else f" - {hours} hours {minutes} mins late"
+                )
+            grade = "" if attempt.grade is None else f"{attempt.grade:.2f}"
+            times = [f"{time:%A, %d %B %Y, %I:%M %p}" if time else "-" for time in (attempt.time, attempt.graded_at)]
+            yield f"Participant {number}", student, status, grade, ALL_POINTS, *times
+
+    def is_skipped(self, attempt, row):
+        return attempt.graded_at and row["Last modified (grade)"] < f"{attempt.graded_at:%Y-%m-%d %H:%M}"
+
+    def import_grade(self, student, grade):
+        super().import_grade(student, grade)
+        reopens = {
+            "never": False,
+            "automatically": True,
+            "until pass": grade < ALL_POINTS / 2,
+            "manually": self.rng.random() < 0.5,
+        }
+        if reopens[self.reopening] and len(self.attempts[student]) < self.max_attempts:
+            self.attempts[student].append(Attempt(self.now))
+
+    def upload(self):
+        super().upload()
+        if self.gets_feedback and Path("out/feedback.zip").exists():
+            with zipfile.ZipFile("out/feedback.zip") as archive:
+                for name in archive.namelist():
+                    attempt = self.attempts[name.partition("_")[0]][-1]
+                    attempt.graded_at = attempt.graded_at or attempt.time
+
+
+class GradescopeWithCanvas(Platform):
+    """Each submission also meets Gradescope's autograder."""
+
+    def __init__(self, course, rng, *, has_due, has_team, is_postponed):
+        """With `is_postponed`, the staff has built the autograder while the deadline was earlier."""
+        super().__init__(course, rng, has_due=has_due)
+        self.has_team = has_team
+        self.extended = rng.choice(TEAM)
+        self.autograders_policy = dict(POLICY)
+        if has_due:
+            self.autograders_policy["due"] = str(DUE - 3 * DAY if is_postponed else DUE)
+
+    def team_of(self, student):
+        return TEAM if self.has_team and student in TEAM else [student]
+
+    def deadline_of(self, student):
+        return EXTENSION if student == self.extended else DUE
+
+    def hand_in(self, student):
+        new = Attempt(self.now)
+        self.fill(new)
+        for member in self.team_of(student):
+            before = self.last_attempts().get(member, new)
+            attempt = Attempt(new.time, new.status, new.code, new.points, before.grade, is_kept=before.is_kept)
+            self.attempts[member].append(attempt)
+        self.run_autograder(student, new)
+
+    def run_autograder(self, student, attempt):
+        team = self.team_of(student)
+        users = [{"name": x, "assignment": {"due_date": self.deadline_of(x).isoformat()}} for x in team]
+        metadata = {"created_at": attempt.time.isoformat(), "assignment": {"due_date": DUE.isoformat()}, "users": users}
+        root = f"autograder{self.files}"
+        self.course.write(f"{root}/source/course/policy.json", json.dumps(self.autograders_policy))
+        self.course.write(f"{root}/submission/raft.py", attempt.code)
+        self.course.write(f"{root}/submission_metadata.json", json.dumps(metadata))
+        score = self.course.run_autograder(root, team)
+        if score != self.score_by_dates(student, attempt):
+            self.mistakes.append(f"{root} gives {student} {score}, not {self.score_by_dates(student, attempt)}")
+
+    def export(self, attempts):
+        files, entries = {}, {}
+        for student, attempt in attempts.items():
+            folder = f"submission_{attempt.time:%m%d%H%M}"
+            files[f"{folder}/raft.py"] = attempt.code
+            submitters = "".join(f"  - :name: {x}\n    :sid: 's{STUDENTS[x]}'\n" for x in self.team_of(student))
+            entries[folder] = f"{folder}:\n  :submitters:\n{submitters}  :created_at: {attempt.time.astimezone(UTC)}\n"
+        return files | {"submission_metadata.yml": "".join(entries.values())}
+
+    def class_list(self):
+        """Canvas's gradebook, with the staff's columns for the dates. The column Due stands in for the key `due`."""
+        yield "Student", "ID", "SIS User ID", "Section", CANVAS_COLUMN, "Due", "Extension"
+        yield "Points Possible", "", "", "", ALL_POINTS, "", ""
+        for student, number in STUDENTS.items():
+            attempt = self.last_attempts().get(student)
+            due = "" if self.has_due else DUE
+            extension = EXTENSION if student == self.extended else ""
+            yield student, number, f"s{number}", "A", attempt and attempt.grade, due, extension
+
+    def upload(self):
+        for row in self.course.rows().values():
+            if tuple(row) != ("Student", "ID", "SIS User ID", "Section", CANVAS_COLUMN):
+                self.mistakes.append(f"Canvas cannot import the columns {tuple(row)}")
+        super().upload()

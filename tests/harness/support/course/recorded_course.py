@@ -1,0 +1,140 @@
+"""A course that records its downloads and commands, so that another version of the grader can repeat them."""
+
+from __future__ import annotations
+
+import contextlib
+import csv
+import functools
+import glob
+import io
+import json
+import os
+import re
+import shlex
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import jinja2
+import pytest
+
+from labgrade import autograder
+from labgrade.__main__ import main
+from labgrade.commands import options
+from labgrade.running import batch
+from support.course.instant_judge import judge_at_once
+from support.course.term_model import TESTS
+
+STUDENTS = {"Ada Bos": 11, "Ben Eng": 12, "Cy Fox": 13, "Dan Roe": 14}  # with their numbers
+CANVAS_COLUMN = "Raft (47)"
+FURTHER_PART = "2B"
+
+Step = tuple[str, tuple[Any, ...]]
+"""The name of a method of `RecordedCourse`, and its arguments."""
+
+
+class Upload(NamedTuple):
+    """The scores that go to the platform at one moment. The keys are the students' names."""
+
+    gradebook: Mapping[str, float | None]  # the grades before the upload, of the students with a submitted attempt
+    scores: Mapping[str, float]
+    asked: frozenset[str]  # the students about whose grades the grader has asked since the last upload
+
+
+class Output(NamedTuple):
+    status: int
+    text: str
+
+    @property
+    def questions(self) -> str:
+        return self.text.partition("questions:\n")[2].partition("\n\n")[0]
+
+    def asks_about_grade_of(self, student: str) -> bool:
+        return re.search(f"{student}.*: the gradebook has", self.questions) is not None
+
+
+def speed_up_grader(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let the grader and the autograder start no process, and leave their pages empty."""
+
+    def collect(grading: Any) -> dict[str, str]:
+        further_tests = {f"TestMore{FURTHER_PART}": FURTHER_PART} if FURTHER_PART in grading.parts else {}
+        return dict.fromkeys(TESTS, "2A") | further_tests
+
+    judge_at_once(monkeypatch)
+    monkeypatch.setattr(batch, "collect", collect)
+    monkeypatch.setattr(autograder, "collect", collect)
+    monkeypatch.setattr(jinja2.Template, "render", lambda *arguments, **values: "")
+    monkeypatch.setattr(options, "make_parser", functools.cache(options.make_parser))
+
+
+class RecordedCourse:
+    """The current folder, with the grades in `out`."""
+
+    def __init__(self) -> None:
+        self.steps: list[Step] = []
+        self.uploads: list[Upload] = []
+        self.statuses: list[int] = []  # of the commands
+        self.transcript: list[str] = []
+        self._asked: set[str] = set()
+
+    def repeat(self, steps: Iterable[Step]) -> None:
+        for method, arguments in steps:
+            getattr(self, method)(*arguments)
+
+    def write(self, file: str, text: str, hour: int = 0) -> None:
+        """Write a file. `hour` sets its time of modification."""
+        self.steps.append(("write", (file, text, hour)))
+        Path(file).parent.mkdir(parents=True, exist_ok=True)
+        Path(file).write_text(text)
+        os.utime(file, (1e9 + 3600 * hour,) * 2)
+
+    def run(self, command: str) -> Output:
+        """Run a command of the grader, as a shell would."""
+        self.steps.append(("run", (command,)))
+        words = shlex.split(command.removeprefix("python -m labgrade "))
+        arguments = [path for word in words for path in (sorted(glob.glob(word)) if "*" in word else [word])]
+        output = self._call(command, lambda: main(arguments))
+        self.statuses.append(output.status)
+        self._asked.update(filter(output.asks_about_grade_of, STUDENTS))
+        return output
+
+    def run_autograder(self, root: str, students: list[str]) -> float:
+        """Return the score of the submission in the folder `root`, which stands for /autograder."""
+        self.steps.append(("run_autograder", (root, students)))
+        self._call(f"autograder {root}", lambda: autograder.main(Path(root).absolute()))
+        score = json.loads(Path(root, "results/results.json").read_text())["score"]
+        self._note(Upload(dict.fromkeys(students), dict.fromkeys(students, score), frozenset()))
+        return score
+
+    def upload(self, gradebook: Mapping[str, float | None]) -> Upload:
+        self.steps.append(("upload", (gradebook,)))
+        upload = Upload(gradebook, self.scores(), frozenset(self._asked))
+        self._asked.clear()
+        self._note(upload)
+        return upload
+
+    def rows(self) -> dict[str, dict[str, str]]:
+        """Return the rows of `scores.csv` by student."""
+        rows = {}
+        with contextlib.suppress(FileNotFoundError), open("out/scores.csv") as file:
+            for row in csv.DictReader(file):
+                for student in STUDENTS.keys() & row.values():
+                    rows[student] = row
+        return rows
+
+    def scores(self) -> dict[str, float]:
+        return {student: float(row.get("Grade") or row[CANVAS_COLUMN]) for student, row in self.rows().items()}
+
+    def _note(self, upload: Upload) -> None:
+        self.uploads.append(upload)
+        self.transcript.append(f"upload {len(self.uploads)}: {upload.scores} into {upload.gradebook}\n")
+
+    def _call(self, command: str, program: Callable[[], int]) -> Output:
+        printed = io.StringIO()
+        with contextlib.redirect_stdout(printed), contextlib.redirect_stderr(printed):
+            try:
+                status = program()
+            except SystemExit:  # an earlier version may lack an option
+                status = 2
+        self.transcript.append(f"$ {command}\n{printed.getvalue()}")
+        return Output(status, printed.getvalue())

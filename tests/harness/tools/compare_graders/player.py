@@ -1,0 +1,47 @@
+"""Play or repeat terms with the grader in the current folder, and write their outcomes to a file.
+
+The outcomes are pickles that only this tool writes and reads.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import pickle
+import tempfile
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+import pytest
+
+from support.course.attempts_term import Term
+from support.course.recorded_course import RecordedCourse, speed_up_grader
+
+from .outcomes import Outcome
+
+
+def play(seeds: Sequence[int], events: Sequence[str], file: str) -> None:
+    outcomes = []
+    for seed in seeds:
+        with _new_course() as course:
+            outcomes.append(_outcome_of(course, Term(course, seed, events).play()))
+    Path(file).write_bytes(pickle.dumps(outcomes))
+
+
+def repeat(played: str, file: str) -> None:
+    outcomes = []
+    for outcome in pickle.loads(Path(played).read_bytes()):
+        with _new_course() as course:
+            course.repeat(outcome.steps)
+            outcomes.append(_outcome_of(course, []))
+    Path(file).write_bytes(pickle.dumps(outcomes))
+
+
+@contextlib.contextmanager
+def _new_course() -> Iterator[RecordedCourse]:
+    with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder), pytest.MonkeyPatch.context() as patch:
+        speed_up_grader(patch)
+        yield RecordedCourse()
+
+
+def _outcome_of(course: RecordedCourse, mistakes: list[str]) -> Outcome:
+    return Outcome(course.steps, course.uploads, course.transcript, course.statuses[0] == 0, mistakes)
