@@ -33,8 +33,9 @@ import msgspec
 
 from labgrade.base.container import GRADER, MEMORY, MIN_RESERVE, RESERVE, SECONDS, SIDE_BY_SIDE, Container
 from labgrade.base.course_solutions import check_not_revealed
+from labgrade.base.dates import both_instants, write_date
 from labgrade.base.errors import GradingError
-from labgrade.base.policy import Grading
+from labgrade.base.policy import DUE_EXAMPLE, Grading
 from labgrade.base.scratch import replace_file, scratch_folder, stopping_on_signals
 from labgrade.base.selection import collect
 from labgrade.handout.lab_copy import TEMPLATES, copy_files, write_autograder
@@ -50,6 +51,7 @@ __all__ = ["GRADER", "MEMORY", "MIN_RESERVE", "RESERVE", "SECONDS", "SIDE_BY_SID
 
 def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int = MEMORY) -> None:
     """Write the autograder's zip, for a container with this time limit and this many MB. Raises GradingError."""
+    grading = _with_offset_in_due(grading)
     scripts = {"setup.sh": _setup_script(grading), "run_autograder": (TEMPLATES / "run_autograder").read_text()}
     try:
         with scratch_folder() as scratch:
@@ -71,6 +73,16 @@ def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int =
                     whole.write(path, path.relative_to(scratch))
     except OSError as e:
         raise GradingError(f"{e.filename or file}: {e.strerror or e}") from None
+
+
+def _with_offset_in_due(grading: Grading) -> Grading:
+    """Replace the name of the deadline's zone, because the container may have no database of zones."""
+    if grading.deadline is None:
+        return grading
+    if grading.deadline.tzinfo is None:
+        raise GradingError(f'due = "{grading.due}": the autograder needs the time zone, as in {DUE_EXAMPLE}')
+    _, with_offset = both_instants(grading.deadline)
+    return replace(grading, due=write_date(with_offset))
 
 
 def _setup_script(grading: Grading) -> str:

@@ -6,7 +6,9 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from zoneinfo import ZoneInfo
 
+from labgrade.base.dates import both_instants
 from labrpc.harness.wording import counted, joined
 
 HOUR = 60  # minutes
@@ -99,4 +101,6 @@ def describe_deadline(deadlines: Sequence[datetime]) -> str:
         return ""
     zone = next((time.tzinfo for time in deadlines if time.tzinfo), None)
     latest = max(time.replace(tzinfo=time.tzinfo or zone) for time in deadlines)
-    return f"{latest:%A}, {latest.day} {latest:%B %Y, %H:%M %Z}".strip()
+    _, with_offset = both_instants(latest)
+    text = f"{latest:%A}, {latest.day} {with_offset:%B %Y, %H:%M %Z}".strip()
+    return f"{text} ({latest.tzinfo.key})" if isinstance(latest.tzinfo, ZoneInfo) else text

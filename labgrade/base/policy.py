@@ -11,7 +11,7 @@
     warning_cost = 0.1                    # fraction of a test's points deducted for warnings, 0 to 1
     hunt = 500                            # number of scenarios for each part in which a test passed (0: no hunt)
     hunt_cost = 0.1                       # fraction of a part's points deducted if a scenario fails, 0 to 1
-    due = "2026-12-04 23:59 -05:00"       # the deadline, with its time zone
+    due = "2026-12-04 23:59 Europe/Oslo"  # the deadline, with the name of its time zone or its offset from UTC
     late_penalty = [0.1, 0.3, 0.5]        # total fraction deducted on late day 1, 2, 3 or later; or one flat fraction
     paper = "fail"                        # checks of the paper's rules: "off", "warn" (report violations) or "fail"
     extended_rules = "count"              # "off", "list" (report only), "count" (most can cost points) or "all"
@@ -31,11 +31,9 @@ GradingError for an unknown key and for a value that is not allowed. `in_words` 
 
 from __future__ import annotations
 
-import contextlib
 import difflib
 import io
 import os
-import re
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
@@ -47,6 +45,7 @@ import msgspec
 from msgspec import Meta
 
 from labgrade.base.course_files import files_of_tests, read_course_file
+from labgrade.base.dates import Dates, write_date
 from labgrade.base.delay import describe_deadline, describe_penalty
 from labgrade.base.errors import GradingError
 from labgrade.base.own_lab_files import public_files
@@ -76,9 +75,7 @@ Share = Annotated[float, Meta(ge=0, le=1)]
 Shares = Annotated[list[Share], Meta(min_length=1)]
 PythonVersion = Annotated[str, Meta(pattern=r"^(3\.(1[1-9]|[2-9][0-9]))?\Z")]  # "3.11" or newer, or ""
 
-DEADLINE = re.compile(
-    r"(?P<time>\d{4}-\d\d-\d\d[ T]\d\d:\d\d)(?::[\d.]+)? ?(?:Z|UTC|(?:UTC)?(?P<offset>[-+]\d\d(?::?\d\d)?))"
-)
+DUE_EXAMPLE = 'due = "2026-12-04 23:59 America/New_York"'
 MAX_MEGABYTES = 1  # of a policy's file
 MODES: dict[Mode, str] = {"real": "real time", "sim": "virtual time", "race": "virtual time with the race detector"}
 TIMEOUTS: dict[Mode, float] = {"real": 120.0, "sim": 300.0, "race": 300.0}
@@ -117,11 +114,12 @@ class Grading:
     broken: str = ""  # the folder with the course's broken solutions, absolute
     solution_outlines: dict[str, list[str]] = field(default_factory=dict)  # to notice copies after `solutions` moved
     python: PythonVersion = ""  # the only version that may grade; "" for the one that runs each command
-    due: str = ""  # the deadline with its zone, in ISO 8601; "" if the policy has none
+    due: str = ""  # the deadline, as `write_date` writes it; "" if the policy has none
 
     @property
     def deadline(self) -> datetime | None:
-        return datetime.fromisoformat(self.due) if self.due else None
+        """The time in `due`. Raises GradingError if this machine does not know its zone."""
+        return _read_deadline(self.due, "the stored policy") if self.due else None
 
     @property
     def syllabus(self) -> Syllabus:
@@ -323,7 +321,7 @@ def _converted(name: str, value: Any, source: str) -> Any:
         instead = f": did you mean {close[0]}?" if close else f"; the keys are {', '.join(KEYS)}"
         raise GradingError(f"{source}: [tool.labgrade] has no key {name}{instead}")
     if name == "due" and value != "":
-        return _converted_deadline(value, source)
+        return write_date(_read_deadline(value, source))
     hint = HINTS[name]
     choices = " or ".join(map(repr, get_args(hint))) if get_origin(hint) is Literal else ""
     if name == "solutions":
@@ -344,17 +342,15 @@ def _converted(name: str, value: Any, source: str) -> Any:
     return converted
 
 
-def _converted_deadline(value: object, source: str) -> str:
-    """Check the key `due`, which is a string or one of TOML's times. Its seconds do not count."""
-    found = DEADLINE.fullmatch(str(value).strip())
-    with contextlib.suppress(ValueError):
-        if found:
-            zone = found["offset"] or "Z"
-            return datetime.fromisoformat(found["time"] + zone).isoformat(" ", "minutes")
-    raise GradingError(
-        f'{source}: due = "{value}": write a valid date, the time of day, and the time zone as its offset from UTC '
-        'on that day, as in due = "2026-12-04 23:59 -05:00"'
-    )
+def _read_deadline(value: object, source: str) -> datetime:
+    """Read the key `due`, which is a string or one of TOML's dates and times."""
+    try:
+        return Dates().read(" ".join(str(value).split()))
+    except ValueError as e:
+        raise GradingError(
+            f'{source}: due = "{value}": {e}. Write the date, the time of day, and the name of the time zone or its '
+            f"offset from UTC, as in {DUE_EXAMPLE}"
+        ) from None
 
 
 def read_table(policy: Path) -> dict[str, Any]:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from pathlib import Path
 
 import msgspec
 
 from labgrade.base.errors import GradingError
+from labgrade.base.policy import Grading
 from labgrade.base.scratch import replace_file
 from labgrade.store.grades_folder import GROUPS, MEANINGS, ROSTER, own_file
+from labgrade.store.kept_policy import kept_policy
 from labgrade.students.matching import add_groups
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.roster import Roster
@@ -17,14 +20,19 @@ from labrpc.harness.wording import listed
 
 
 def load_roster(
-    out: Path, roster_file: Path | None = None, groups_file: Path | None = None, explained: Meanings = NO_MEANINGS
+    out: Path,
+    roster_file: Path | None = None,
+    groups_file: Path | None = None,
+    explained: Meanings = NO_MEANINGS,
+    grading: Grading | None = None,
 ) -> Roster | None:
     """Read the class list with its groups. The copies in `out` stand for files not given. Raises GradingError.
 
-    `explained` adds to the meanings that `out` has.
+    `explained` adds to the meanings that `out` has, and `grading` replaces its policy.
     """
     meanings = _kept_meanings(out) | explained
-    roster = _read(roster_file, own_file(out, ROSTER), meanings)
+    grading = grading or kept_policy(out)
+    roster = _read(roster_file, own_file(out, ROSTER), meanings, grading.deadline if grading else None)
     groups = _read(groups_file, own_file(out, GROUPS), meanings)
     if not roster and (groups_file or explained != NO_MEANINGS):
         raise GradingError("--groups, --column and --status require a class list: add --roster")
@@ -76,8 +84,8 @@ def keep_roster(out: Path, roster: Roster) -> None:
     replace_file(own_file(out, ROSTER), roster.data)
 
 
-def _read(given: Path | None, kept: Path, meanings: Meanings) -> Roster | None:
-    return Roster.read(given or kept, meanings) if given or kept.is_file() else None
+def _read(given: Path | None, kept: Path, meanings: Meanings, due: datetime | None = None) -> Roster | None:
+    return Roster.read(given or kept, meanings, due) if given or kept.is_file() else None
 
 
 def _kept_meanings(out: Path) -> Meanings:

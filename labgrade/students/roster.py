@@ -18,6 +18,7 @@ from datetime import datetime
 from pathlib import Path
 
 from labgrade.base.course_files import read_course_file
+from labgrade.base.dates import END_OF_DAY, Dates
 from labgrade.base.delay import UNKNOWN_DELAY, Delay
 from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters, words
@@ -26,13 +27,7 @@ from labgrade.platforms.common import NO_PLATFORM, Status
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, IGNORE, UNDERSTOOD, find_header
-from labgrade.students.roster_dates import (
-    END_OF_DAY,
-    Dates,
-    Submitted,
-    means_no_date,
-    read_delay,
-)
+from labgrade.students.roster_dates import Submitted, means_no_date, read_delay
 from labgrade.students.student import Student
 from labgrade.students.student_index import StudentIndex
 from labrpc.harness.wording import listed, shown
@@ -48,9 +43,12 @@ SUMMARY = re.compile(
 
 
 class Roster:
-    """A class list with the form of its file. Raises GradingError if it cannot be read."""
+    """A class list with the form of its file. Raises GradingError if it cannot be read.
 
-    def __init__(self, data: bytes, file: str, meanings: Meanings = NO_MEANINGS) -> None:
+    `due` is the policy's deadline, which helps to read ambiguous dates.
+    """
+
+    def __init__(self, data: bytes, file: str, meanings: Meanings = NO_MEANINGS, due: datetime | None = None) -> None:
         self.data = data
         self.meanings = meanings
         self.statuses: Mapping[str, Status] = meanings.statuses
@@ -81,16 +79,16 @@ class Roster:
         is_group_set = not self.platform and self.platform.user_column in map(letters, self.titles)  # from Canvas
         self._has_platforms_groups = self.platform.lists_groups or is_group_set
         rows = range(self.header + 1, len(self.rows))
-        self._dates = Dates(cell for row in rows for cell in self.cells(row, "submitted", "due", "extension"))
+        self._dates = Dates((cell for row in rows for cell in self.cells(row, "submitted", "due", "extension")), due)
         self.set_students([student for row in rows if (student := self._student(row))])
         if not self.students:
             raise GradingError(f"{self.file} has a header but no students")
         self.notes += [*self._notes_on_groups(), *self._notes_on_similar_rows(), *self._notes_on_dates()]
 
     @classmethod
-    def read(cls, file: Path, meanings: Meanings = NO_MEANINGS) -> Roster:
+    def read(cls, file: Path, meanings: Meanings = NO_MEANINGS, due: datetime | None = None) -> Roster:
         try:
-            return cls(read_course_file(file, "a list of students", MAX_MEGABYTES), file.name, meanings)
+            return cls(read_course_file(file, "a list of students", MAX_MEGABYTES), file.name, meanings, due)
         except OSError as e:
             raise GradingError(f"{file}: {e.strerror}") from None
 
@@ -261,7 +259,7 @@ class Roster:
         for column in (c for c, kind in self.columns.items() if kind in kinds):
             cell = " ".join(self.cell(row, column).split())
             try:
-                dates.append(self._dates.read(cell, END_OF_DAY))
+                dates.append(self._dates.read(cell, may_be_early=self.columns[column] == "submitted"))
             except ValueError as e:
                 if not means_no_date(cell):
                     unread.append(f"{shown(cell, NAME)!r} under {self.titles[column]} in row {row + 1} ({e})")
@@ -271,9 +269,11 @@ class Roster:
         """Read the column Submitted; None if the row has no readable time there."""
         cell = "".join(self._date_cells(row, "submitted")[:1])
         try:
-            return Submitted(self._dates.read(cell), self._dates.read(cell, END_OF_DAY))
+            earliest = self._dates.read(cell, (0, 0), may_be_early=True)
+            latest = self._dates.read(cell, END_OF_DAY, may_be_early=True)
         except ValueError:
             return None
+        return Submitted(earliest, latest)
 
     def _platforms_delay(self, row: int) -> Delay | None:
         """Return the delay in Gradescope's column Lateness or in Moodle's status; None if the row has neither."""

@@ -8,10 +8,11 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import NamedTuple
 
+from labgrade.base.dates import DATE
 from labgrade.base.delay import UNKNOWN_DELAY, Delay
 from labgrade.base.spelling import words
 from labgrade.platforms.common import Status
-from labgrade.students.roster_dates import DATE, Submitted
+from labgrade.students.roster_dates import Submitted
 
 
 class Person(NamedTuple):

@@ -1,11 +1,13 @@
 """The policy's key `due`, and the questions that the grader does not need to ask."""
 
 import json
+import zipfile
 from datetime import datetime
 from pathlib import Path
 
 import pytest
 
+from labgrade.autograder import make_zip
 from labgrade.base import policy
 from labgrade.base.delay import Delay, describe_hours
 from labgrade.base.errors import GradingError
@@ -36,14 +38,24 @@ def export(course, time, students=("Ada Bos",)):
     course.write("in/submission_metadata.yml", f"submission_7:\n  :submitters:\n{submitters}  :created_at: {time}\n")
 
 
-@pytest.mark.parametrize("value", [f'"{DUE}"', "2026-12-04T23:59:59-05:00", '"2026-12-04 23:59 UTC-0500"'])
-def test_students_are_told_the_deadline(course, value):
+@pytest.mark.parametrize(
+    ("value", "words"),
+    [
+        (f'"{DUE}"', IN_WORDS),
+        ("2026-12-04T23:59:59-05:00", IN_WORDS),
+        ('"2026-12-04 23:59 UTC-0500"', IN_WORDS),
+        ('"4.12.2026, 11:59 PM GMT-5"', IN_WORDS),
+        ('"2026-12-04 23:59 America/New_York"', f"{IN_WORDS} (America/New_York)"),
+        ("2026-12-04", "Friday, 4 December 2026, 23:59"),
+    ],
+)
+def test_students_are_told_the_deadline(course, value, words):
     course.write("policy.toml", f"{POLICY}due = {value}")
-    assert f"The deadline is {IN_WORDS}." in policy.in_words(policy.read(Path("policy.toml")), {"Test2A": "2A"})
+    assert f"The deadline is {words}." in policy.in_words(policy.read(Path("policy.toml")), {"Test2A": "2A"})
 
 
-@pytest.mark.parametrize("value", ['"2026-12-04 23:59"', "2026-12-04", '"2026-12-04 23:59 EST"', '"2026-02-30 12:00Z"'])
-def test_deadline_needs_a_day_a_time_and_a_zone(course, value):
+@pytest.mark.parametrize("value", ['"12/4/2026 23:59Z"', "23:59:00", '"2026-12-04 23:59 EST"', '"2026-02-30 12:00Z"'])
+def test_deadline_must_be_a_certain_date(course, value):
     course.write("policy.toml", f"{POLICY}due = {value}")
     with pytest.raises(GradingError, match="offset from UTC"):
         policy.read(Path("policy.toml"))
@@ -55,6 +67,41 @@ def test_gradescopes_time_needs_only_the_policy(course, table, time, score):
     export(course, f"2026-12-{time} Z")
     assert "questions" not in grade(course, table)
     assert only_grade(course) == score
+
+
+@pytest.mark.parametrize(("time", "score"), [("04:59", 10), ("05:00", 9)])
+def test_extension_gets_the_offset_of_its_own_day(course, time, score):
+    export(course, f"2026-11-03 {time}:00 Z")
+    grade(course, "Name,Extension\nAda Bos,2026-11-02 23:59", due="2026-10-30 23:59 America/New_York")
+    assert only_grade(course) == score
+    course.run("return", "out")
+    assert only_grade(course) == score
+
+
+def test_deadline_reads_an_extension_from_a_spreadsheet_in_every_command(course):
+    export(course, "2026-12-07 15:00:00 Z")
+    assert "questions" not in grade(course, "Name,Extension\nAda Bos,12/7/26 23:59")
+    assert only_grade(course) == 10
+    course.write("class.csv", "Name,Extension\nAda Bos,12/6/26 23:59")
+    assert "questions" not in course.run("return", "out", "--roster=class.csv")
+    assert only_grade(course) == 9
+
+
+@pytest.mark.parametrize("table", [GRADEBOOK, ""], ids=["Canvas", "no class list"])
+@pytest.mark.parametrize(("day", "score"), [("03", 10), ("05", None), ("06", None), ("20", 5)])
+def test_deadline_without_a_zone_decides_only_what_no_zone_would_change(course, table, day, score):
+    export(course, f"2026-12-{day} 05:00:00 Z")
+    printed = grade(course, table, due="2026-12-04 23:59")
+    assert only_grade(course) == score
+    assert ("add the time zone to the policy's deadline" in printed) == (score is None)
+
+
+def test_autograder_gets_an_offset_and_refuses_a_deadline_without_a_zone(tmp_path):
+    make_zip(tmp_path / "lab.zip", policy.Grading(due="2026-10-30 23:59 America/New_York"))
+    with zipfile.ZipFile(tmp_path / "lab.zip") as archive:
+        assert json.loads(archive.read("course/policy.json"))["due"] == "2026-10-30 23:59-04:00"
+    with pytest.raises(GradingError, match="the autograder needs the time zone"):
+        make_zip(tmp_path / "other.zip", policy.Grading(due="2026-10-30 23:59"))
 
 
 def test_moved_deadline_changes_the_score_and_the_feedback(course):

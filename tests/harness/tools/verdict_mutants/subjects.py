@@ -60,6 +60,7 @@ SUBJECTS = {
     ),
     "lateness": (
         Code("labgrade/students/lateness.py", without="_commands"),
+        Code("labgrade/base/dates.py"),
         Code("labgrade/base/delay.py", without="describe_*"),
         Code("labgrade/students/deadlines.py"),
         Code("labgrade/students/roster_dates.py"),

@@ -1,0 +1,136 @@
+"""Read the dates that the staff writes: the policy's `due`, and the cells of a class list."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterable
+from datetime import date, datetime, timedelta, timezone, tzinfo
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
+
+DATE = re.compile(
+    r"(?P<first>\d+)(?P<separator>[-./])(?P<second>\d+)(?P=separator)(?P<third>\d+)"
+    r"(?:[ T,]+(?P<hour>\d+):(?P<minute>\d\d)(?::[\d.]+)?(?: ?(?P<meridiem>[AP])M)?"
+    r"(?P<offset> ?(?:GMT|UTC|Z|(?=[-+]))(?:(?P<sign>[-+])(?P<hours>\d\d?):?(?P<minutes>\d\d)?)?)?)?"
+    # A name needs its slash, because "EST" would mean winter time all year
+    r"(?(offset)|(?: (?P<zone_name>[A-Z]+(?:/[\w+-]+)+))?)",
+    re.IGNORECASE,
+)
+END_OF_DAY = (23, 59)
+SOON = timedelta(days=90)
+
+
+class Dates:
+    """Reads the dates of one table.
+
+    All its `cells` together may tell whether 01/02/2026 is in January or February. Otherwise the policy's deadline,
+    `due`, may choose between the readings of a date, also of one such as 12/7/26.
+    """
+
+    def __init__(self, cells: Iterable[str] = (), due: datetime | None = None) -> None:
+        dates = [(int(found[1]), int(found[3])) for found in map(DATE.fullmatch, cells) if found and found[2] == "/"]
+        orders = {second > 12 for first, second in dates if max(first, second) > 12 and first < 32}
+        self._month_first = orders.pop() if len(orders) == 1 else None
+        self._due = due
+
+    def read(self, text: str, default: tuple[int, int] = END_OF_DAY, *, may_be_early: bool = False) -> datetime:
+        """Return the time in a text, without its seconds, and with its zone if it has one.
+
+        `default` is the time of day for a date alone. `may_be_early` says that the date is as likely before `due` as
+        after it, as the time of a submission is. Raises ValueError with the reason, also if in doubt.
+        """
+        found = DATE.fullmatch(text)
+        if not found:
+            raise ValueError("it is not a date in digits")
+        day = self._choose_day(found, may_be_early)
+        hour, minute = _time_of_day(found) if found["hour"] else default
+        named_zone = _zone_called(found["zone_name"]) if found["zone_name"] else None
+        try:
+            return datetime(day.year, day.month, day.day, hour, minute, tzinfo=named_zone or _offset(found))
+        except (ValueError, OverflowError):
+            raise ValueError("there is no such day, time or zone") from None
+
+    def _choose_day(self, found: re.Match[str], may_be_early: bool) -> date:
+        days = self._possible_days(found)
+        if not days:
+            raise ValueError("there is no such day, time or zone")
+        if len(days) == 1 and not _has_short_year(found):
+            return days.pop()
+        if self._due:
+            earliest = -SOON if may_be_early else timedelta()
+            near_days = [day for day in days if earliest <= day - self._due.date() <= SOON]
+            if len(near_days) == 1:
+                return near_days[0]
+        if _has_short_year(found):
+            raise ValueError("its year needs four digits")
+        raise ValueError("nothing shows whether the day or the month comes first")
+
+    def _possible_days(self, found: re.Match[str]) -> set[date]:
+        first, second, third = (int(found[name]) for name in ("first", "second", "third"))
+        if first > 31:
+            readings = [(first, second, third)]
+        else:
+            year = third
+            readings = []
+            if _has_short_year(found):
+                year += 2000
+                readings.append((2000 + first, second, third))
+            month_first = self._month_first if found["separator"] == "/" else False
+            if month_first is not False:
+                readings.append((year, first, second))
+            if month_first is not True:
+                readings.append((year, second, first))
+        days = set()
+        for reading in readings:
+            with contextlib.suppress(ValueError, OverflowError):
+                days.add(date(*reading))
+        return days
+
+
+def write_date(time: datetime) -> str:
+    """Return a text that `Dates` reads as the same time in the same zone. Without a zone's name, it is in ISO 8601."""
+    if isinstance(time.tzinfo, ZoneInfo):
+        return f"{write_date(time.replace(tzinfo=None))} {time.tzinfo.key}"
+    return time.isoformat(" ", "minutes")
+
+
+def both_instants(time: datetime) -> list[datetime]:
+    """Return the two instants that a time may mean, the earlier one first, each with a fixed offset for its zone.
+
+    They differ only in the hour in which the clocks change. Python subtracts two times in the same named zone as if
+    the clocks never changed, so all arithmetic needs these offsets.
+    """
+    instants = []
+    for fold in (0, 1):
+        offset = time.replace(fold=fold).utcoffset()
+        instants.append(time if offset is None else time.replace(tzinfo=timezone(offset)))
+    return sorted(instants)
+
+
+def _has_short_year(found: re.Match[str]) -> bool:
+    return int(found["first"]) <= 31 and int(found["third"]) <= 99
+
+
+def _time_of_day(found: re.Match[str]) -> tuple[int, int]:
+    hour = int(found["hour"])
+    if found["meridiem"]:
+        hour %= 12  # 12:05 AM is 00:05
+        if found["meridiem"].upper() == "P":
+            hour += 12
+    return hour, int(found["minute"])
+
+
+def _offset(found: re.Match[str]) -> timezone | None:
+    if not found["offset"]:
+        return None
+    offset = timedelta(hours=int(found["hours"] or 0), minutes=int(found["minutes"] or 0))
+    return timezone(-offset if found["sign"] == "-" else offset)
+
+
+def _zone_called(name: str) -> tzinfo:
+    try:
+        return ZoneInfo(name)
+    except (ZoneInfoNotFoundError, ValueError, OSError):
+        if available_timezones():
+            raise ValueError(f"there is no time zone {name}") from None
+        raise ValueError("this machine has no database of time zones, which `pip install tzdata` adds") from None
