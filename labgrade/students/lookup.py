@@ -103,13 +103,29 @@ class Lookup:
         return students if len({student.who for student in students}) == 1 else []
 
     def clues_about(self, submitter: Submitter, s: Submission) -> list[Clue]:
-        """The clues in Gradescope's record of a student. A class list need not have all three, or spell them alike."""
+        """The clues in Gradescope's record of a student. A class list need not have all three, or spell them alike.
+
+        An ID and a login that point to one student are enough, because a student may go by any name.
+        """
         id, email, name = (Clue(text, self.called(text)) for text in (submitter.id, submitter.email, submitter.name))
+        login = email if email.students else self._login_of(submitter)
+        if len({student.who for student in fitting_all([id, login])}) == 1:
+            return [id, login]
         found = [clue for clue in (id, email, name) if clue.students]
         if found == [name] and not s.release and _may_be_namesake(submitter, name.students[0]):
             return [name, id, email]
         is_stranger = submitter.name and not any(_shares_a_word(student, submitter.name) for student in id.students)
         return [id, name] if found == [id] and is_stranger else found  # the same number may be a coincidence
+
+    def _login_of(self, submitter: Submitter) -> Clue:
+        """The part of an address before its @, and the students who have it as an ID or in their own address."""
+        login = submitter.email.partition("@")[0]
+        students = []
+        if letters(login) != letters(submitter.id):  # the same text twice is no second clue
+            for student in self.called(login):
+                if letters(login) in map(letters, (*student.ids, student.email.partition("@")[0])):
+                    students.append(student)
+        return Clue(login, students)
 
     def _assigned_clues(self, s: Submission) -> list[Clue]:
         """The staff has named a student. If the file's name fits several groups, that also tells which one it is."""

@@ -339,6 +339,26 @@ def test_submitter_is_the_student_whom_all_known_clues_fit(submitter, expected):
     assert outcome(match([handed_in_by(Submitter(*submitter))], STUDENTS)) == expected
 
 
+@pytest.mark.parametrize(
+    ("submitter", "expected"),
+    [
+        (("Steven Li", "9005", "xli@x.example"), "Xiaoming Li"),
+        (("Ben Eng", "9005", "XLi@x.example"), "Xiaoming Li"),  # a classmate's name
+        (("Ben Eng", "9007", "cy@x.example"), "Cy Fox"),
+        (("Zoe King", "9007", "cy@alumni.example"), "Cy Fox"),
+        (("Steven Li", "9005", "beng@x.example"), "?"),  # a classmate's login
+        (("Steven Li", "9005", "cy@x.example"), "?"),
+        (("Steven Li", "9005", "steven@x.example"), "?"),
+        (("Steven Li", "9005", "9005@x.example"), "?"),
+        (("Steven Li", "", "xli@x.example"), "?"),
+    ],
+)
+def test_id_and_login_of_one_student_are_enough_whatever_the_name(submitter, expected):
+    rows = "Xiaoming Li,9005,xli,", "Ben Eng,9006,beng,", "Cy Fox,9007,,cy@x.example"
+    roster = class_list("Name,SIS User ID,SIS Login ID,Email", *rows)
+    assert outcome(match([handed_in_by(Submitter(*submitter))], roster)) == expected
+
+
 def test_number_from_canvas_does_not_make_a_submitter_a_namesake():
     roster = class_list("Student,ID,Email", "Points Possible,,", "Ada Bos,11,ada@x.example")
     assert outcome(match([handed_in_by(Submitter("Ada Bos", "9", "new@x.example"))], roster)) == "Ada Bos"
