@@ -369,6 +369,25 @@ def read_table(policy: Path) -> dict[str, Any]:
         raise GradingError(f"--policy {policy}: there is no table [tool.labgrade]") from None
 
 
+def describe_strictness(g: Grading) -> str:
+    """Tell the staff in one line how many trials each test has, and whether a broken rule costs points."""
+    trials = f"each test has {counted(g.all_trials, 'trial')}"
+    if g.syllabus.own_lab:  # it has no rules
+        return trials
+    rule = f"a broken rule of the {g.syllabus.piece.name} paper"
+    costs = []
+    if g.paper == "fail":
+        costs.append("fails its trial")
+    elif g.paper == "warn" and g.warning_cost:
+        costs.append(f"costs {100 * g.warning_cost:g}% of its test's points")
+    if g.hunt and g.hunt_cost:
+        costs.append(f"costs {100 * g.hunt_cost:g}% of its part's points in a hunt")
+    if not costs:
+        return f'{trials}, and {rule} costs no points; with paper = "fail" in the policy, it would fail its trial'
+    exception = "" if g.counts_extended_rules else ", except for the extended rules"
+    return f"{trials}, and {rule} {' and '.join(costs)}{exception}"
+
+
 def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
     """Describe the policy to students, in Markdown.
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from labgrade.base.course_solutions import copy_solution, find_solution, named_pieces
 from labgrade.base.errors import GradingError
-from labgrade.base.policy import Grading
+from labgrade.base.policy import Grading, describe_strictness
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.selection import collect
 from labgrade.handout.lab_copy import copy_files
@@ -54,6 +54,7 @@ def verify(grading: Grading, processes: int) -> int:
         solution, *skeletons = grades = [grade(batch.graded_class, graded) for graded in batch.graded]
     print(*closing_table(grades, grading, tests), sep="\n")
     print(*_describe_losses(solution, grading.rule), sep="\n")
+    print(describe_strictness(grading))
     verdicts = [_judge_solution(solution), *map(_judge_skeleton, skeletons)]
     for is_right, text in verdicts:
         print(f"{'ok' if is_right else 'WRONG'}: {text}")

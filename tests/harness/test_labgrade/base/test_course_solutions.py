@@ -274,6 +274,7 @@ def test_verify_passes_a_correct_solution_and_an_empty_skeleton(labgrade):
     output = labgrade("verify --policy policy.toml -n 1")
     assert output.startswith("the course's solution: staff_backup.py\n")
     assert "ok: the solution gets all 20 points\nok: the skeleton gets 0 of 20 points\n" in output
+    assert re.search(r"^each test has \d+ trials?\nok: ", output, re.MULTILINE)
 
 
 @pytest.mark.slow

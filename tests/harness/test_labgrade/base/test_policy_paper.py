@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from labgrade.__main__ import main
+from labgrade.base.policy import Grading, describe_strictness
 from labgrade.running import batch
 from support.changes import PLAIN, changed
 
@@ -164,3 +165,24 @@ def test_github_workflow_treats_broken_rules_as_the_policy_says(
     environment = {**os.environ, "PYTHONPATH": f"{tmp_path}/tree"}
     said = subprocess.run(script, cwd=tmp_path / "tree", env=environment, capture_output=True, text=True).stdout
     assert f"TestElection2A: {result}" in said
+
+
+@pytest.mark.parametrize(
+    ("settings", "ending"),
+    [
+        ({}, 'costs no points; with paper = "fail" in the policy, it would fail its trial'),
+        ({"paper": "off", "warning_cost": 0.1, "hunt": 9}, "it would fail its trial"),
+        ({"paper": "fail"}, "paper fails its trial, except for the extended rules"),
+        ({"warning_cost": 0.1, "extended_rules": "count"}, "paper costs 10% of its test's points"),
+        ({"paper": "off", "hunt": 9, "hunt_cost": 0.2, "extended_rules": "all"}, "20% of its part's points in a hunt"),
+    ],
+)
+def test_staff_is_told_the_trials_and_the_cost_of_a_broken_rule(settings, ending):
+    line = describe_strictness(Grading(trials=3, confirm=1, **settings))
+    assert line.startswith("each test has 4 trials, and a broken rule of the Raft paper ")
+    assert line.endswith(ending)
+
+
+def test_handout_tells_how_strict_its_policy_is(tmp_path, capsys):
+    assert main(["handout", str(tmp_path / "lab"), "--policy", "lab2"]) == 0
+    assert "each test has 1 trial, and a broken rule of the Raft paper costs no points" in capsys.readouterr().out
