@@ -43,7 +43,7 @@ from labgrade.results.publish import publish
 from labgrade.running.batch import open_batch
 from labgrade.running.block_runner import Runner
 from labgrade.store.grades_folder import GradesFolder
-from labgrade.students.lateness import timing_on_gradescope
+from labgrade.students.autograder_timing import note_on_deadlines, timing_on_gradescope
 from labgrade.submissions.submission import look
 
 __all__ = ["GRADER", "MEMORY", "MIN_RESERVE", "RESERVE", "SECONDS", "SIDE_BY_SIDE", "main", "make_zip"]
@@ -121,7 +121,10 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
     policy = msgspec.json.decode((root / "source/course/policy.json").read_bytes(), type=Grading)
     policy = Container(seconds, memory).fit(policy.moved_to(root / "source/course"))
     (submission,) = look([root / "submission"], piece=policy.syllabus.piece)
-    timing = timing_on_gradescope(root / "submission_metadata.json", policy.deadline)
+    metadata = root / "submission_metadata.json"
+    timing = timing_on_gradescope(metadata, policy.deadline)
+    if policy.late_penalty and (note := note_on_deadlines(metadata, policy.deadline)):
+        print(note)  # Gradescope shows it to the staff
     submission = replace(submission, late=timing.late, known_timing=timing)
     tests = collect(policy)
     with scratch_folder() as out:

@@ -46,17 +46,19 @@ def questions_about_attempts(differences: Sequence[Difference], out: str) -> lis
     questions = []
     if asked := [each for each in differences if each.state == "old list"]:
         questions.append(
-            f"no row for {listed(_students(asked))}: this worksheet is an old download, from before the last "
+            f"no row for {listed(_students(asked))}: the class list is an old download, from before the last "
             f"attempt. Pass a new one: `{PROGRAM} return {out} --roster FILE`"
         )
     if asked := [each for each in differences if each.state == "old files"]:
         names = " ".join(each.name for each in asked)
+        graded = [f"{each.student}'s grade of {each.grade}" for each in asked if each.grade not in ("", each.score)]
+        consequence = f". This replaces {listed(graded)}" if graded else ""
         questions.append(
             f"no row for {listed(_students(asked))}: the worksheet has a new attempt, but the graded files are from "
             f"before it\n"
             f"Download the submissions again, and grade them: `{PROGRAM} grade SUBMISSIONS --out {out}`\n"
             "If the graded files are the right ones, for example because the same files were handed in again: "
-            f"`{PROGRAM} accept {out} {names}`"
+            f"`{PROGRAM} accept {out} {names}`{consequence}"
         )
     return questions
 

@@ -33,7 +33,6 @@ class Difference:
     was_kept: bool = False  # whether the staff has kept this grade before, `last_grade`, or one for the attempt before
     was_offered: bool = False  # whether the gradebook has this score, or an upload for this or the previous attempt
     other_scores: tuple[float, ...] = ()  # that uploads have had for the previous attempt
-    is_outdated: bool = False  # whether the student has handed in again since the grade was given
     why_skipped: str = ""  # if the platform's import may skip a row with the lab's score
 
     @property

@@ -64,9 +64,14 @@ class StudentHistory:
     def newest_grade(self) -> str:
         return self.grades[-1]
 
-    def for_next_attempt(self) -> StudentHistory:
-        """Return the history with which the student's next attempt begins. It has no grades and no answers."""
+    def for_next_attempt(self, grade: str = "") -> StudentHistory:
+        """Return the history with which the student's next attempt begins. It has no grades and no answers.
+
+        If the row still has a `grade`, she has only changed her files. Then a decision to keep that grade holds.
+        """
         history = StudentHistory(previous=self.previous)
+        if grade and grade in self.kept_grades:
+            history.kept_grades = [grade]
         if self.attempt_times and (self.files or self.offered):
             files = self.files or self.previous.files
             history.previous = PreviousAttempt(files, tuple(self.offered), was_kept=self.answer == "kept")
@@ -163,19 +168,23 @@ class StudentHistory:
         """Decide whether the lab's score replaces a grade, whether the grade is kept, or whether that is still open.
 
         Return None if there is nothing to decide: the two are equal, or the student has never had a grade.
-        `is_outdated` says that the student has handed in the files after the grade was given.
+        `is_outdated` says that the student has changed her files since the grade was given. The lab's scores for the
+        files before are then its previous ones.
         """
         if self.answer and self.was_answered(grade, score):
             return self.answer
         if column.is_equal(grade, score):
             return None
-        if self.answer == "kept" and self.answered_grade == grade:  # but the score has changed since
-            return "open"
+        if (grade and grade in self.kept_grades) or (self.answer == "kept" and self.answered_grade == grade):
+            return "open"  # the score or the files have changed since
         if not grade:
             return "open" if self.is_cleared or self.newest_grade else None
-        if is_outdated:
-            return "replaced"
-        for earlier_score in self.offered:
+        for earlier_score in (*self.offered, *(self.previous.scores if is_outdated else ())):
             if earlier_score < score and column.is_equal(grade, earlier_score):
                 return "replaced"
         return "open"
+
+    def may_lower_unseen_grade(self, submission: Submission, score: float, *, has_passed_list: bool) -> bool:
+        """Whether new files score less than the last upload, which may have arrived after the class list was made."""
+        has_new_files = not has_passed_list and self.files not in ("", submission.digest)
+        return (submission.is_newer_than_list or has_new_files) and bool(self.offered) and self.offered[-1] > score

@@ -3,6 +3,7 @@
 - The upload fills empty grades, and raises a grade that is still the lab's previous score.
 - For each other difference the grader asks, and the upload has no row until the answer.
 - An answer holds until one of the two numbers changes.
+- If new files score less than the last upload, their row needs a gradebook that is newer than these files.
 
 An empty grade is a difference if the student has had a grade. An earlier gradebook shows that, or else the grades of
 other students, who can have got them only from an upload that also had a row for this one.
@@ -12,7 +13,8 @@ still has the higher grade ends the answer that let the upload lower it.
 
 Grades and answers belong to one assignment and one attempt. Another column for the scores has a history of its own,
 and a student's history begins again with a new attempt on Moodle. There, a reopened row gets nothing until new files
-arrive, and files that are newer than the row's grade get their score (labgrade.results.attempts has the reason).
+arrive (labgrade.results.attempts has the reason). The rules have no exception for attempts: if a student changes files
+that have a grade, the grader asks before it lowers that grade, or replaces a kept one.
 
 A gradebook has no date. If it goes back to a grade that the student had before, it may be an old download, or somebody
 may have restored that grade. The student then gets a row only if both readings allow it, and the answer is kept.
@@ -145,11 +147,11 @@ class UploadHistory:
             score = _number(cell)
             state = self._decide_row(student, score, submissions[student], roster, column)
             if state:
-                difference = self._difference(student, score, state, column, matches)
-                is_outdated = roster.platform.is_attempt_ungraded(roster, student.row)
-                self.differences[key_of(student)] = replace(difference, is_outdated=is_outdated)
+                self.differences[key_of(student)] = self._difference(student, score, state, column, matches)
             if state in (None, "replaced"):
                 uploaded[student] = cell
+                if not student.status:  # otherwise `see_files` has decided to which attempt they belong
+                    self.students[key_of(student)].files = submissions[student].digest
         self._note_old_answers()  # version 1.6 stored no difference for an accepted score
         self._note_upload(uploaded, column)
         return uploaded
@@ -188,23 +190,23 @@ class UploadHistory:
             if time in history.earlier_attempt_times:  # an old download, which says nothing about the last attempt
                 continue
             is_ungraded = student.status == "reopened" or roster.platform.is_attempt_ungraded(roster, student.row)
+            grade = column.grade(student)
             if time not in history.attempt_times:
                 if is_ungraded:
-                    history = self._begin_attempt(key)
+                    history = self._begin_attempt(key, grade)
                 history.attempt_times.append(time)
             if submission:
                 history.see_files(submission, student.status)
 
-            grade = column.grade(student)
             history.see_grade(grade, column)
             if key in arrived and not grade and not is_ungraded:
                 history.is_cleared = True
             if roster.paths and grade == history.answered_grade:  # this command has named a class list
                 history.doubt_lowering()
 
-    def _begin_attempt(self, key: StudentKey) -> StudentHistory:
+    def _begin_attempt(self, key: StudentKey, grade: str = "") -> StudentHistory:
         """Forget a student's grades, answers and uploads, and return her new history."""
-        self.students[key] = self.students[key].for_next_attempt()
+        self.students[key] = self.students[key].for_next_attempt(grade)
         self.accepted.pop(key, None)
         for upload in self.uploads:
             upload.pop(key, None)
@@ -250,7 +252,11 @@ class UploadHistory:
         if history.newest_grade != grade and history.state_of(history.newest_grade, score, column) in ("open", "kept"):
             return "open"
         is_outdated = roster.platform.is_attempt_ungraded(roster, student.row)
-        return history.state_of(grade, score, column, is_outdated=is_outdated)
+        state = history.state_of(grade, score, column, is_outdated=is_outdated)
+        if state in ("open", "kept") or is_answered or not column.exists:
+            return state
+        may_lower = history.may_lower_unseen_grade(submission, score, has_passed_list=bool(roster.paths))
+        return "old list" if may_lower else state
 
     def _difference(
         self, student: Student, score: float, state: State, column: ScoreColumn, matches: Matches

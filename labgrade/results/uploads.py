@@ -36,7 +36,7 @@ from labgrade.results.texts import (
 from labgrade.results.upload_history import UploadHistory
 from labgrade.store.folder_lock import mark_results_written
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, PLATFORM_CSV, SCORES, disk_errors, own_file
-from labgrade.students.lateness import questions_about_lateness
+from labgrade.students.lateness import notes_on_deadlines, questions_about_lateness
 from labgrade.students.matches import Matches, joined_names
 from labgrade.students.open_questions import open_question, questions_about_groups
 from labgrade.students.roster import Roster
@@ -173,6 +173,8 @@ def return_grades(
         _write_gradebook_notices(out, results, agenda)
         _write_feedback(out, results, agenda, upload)
         upload.notes += _notes_on_files_without_time(out, results)
+        if penalty := results.grading.late_penalty:
+            upload.notes += notes_on_deadlines(results.submissions.values(), matches, penalty, results.grading.deadline)
         new_notes = [_why_deleted(file, results) for file in existing if not file.exists()]
         new_notes += _keep_notes(out, results.history, upload.notes)
         mark_results_written(out)
@@ -233,8 +235,7 @@ def _summary_of_changes(before: WrittenScores | None, now: WrittenScores | None,
 def _before_uploading(out: Path, results: ClassResults, agenda: Agenda, upload: _Upload) -> list[str]:
     """Return the one line, if there is any, with the step before the upload.
 
-    A new class list ends an answer that lowers a grade, unless the upload has come first. An outdated grade needs
-    no such answer.
+    A new class list ends an answer that lowers a grade, unless the upload has come first.
     """
     folder, roster = shlex.quote(str(out)), results.roster
     if agenda.questions:
@@ -246,7 +247,7 @@ def _before_uploading(out: Path, results: ClassResults, agenda: Agenda, upload: 
     if not (roster and roster.platform) or upload.has_new_list:
         return []
     title, name = roster.platform.title, roster.platform.list_name
-    if lowered := [each.student for each in results.differences if each.is_lowered and not each.is_outdated]:
+    if lowered := [each.student for each in results.differences if each.is_lowered]:
         return [
             f"upload the lower grade of {listed(lowered)} before you pass a new {name}; if you have done so, pass a "
             "new one now, so that the next upload overwrites nothing"

@@ -31,6 +31,7 @@ from labgrade.base.scratch import replace_file, update_file
 from labgrade.platforms import PLATFORMS
 from labgrade.sandbox.process import SandboxError
 from labgrade.store import old_releases
+from labgrade.store.backup import BACKUP, UNFINISHED, discard_backup, make_backup
 from labgrade.store.class_list_changes import BACK, brought_back, is_handed_in_now, reread
 from labgrade.store.export_order import ExportOrder
 from labgrade.store.folder_lock import LOCK, holding_lock, mark_results_behind
@@ -59,7 +60,7 @@ RESERVED = (
     "grades.json",
     "index.html",
     "anonymous",
-    LOCK,
+    *(LOCK, BACKUP, UNFINISHED),
     *(ROSTER, GROUPS, MEANINGS, EXPORTS, SOURCES, UPLOADS, SCORES, *PLATFORM_CSV.values(), FEEDBACK, FEEDBACK_ZIP),
 )
 """The names of files and folders that no submission can have."""
@@ -278,8 +279,12 @@ class GradesFolder:
         settings = grading.fixed_settings() | requested | old_releases.settings_to_keep(before)
         settings["folder"] = os.path.abspath(self.out)
         settings["unconfirmed_parts"] = self.unconfirmed_parts
+        if self.unconfirmed_parts and before and not before.get("unconfirmed_parts"):
+            make_backup(self.out)
         mark_results_behind(self.out)
         replace_file(file, json.dumps(settings, indent=1).encode())
+        if not self.unconfirmed_parts:
+            discard_backup(self.out)
         if self.export_order != ExportOrder():
             write_own_file(self.out, EXPORTS, self.export_order)
 

@@ -7,14 +7,23 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import KEYS, Grading
 from labgrade.base.program import PROGRAM
-from labgrade.store.grades_folder import PLATFORM_CSV, SCORES, GradesFolder, own_file, read_grading
+from labgrade.store.backup import find_backup, restore_backup
+from labgrade.store.grades_folder import PLATFORM_CSV, SCORES, GradesFolder, own_file, read_grading, read_settings
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labrpc.harness.wording import shown_path
+
+
+class Dropped(NamedTuple):
+    """The further parts that a folder has gone back from."""
+
+    parts: list[str]
+    digests: set[str]  # of the files that had come with them
 
 
 def kept_policy(out: Path) -> Grading | None:
@@ -53,7 +62,7 @@ def unconfirmed_parts(
 ) -> list[str]:
     """Return the added parts that would change scores which the staff may have uploaded without these parts.
 
-    Dropping such a part again does not confirm anything: its download may have replaced the first assignment's files.
+    Dropping such a part confirms nothing while the folder has the files that came with it (see `go_back`).
     """
     try:
         _, tests_before = read_grading(folder.out)
@@ -61,11 +70,22 @@ def unconfirmed_parts(
         return []
     has_upload = any(own_file(folder.out, name).exists() for name in (SCORES, *PLATFORM_CSV.values()))
     # Otherwise an upload replaces no known grade: Moodle skips graded students, and Canvas's title names the parts.
-    has_column = grading.assignment or (roster and ScoreColumn(roster, "").index < len(roster.titles))
+    has_column = grading.assignment or (roster and ScoreColumn(roster, "").exists)
     if not (folder.unconfirmed_parts or (has_upload and has_column)):
         return []
     further_parts = set(tests.values()) - set(tests_before.values())
     return sorted(further_parts.union(folder.unconfirmed_parts))
+
+
+def go_back(out: Path, tests: Mapping[str, str]) -> Dropped | None:
+    """Restore a folder's backup if some tests lack all its unconfirmed parts. Return what that has dropped."""
+    folder = GradesFolder(out)
+    parts = folder.unconfirmed_parts
+    if not parts or not set(tests.values()).isdisjoint(parts):
+        return None
+    digests = {s.digest for s in folder.submissions.values()}
+    restore_backup(out)
+    return Dropped(parts, digests - {s.digest for s in GradesFolder(out).submissions.values()})
 
 
 def question_about_parts(folder: GradesFolder, grading: Grading, roster: Roster | None) -> str:
@@ -79,7 +99,7 @@ def question_about_parts(folder: GradesFolder, grading: Grading, roster: Roster 
     if set(tests.values()).isdisjoint(parts):
         return (
             f"the upload waits, because the files that you graded for {grading.syllabus.in_words(parts)} may have "
-            "replaced this assignment's files. If they were another download, grade this assignment with a new --out\n"
+            f"replaced this assignment's files\n{_way_back(folder.out)}\n"
             f"If the files in {out} are the right ones: {confirm}"
         )
     words = ["grade", "SUBMISSIONS", "--out", f"{out}-{parts[-1]}", "--policy", "POLICY", "-m", grading.parts]
@@ -92,5 +112,13 @@ def question_about_parts(folder: GradesFolder, grading: Grading, roster: Roster 
         "Is this a new assignment?\n"
         f"Usually it is, and needs a new --out: `{PROGRAM} {shlex.join(words)}`\n"
         f"If the grades of the same assignment should change: {confirm}\n"
-        f"To go back to the earlier parts in {out}, `grade` their download again, and name them with -m"
+        f"{_way_back(folder.out)}"
     )
+
+
+def _way_back(out: Path) -> str:
+    backup = find_backup(out)
+    if backup is None:  # version 1.10 made none
+        return "If you have graded another assignment's download, give both assignments a new --out"
+    words = ["grade", "SUBMISSIONS", "--out", shown_path(out), "-m", read_settings(backup)["policy"]["parts"]]
+    return f"To go back to the earlier files, scores and answers, pass their download: `{PROGRAM} {shlex.join(words)}`"

@@ -1,7 +1,8 @@
 """Apply the policy's deadline, `due`, to the rows of a class list.
 
 A student's own due date replaces the policy's, and an extension counts if it is later. A platform's verdict, such as
-Moodle's status, already includes the student's own dates. So it stands, and a deadline only makes its delay exact.
+Moodle's status, already includes the student's own dates. If the policy's deadline gives another delay, the shorter
+one counts.
 """
 
 from __future__ import annotations
@@ -79,7 +80,7 @@ def _with_deadline(row: Student, due: datetime) -> Student:
 
 
 def _with_exact_delay(row: Student, due: datetime | None) -> Student:
-    """Replace a platform's rounded delay with the one that the dates give, if the two agree."""
+    """Replace a platform's rounded delay with the one that the dates give, unless that one is longer."""
     deadlines = _deadlines(row, due)
     if not (row.submitted and deadlines):
         return row
@@ -88,7 +89,9 @@ def _with_exact_delay(row: Student, due: datetime | None) -> Student:
         return replace(row, delay=by_dates, judged_by=tuple(deadlines), is_judged_by_policy=deadlines == [due])
     if row.delay == Delay.exactly(1) and not by_dates.is_late:  # for Moodle, the deadline's own minute is late
         return replace(row, judged_by=tuple(deadlines))
-    # Gradescope's table shows no extensions. Moodle's worksheet does, so there the difference has no known reason.
-    if due and row.status and not row.platform_deadline:
-        return replace(row, delay_by_dates=by_dates)
-    return row
+    if not due or row.platform_deadline:
+        return row
+    if row.delay.exceeds(by_dates):
+        shorter = replace(row, late=by_dates.is_late, delay=by_dates, other_delay=row.delay)
+        return replace(shorter, judged_by=tuple(deadlines), is_judged_by_policy=deadlines == [due])
+    return replace(row, other_delay=by_dates)

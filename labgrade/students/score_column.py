@@ -27,6 +27,11 @@ class ScoreColumn:
         self.title = listed_title or assignment or "Score"
         self.assignment = roster.platform.assignment_in(listed_title)  # tells it from others; "" if nothing does
 
+    @property
+    def exists(self) -> bool:
+        """Whether the class list has this column, and therefore shows grades."""
+        return self.index < len(self._roster.titles)
+
     def is_excused(self, student: Student) -> bool:
         return self._roster.cell(student.row, self.index).upper() in ("EX", "EXCUSED", "N/A")
 

@@ -52,7 +52,7 @@ class Student:
     is_judged_by_policy: bool = False  # whether the student's deadline is the policy's
     platform_deadline: datetime | None = None  # the student's own due date or extension, if the platform shows one
     judged_by: tuple[datetime, ...] = ()  # the deadlines from which `delay` follows, if they are known
-    delay_by_dates: Delay | None = None  # if the policy's deadline contradicts the platform's verdict
+    other_delay: Delay | None = None  # by the earlier deadline, if the policy and the platform disagree
 
     @functools.cached_property
     def who(self) -> Person:

@@ -21,7 +21,7 @@ from labgrade.autograder import MEMORY, SECONDS, make_zip
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.running.block_runner import Runner
-from labgrade.students.lateness import timing_on_gradescope
+from labgrade.students.autograder_timing import timing_on_gradescope
 from support.course.grading import GOOD, SITTING
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox

@@ -66,10 +66,10 @@ def test_cleared_grade_outlasts_a_new_order_of_ids_in_any_list(course):
     assert "may have cleared" in printed
 
 
-def add_part(course, monkeypatch, *options):
+def add_part(course, monkeypatch, *options, download="in"):
     tests = {"2A": "TestInitialElection2A", "2B": "TestBasicAgree2B"}
     monkeypatch.setattr(batch, "collect", lambda grading: {tests[part]: part for part in grading.parts.split(" or ")})
-    return course.run("grade", *map(str, Path("in").iterdir()), "--out=out", "-m2A or 2B", *options)
+    return course.run("grade", *map(str, Path(download).iterdir()), "--out=out", "-m2A or 2B", *options)
 
 
 @pytest.mark.parametrize("answer", ["grade in/* --out out --add-parts", "return out --add-parts"])
@@ -84,13 +84,39 @@ def test_further_part_is_graded_and_only_the_upload_waits(canvas, monkeypatch, a
     canvas.follow(answer)
     assert "questions" not in canvas.run("return", "out")
     assert all(map(Path.exists, files))
+    assert not Path("out/before-further-parts").exists()
     assert canvas.upload() == {}  # her 7 is still kept
 
 
-def test_dropping_the_further_part_does_not_upload_the_scores_of_its_files(canvas, monkeypatch):
-    add_part(canvas, monkeypatch)
-    assert "may have replaced this assignment's files" in canvas.follow("grade in/* --out out -m 2A")
+def grade_next_assignment(course, monkeypatch):
+    """Grade other files with a further part into the same folder, and return the printed way back."""
+    course.write("next/bosada_11_6001_raft-1.py", FAILS, hours_ago=-1)
+    course.write("next/engben_12_6002_raft.py", PASSES, hours_ago=-1)
+    printed = add_part(course, monkeypatch, download="next")
+    return printed.partition("To go back")[2].split("`")[1]
+
+
+def contents_of_folder():
+    files = [path for path in Path("out").rglob("*") if path.suffix in (".py", ".csv") or path.name == "uploads.json"]
+    return {path: path.read_bytes() for path in files}
+
+
+def test_way_back_restores_files_scores_and_answers(canvas, monkeypatch):
+    canvas.grade()
+    before = contents_of_folder()
+    way_back = grade_next_assignment(canvas, monkeypatch)
+    assert canvas.scores()["bosada_11"] == 0
+    assert "questions" not in canvas.follow(way_back.replace("SUBMISSIONS", "in/*"))
+    assert contents_of_folder() == before
+    assert canvas.upload() == {}  # her 7 is still kept
+
+
+def test_way_back_with_the_next_download_uploads_nothing_and_can_be_repeated(canvas, monkeypatch):
+    way_back = grade_next_assignment(canvas, monkeypatch)
+    assert "may have replaced this assignment's files" in canvas.follow(way_back.replace("SUBMISSIONS", "next/*"))
     assert not Path("out/scores.csv").exists()
+    canvas.follow(way_back.replace("SUBMISSIONS", "in/*"))
+    assert canvas.scores() == {"bosada_11": 10}
 
 
 def test_further_part_needs_no_answer_if_it_gets_a_column_of_its_own(course, monkeypatch):
@@ -176,9 +202,44 @@ def test_only_new_files_get_a_row_after_a_reopening(
     assert not course.upload()
     download_new_files(course)
     pass_worksheet(course, grade, SECOND, time_of_grade, late)
+    if grade:  # the penalty would lower it
+        assert not course.upload()
+        course.run("accept", "out", "Ada Bos")
     assert course.upload(score=2) == {"Participant 11": "5"}
-    course.run("return", "out", "--roster=class.csv")
-    assert "first pass a new grading worksheet" in course.run("return", "out")  # or a second upload costs an attempt
+    if not grade:  # a second upload would cost an attempt
+        course.run("return", "out", "--roster=class.csv")
+        assert "first pass a new grading worksheet" in course.run("return", "out")
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "grade", "answer", "upload"),
+    [
+        (PASSES, FAILS, "10.00", "", {}),
+        (PASSES, PASSES, "7.00", "keep", {}),
+        (FAILS, PASSES, "7.00", "", {}),
+        (FAILS, PASSES, "0.00", "", {"Participant 11": "10"}),
+    ],
+    ids=["lower", "kept", "a colleague's grade", "higher than the lab's own"],
+)
+def test_edit_after_grading_only_raises_the_labs_own_score_unasked(course, first, second, grade, answer, upload):
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", first)
+    pass_worksheet(course, "", FIRST, "-")
+    pass_worksheet(course, grade, FIRST, REOPENED)
+    if answer:
+        course.run(answer, "out", "Ada Bos")
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", f"{second}# edited", hours_ago=-1)
+    assert ("questions" in pass_worksheet(course, grade, SECOND, REOPENED)) == (not upload)
+    assert course.upload(score=2) == upload
+
+
+def test_lower_score_for_new_files_waits_for_a_new_class_list(course):
+    course.write("in/bosada_11_5001_raft.py", PASSES)
+    course.grade()
+    pass_gradebook(course, "Elections (1)", ",")
+    course.write("again/bosada_11_5002_raft-1.py", FAILS, hours_ago=-1)
+    assert "Pass a new one" in course.grade(files="again/*")
+    assert not course.upload()
+    assert "the gradebook has 10" in pass_gradebook(course, "Elections (1)", "10,")
 
 
 def test_same_files_in_a_late_attempt_stay_punctual_after_one_answer(course):

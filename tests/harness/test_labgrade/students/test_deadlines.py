@@ -11,7 +11,7 @@ from labgrade.autograder import make_zip
 from labgrade.base import policy
 from labgrade.base.delay import Delay, describe_hours
 from labgrade.base.errors import GradingError
-from labgrade.students.lateness import timing_on_gradescope
+from labgrade.students.autograder_timing import note_on_deadlines, timing_on_gradescope
 from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
 
@@ -158,13 +158,13 @@ def test_list_without_the_column_of_extensions_gets_one_warning(course):
     assert "had extensions" not in grade(course, GRADEBOOK)
 
 
-def test_remembered_extension_does_not_cover_a_new_partner(course):
+def test_extension_covers_a_new_partner_and_the_staff_is_told(course):
     export(course, "2026-12-06 05:19:00 Z")
     table = "Name,Extension\nAda Bos,2026-12-09\nBen Eng,"
     grade(course, table)
     export(course, "2026-12-06 05:19:00 Z", ["Ada Bos", "Ben Eng"])
-    assert "Ada Bos was on time" in course.grade("--roster=class.csv", "--newest")
-    assert only_grade(course) == 7
+    assert "the latest one counts for the whole group" in course.grade("--roster=class.csv", "--newest")
+    assert only_grade(course) == 10
 
 
 @pytest.mark.parametrize("uploaded", ["", "7"])
@@ -190,10 +190,9 @@ def test_gradescopes_table_gives_its_extensions_and_a_warning(course, uploaded):
         (" - 1 day late", "6 December 2026, 6:19 AM", DUE, None, "time of submission in row 2"),
         (" - 1 day late - Extension granted until: 7 December 2026, 9:00 AM", "8 December 2026, 9:05 AM", "", 7, ""),
         (" - Extension granted until: 7 December 2026, 9:00 AM", "6 December 2026, 9:05 AM", DUE, 10, ""),
-        ("", "6 December 2026, 9:05 AM", DUE, 10, "would give another one"),
     ],
 )
-def test_deadline_makes_moodles_delay_exact_but_never_overrules_it(course, status, time, due, score, question):
+def test_deadline_makes_moodles_delay_exact(course, status, time, due, score, question):
     course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
     titles = "Identifier,Full name,Status,Grade,Maximum grade,Last modified (submission),Last modified (grade)"
     printed = grade(course, f'{titles}\nParticipant 11,Ada Bos,"Submitted for grading{status}",,10,"{time}",-', due)
@@ -227,10 +226,44 @@ def test_lateness_is_asked_only_if_it_can_change_a_grade(course, file, code, cel
 
 
 @pytest.mark.parametrize(
-    "extensions", [("", ""), ("2026-12-07T12:00Z", ""), ("2026-12-07T12:00Z", "2026-12-06T01:00Z")]
+    ("status", "time", "score"),
+    [
+        ("", "6 December 2026, 9:05 AM", 10),
+        (" - 2 days 9 hours late", "4 December 2026, 9:05 AM", 10),
+        (" - 3 days 9 hours late", "5 December 2026, 9:05 AM", 9),
+    ],
+    ids=["postponed in Moodle", "postponed in the policy", "late for both"],
+)
+def test_later_of_two_deadlines_counts_on_moodle(course, status, time, score):
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
+    titles = "Identifier,Full name,Status,Grade,Maximum grade,Last modified (submission),Last modified (grade)"
+    printed = grade(course, f'{titles}\nParticipant 11,Ada Bos,"Submitted for grading{status}",,10,"{time}",-')
+    assert only_grade(course) == score
+    assert "disagree about the deadline of Ada_Bos_11, and the later one counts" in printed
+    assert "questions" not in printed
+
+
+@pytest.mark.parametrize(
+    ("platforms_date", "time", "is_late", "has_note"),
+    [
+        ("2026-12-20T00:00Z", "2026-12-06T00:00Z", False, True),
+        ("2026-12-01T00:00Z", "2026-12-04T00:00Z", False, True),
+        ("2026-12-05T04:59:59Z", "2026-12-06T00:00Z", True, False),
+    ],
+    ids=["postponed in Gradescope", "postponed in the policy", "the same minute"],
+)
+def test_later_of_two_deadlines_counts_in_the_autograder(course, platforms_date, time, is_late, has_note):
+    course.write("metadata.json", json.dumps({"created_at": time, "assignment": {"due_date": platforms_date}}))
+    due = datetime.fromisoformat(DUE.replace(" -", "-"))
+    assert timing_on_gradescope(Path("metadata.json"), due).late == is_late
+    assert bool(note_on_deadlines(Path("metadata.json"), due)) == has_note
+
+
+@pytest.mark.parametrize(
+    "extensions", [("", ""), ("2026-12-05T12:00Z", ""), ("2026-12-05T12:00Z", "2026-12-06T01:00Z")]
 )
 def test_autograder_and_grade_agree_about_a_group(course, extensions):
-    time, platforms_date = "2026-12-06T05:19Z", "2026-12-20T00:00Z"
+    time, platforms_date = "2026-12-06T05:19Z", "2026-12-05T04:59Z"
     export(course, time, ["Ada Bos", "Ben Eng"])
     grade(course, "Name,Extension\nAda Bos,{}\nBen Eng,{}".format(*extensions))
     users = [{"assignment": {"due_date": date or platforms_date}} for date in extensions]
@@ -238,7 +271,7 @@ def test_autograder_and_grade_agree_about_a_group(course, extensions):
     course.write("metadata.json", json.dumps(metadata))
     timing = timing_on_gradescope(Path("metadata.json"), datetime.fromisoformat(DUE.replace(" -", "-")))
     (g,) = course.grades().values()
-    assert (timing.late, timing.delay.hours, timing.deadline) == (True, g["hours_late"], g["deadline"])
+    assert (timing.late, timing.delay.hours) == (True, g["hours_late"])
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from labgrade.platforms.gradescope import Receipt
-from labgrade.students.lateness import timing_on_gradescope, with_lateness
+from labgrade.students.autograder_timing import timing_on_gradescope
+from labgrade.students.lateness import with_lateness
 from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission
 from support.course.small_course import PASSES, SmallCourse

@@ -9,9 +9,9 @@ import pytest
 
 from labgrade.platforms.common import HandedInFile
 from labgrade.platforms.gradescope import Receipt
+from labgrade.students.autograder_timing import timing_on_gradescope
 from labgrade.students.lateness import (
     questions_about_lateness,
-    timing_on_gradescope,
     why_lateness_is_open,
     with_decision,
     with_lateness,
@@ -225,9 +225,9 @@ def test_staff_is_asked_if_a_lateness_may_be_wrong(s, rows, question):
 
 
 @pytest.mark.parametrize(
-    ("extensions", "is_late"), [([], True), ([None], True), ([2], True), ([4, None], True), ([4, 5], False)]
+    ("extensions", "is_late"), [([], True), ([None], True), ([2], True), ([4, None], False), ([2, 5], False)]
 )
-def test_autograder_uses_the_longest_delay_of_a_group(tmp_path, extensions, is_late):
+def test_autograder_uses_the_latest_deadline_of_a_group(tmp_path, extensions, is_late):
     users = [{"assignment": {"due_date": day and f"2026-12-0{day}T12:00Z"}} for day in extensions]
     metadata = {"created_at": "2026-12-03T12:00Z", "assignment": {"due_date": "2026-12-01T12:00Z"}, "users": users}
     (tmp_path / "metadata.json").write_text(json.dumps(metadata))
