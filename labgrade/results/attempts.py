@@ -49,6 +49,11 @@ def questions_about_attempts(differences: Sequence[Difference], out: str) -> lis
             f"no row for {listed(_students(asked))}: the class list is an old download, from before the last "
             f"attempt. Pass a new one: `{PROGRAM} return {out} --roster FILE`"
         )
+        if lowered := [each.name for each in asked if each.is_below_last_upload]:
+            questions[-1] += (
+                "\nThe new files score less than your last upload. If a new class list is no different, and the lower "
+                f"score should count: `{PROGRAM} accept {out} {' '.join(lowered)}`"
+            )
     if asked := [each for each in differences if each.state == "old files"]:
         names = " ".join(each.name for each in asked)
         graded = [f"{each.student}'s grade of {each.grade}" for each in asked if each.grade not in ("", each.score)]

@@ -33,6 +33,7 @@ class Difference:
     was_kept: bool = False  # whether the staff has kept this grade before, `last_grade`, or one for the attempt before
     was_offered: bool = False  # whether the gradebook has this score, or an upload for this or the previous attempt
     other_scores: tuple[float, ...] = ()  # that uploads have had for the previous attempt
+    is_below_last_upload: bool = False  # whether the last upload for this attempt had a higher score
     why_skipped: str = ""  # if the platform's import may skip a row with the lab's score
 
     @property

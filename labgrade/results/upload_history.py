@@ -23,6 +23,7 @@ may have restored that grade. The student then gets a row only if both readings 
 from __future__ import annotations
 
 import contextlib
+import hashlib
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -154,7 +155,12 @@ class UploadHistory:
                     self.students[key_of(student)].files = submissions[student].digest
         self._note_old_answers()  # version 1.6 stored no difference for an accepted score
         self._note_upload(uploaded, column)
+        self.gradebook = _digest_of(roster)
         return uploaded
+
+    def is_new_gradebook(self, roster: Roster) -> bool:
+        """Whether the command has passed a class list that differs from the one of the last upload."""
+        return bool(roster.paths) and _digest_of(roster) != self.gradebook
 
     def follow_renamed(self, roster: Roster) -> None:
         """Keep the history of a student who has a new name, login or e-mail address, or whose IDs have a new order."""
@@ -205,7 +211,7 @@ class UploadHistory:
                 history.doubt_lowering()
 
     def _begin_attempt(self, key: StudentKey, grade: str = "") -> StudentHistory:
-        """Forget a student's grades, answers and uploads, and return her new history."""
+        """Begin a student's history again, for a new attempt or for edited files. A kept `grade` stays kept."""
         self.students[key] = self.students[key].for_next_attempt(grade)
         self.accepted.pop(key, None)
         for upload in self.uploads:
@@ -255,7 +261,7 @@ class UploadHistory:
         state = history.state_of(grade, score, column, is_outdated=is_outdated)
         if state in ("open", "kept") or is_answered or not column.exists:
             return state
-        may_lower = history.may_lower_unseen_grade(submission, score, has_passed_list=bool(roster.paths))
+        may_lower = history.may_lower_unseen_grade(submission, score, has_new_list=self.is_new_gradebook(roster))
         return "old list" if may_lower else state
 
     def _difference(
@@ -280,6 +286,7 @@ class UploadHistory:
             was_kept=history.has_kept(grade) or (state in get_args(Waiting) and history.previous.was_kept),
             was_offered=score in (*history.previous.scores, *history.offered) or column.is_equal(grade, score),
             other_scores=tuple(other for other in history.previous.scores if other != score),
+            is_below_last_upload=bool(history.offered) and history.offered[-1] > score,
             why_skipped=column.why_skipped(student, score),
         )
 
@@ -343,6 +350,10 @@ def _possible_keys(student: Student, keys: Collection[StudentKey]) -> list[Stude
 def _time_of_attempt(student: Student, roster: Roster) -> str:
     """Return the time of a student's last attempt, in the same form for each language if possible."""
     return roster.platform.cell_to_upload(student.time) or student.time
+
+
+def _digest_of(roster: Roster) -> str:
+    return hashlib.sha256(roster.data).hexdigest()
 
 
 def _number(cell: str) -> float:

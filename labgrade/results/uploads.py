@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import hashlib
 import shlex
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -355,11 +354,9 @@ def _write_for_class_list(
         results.history.gradebook = ""
     elif results.history:
         submissions = results.matches.by_student(roster, results.submissions)
+        upload.has_new_list = results.history.is_new_gradebook(roster)
         cells = results.history.plan_upload(roster, cells, column, results.matches, submissions)
         upload.notes += notes_on_reopened(results.differences, shlex.quote(str(out)))
-        digest = hashlib.sha256(roster.data).hexdigest()
-        upload.has_new_list = bool(roster.paths) and digest != results.history.gradebook
-        results.history.gradebook = digest
         results.history.store(out)  # first, so that the folder knows each score that may reach the platform
     gradebooks.write_scores(file, roster, column, cells)
     for name in results.reopened:

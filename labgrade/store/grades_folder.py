@@ -280,7 +280,7 @@ class GradesFolder:
         settings["folder"] = os.path.abspath(self.out)
         settings["unconfirmed_parts"] = self.unconfirmed_parts
         if self.unconfirmed_parts and before and not before.get("unconfirmed_parts"):
-            make_backup(self.out)
+            make_backup(self.out, RESERVED)
         mark_results_behind(self.out)
         replace_file(file, json.dumps(settings, indent=1).encode())
         if not self.unconfirmed_parts:

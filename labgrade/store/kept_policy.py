@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
@@ -13,14 +13,22 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import KEYS, Grading
 from labgrade.base.program import PROGRAM
 from labgrade.store.backup import find_backup, restore_backup
-from labgrade.store.grades_folder import PLATFORM_CSV, SCORES, GradesFolder, own_file, read_grading, read_settings
+from labgrade.store.grades_folder import (
+    PLATFORM_CSV,
+    RESERVED,
+    SCORES,
+    GradesFolder,
+    own_file,
+    read_grading,
+    read_settings,
+)
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn
 from labrpc.harness.wording import shown_path
 
 
 class Dropped(NamedTuple):
-    """The further parts that a folder has gone back from."""
+    """The further parts that `go_back` has removed from a folder."""
 
     parts: list[str]
     digests: set[str]  # of the files that had come with them
@@ -77,14 +85,20 @@ def unconfirmed_parts(
     return sorted(further_parts.union(folder.unconfirmed_parts))
 
 
-def go_back(out: Path, tests: Mapping[str, str]) -> Dropped | None:
-    """Restore a folder's backup if some tests lack all its unconfirmed parts. Return what that has dropped."""
+def go_back(out: Path, tests: Mapping[str, str], downloads: Sequence[str]) -> Dropped | None:
+    """Restore a folder's backup if a command selects none of its unconfirmed parts. Raises GradingError.
+
+    `tests` and `downloads` are those of the command.
+    """
     folder = GradesFolder(out)
     parts = folder.unconfirmed_parts
     if not parts or not set(tests.values()).isdisjoint(parts):
         return None
+    for download in downloads:
+        if not Path(download).exists():
+            raise GradingError(f"{download}: there is no such file. Pass the download of the first assignment")
     digests = {s.digest for s in folder.submissions.values()}
-    restore_backup(out)
+    restore_backup(out, RESERVED)
     return Dropped(parts, digests - {s.digest for s in GradesFolder(out).submissions.values()})
 
 

@@ -25,6 +25,7 @@ from labgrade.base.dates import Dates, write_date
         ("2026-10-30 23:59 America/New_York", "2026-10-30T23:59:00-04:00"),
         ("11/22/2026 11:59 PM America/New_York", "2026-11-22T23:59:00-05:00"),
         ("2026-12-01 America/Argentina/Buenos_Aires", "2026-12-01T23:59:00-03:00"),
+        ("2026-12-04 -05:00", "2026-12-04T23:59:00-05:00"),
         ("12/12/2026", "2026-12-12T23:59:00"),
     ],
 )
@@ -65,8 +66,9 @@ def test_other_dates_with_slashes_tell_whether_the_month_comes_first(others, mon
     [
         ("America/Gotham", "no time zone America/Gotham"),
         ("America/Argentina", "no time zone"),
-        ("EST", "not a date"),
-        ("-05:00 Europe/Oslo", "not a date"),
+        ("EST", "'EST' is no time zone"),
+        ("America/New York", "is no time zone such as America/New_York"),
+        ("-05:00 Europe/Oslo", "is no time zone"),
         ("+25:00", "no such day, time or zone"),
     ],
 )

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+import labgrade.__main__
 from labgrade.results.student_history import StudentHistory
 from labgrade.results.upload_history import UploadHistory
 from labgrade.running import batch
@@ -68,7 +69,8 @@ def test_cleared_grade_outlasts_a_new_order_of_ids_in_any_list(course):
 
 def add_part(course, monkeypatch, *options, download="in"):
     tests = {"2A": "TestInitialElection2A", "2B": "TestBasicAgree2B"}
-    monkeypatch.setattr(batch, "collect", lambda grading: {tests[part]: part for part in grading.parts.split(" or ")})
+    for module in (batch, labgrade.__main__):
+        monkeypatch.setattr(module, "collect", lambda grading: {tests[p]: p for p in grading.parts.split(" or ")})
     return course.run("grade", *map(str, Path(download).iterdir()), "--out=out", "-m2A or 2B", *options)
 
 
@@ -109,6 +111,15 @@ def test_way_back_restores_files_scores_and_answers(canvas, monkeypatch):
     assert "questions" not in canvas.follow(way_back.replace("SUBMISSIONS", "in/*"))
     assert contents_of_folder() == before
     assert canvas.upload() == {}  # her 7 is still kept
+
+
+def test_way_back_keeps_the_files_of_the_staff_and_needs_a_download(canvas, monkeypatch):
+    way_back = grade_next_assignment(canvas, monkeypatch)
+    Path("out/notes.txt").write_text("ask Ada")
+    assert "SUBMISSIONS: there is no such file" in canvas.follow(way_back, status=2)
+    assert Path("out/before-further-parts").exists()
+    canvas.follow(way_back.replace("SUBMISSIONS", "in/*"))
+    assert Path("out/notes.txt").read_text() == "ask Ada"
 
 
 def test_way_back_with_the_next_download_uploads_nothing_and_can_be_repeated(canvas, monkeypatch):
@@ -240,6 +251,18 @@ def test_lower_score_for_new_files_waits_for_a_new_class_list(course):
     assert "Pass a new one" in course.grade(files="again/*")
     assert not course.upload()
     assert "the gradebook has 10" in pass_gradebook(course, "Elections (1)", "10,")
+
+
+def test_same_class_list_again_releases_no_lower_score(course):
+    course.write("in/bosada_11_5001_raft.py", PASSES)
+    course.grade()
+    pass_gradebook(course, "Elections (1)", ",")
+    course.write("again/bosada_11_5002_raft-1.py", FAILS, hours_ago=-1)
+    course.grade(files="again/*")
+    assert "score less than your last upload" in pass_gradebook(course, "Elections (1)", ",")
+    assert not course.upload()
+    course.run("accept", "out", "bosada_11")
+    assert list(course.upload().values()) == ["0"]
 
 
 def test_same_files_in_a_late_attempt_stay_punctual_after_one_answer(course):
