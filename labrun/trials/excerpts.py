@@ -191,4 +191,5 @@ def _notes(highlights: Sequence[Highlight], span: range, journal: Journal) -> It
 
 def _occasion(fact: Fact) -> str:
     time = f"at {fact.time:.3f} s"
-    return f"on {fact.owner} {time}" if fact.owner else time
+    owner = str(fact.owner or "").partition("'s ")[0]  # the file's name tells a server's service from its Raft
+    return f"on {owner} {time}" if owner else time

@@ -241,8 +241,9 @@ def _has_stayed_lost(loss: Shift, earlier: Sequence[Change], history: Sequence[C
 
 def _describe_loss(loss: Shift, save: j.OfServer, state: StateIndex[Any]) -> Finding:
     change, name = loss.change, path_text(loss.path)
-    saving = Fact.at(state.recording.origins[save.number], change.owner, f"saved, and had {name} = {loss.old}")
-    facts = [fact for fact in (saving, state.fact(change)) if fact.stack]
     last_save = "Save" if isinstance(save, j.Saved) else "snapshot"
+    origin = state.recording.origins[save.number]
+    saving = Fact.at(origin, change.owner, f"had {name} = {loss.old} at this {last_save}")
+    facts = [fact for fact in (saving, state.fact(change)) if fact.stack]
     observation = f"{change.owner} restarted at {change.time:.3f} s with {name} = {loss.new}"
     return _finding(f"{observation}, but had {name} = {loss.old} at its last {last_save}", change, facts)

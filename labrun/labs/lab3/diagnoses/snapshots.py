@@ -175,6 +175,14 @@ def _describe_loss(
             places=service.source.reads("ReadSnapshot"),
         )
 
+    if restored.restored != RESTARTED and _has_ignored(state, restored):
+        return replace(
+            finding,
+            observation=f"{finding.observation}; the service changed no field for that message",
+            question="does its loop over applyCh handle a message with SnapshotValid?",
+            places=service.places.applying(),
+        )
+
     expected = values_at(executed[index].fields, variable)
     actual = values_at(restored.fields, variable)
     if expected in _values_around(state, assignments, variable)[1:-1]:
@@ -208,6 +216,11 @@ def _describe_loss(
         Doubt("does the snapshot contain this field", is_contained, encoding),
         Doubt("does the server restore the field, and then keep it", places=decoding),
     )
+
+
+def _has_ignored(state: StateIndex[Any], receipt: _Checkpoint) -> bool:
+    """Whether a service has the same fields after a snapshot from applyCh as before it."""
+    return receipt.fields == Object("", state.fields(receipt.owner, state.position_at(receipt.time)))
 
 
 def _has_got_snapshot(service: ServiceIndex, restart: _Checkpoint) -> bool:

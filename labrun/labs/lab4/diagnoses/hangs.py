@@ -34,7 +34,7 @@ def states_of_groups(trial: ShardedModel) -> Iterator[Finding]:
     leaders = [group.leader for group in trial.shard_groups if group.leader is not None]
     if len(leaders) == len(rows) > 1 and len({(state, fetched) for _, state, _, fetched in rows}) == 1:
         _, state, _, fetched = rows[0]
-        rows = [("all groups", state, f"leaders: servers {joined(leaders)}", fetched)]  # leaves room for more code
+        rows = [(f"all groups are {state}, and have {fetched}; servers {joined(leaders)} lead",)]  # leaves more room
     yield Finding(table=rows)
 
 
@@ -43,7 +43,7 @@ def _describe_state(group: GroupModel, way: ShardWay) -> tuple[str, ...]:
     if group.down_since is not None:
         state = f"shut down at {group.down_since:.2f} s"
     else:
-        state = f"up without server {joined(down)}" if down else "up"
+        state = f"up, but server {joined(down)} is down" if down else "up"
     leader = "no leader" if group.leader is None else f"leader: server {group.leader}"
     newest = max(way.fetched(group), default=0)
     fetched = f"fetched configuration {newest}" if newest else "fetched no configuration"

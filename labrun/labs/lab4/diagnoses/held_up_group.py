@@ -89,8 +89,8 @@ class HeldUpGroup:
         if stuck and not self._is_about_later_configuration(stuck.call):
             facts[1:1] = stuck.decision_of_handler()
         return Finding(
-            observation + self._awaiting_request(),
-            "what should let the group go on?" if facts else "what does the group wait for?",
+            observation + (self._awaiting_request() or self._last_request()),
+            "which line should end the group's wait?" if facts else "what does the group wait for?",
             places=self._polling,
             lines=lines_of(facts[:2]),
             facts=facts,
@@ -113,6 +113,13 @@ class HeldUpGroup:
         """Continue a sentence with the request of another group that waits for this one, if there is such a request."""
         stuck = self._oldest_request()
         return f"; {stuck}" if stuck else ""
+
+    def _last_request(self) -> str:
+        """Continue a sentence with the last request that the group has answered. It may have confirmed too much."""
+        for call in reversed(self._way.calls_of(self._group)):
+            if call.sent.to in self._group.numbers and call.delivered:
+                return f"; {StuckRequest(self._trial, call)}"
+        return ""
 
     def _is_about_later_configuration(self, call: Call) -> bool:
         numbers = [value for name, value in request_fields(call.sent).items() if "num" in name.lower()]

@@ -6,6 +6,7 @@ holder, or on the move that takes the shard from there.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -32,6 +33,8 @@ from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.source import Line
 
 ONLY_ONCE = "does a group install or delete a shard only once, and only for the configuration of that move?"
+ONLY_AFTERWARDS = "does the group install a shard exactly once, and serve its keys only afterwards?"
+TRANSFER_TIME = 1.0  # s after a change in which its shards may still be on their way
 IN_ONE_STEP = "does a server check its ownership in the step that applies the operation?"
 
 
@@ -207,8 +210,7 @@ class ShardTrail:
         if not effects and not self._has_travelled:
             return next(lost_in_one_group(self._result), Finding())
         if not effects and not shows_stores(self.reader.service):  # the server may have stored the value unseen
-            question = "does the group install a shard exactly once, and serve its keys only afterwards?"
-            return describe_trail([*self._steps, answer_step(self._result)], question)
+            return describe_trail([*self._steps, answer_step(self._result)], ONLY_AFTERWARDS)
         if not effects:
             text = f"server {self._answer.server} had not stored it when it answered the Get"
             answered = answer_step(self._result)._replace(text=text)
@@ -217,7 +219,9 @@ class ShardTrail:
         taking = self.reader.taking_of(departure.number, self._answer.server) if departure else None
         if departure and taking and taking.time <= self._answer.ended:
             return self._answered_after(departure)
-        return trail_at_reader(self._result, self._steps, effects, ONLY_ONCE)
+        arrivals = [move.time for move in self.way.moves if move.new is self.reader and move.time < self._since]
+        may_be_early = not self._has_travelled and self._since < max(arrivals, default=-math.inf) + TRANSFER_TIME
+        return trail_at_reader(self._result, self._steps, effects, ONLY_AFTERWARDS if may_be_early else ONLY_ONCE)
 
     def _answered_after(self, departure: Move) -> Finding:
         answered = answer_step(self._result)

@@ -111,7 +111,8 @@ class StuckRequest:
             lines=waiting or (handler.deciding_lines() if handler.start() else ()),
             facts=self.decision_of_handler(),
         )
-        return finding if waiting or handler.start() else self._with_other_side(finding, handler)
+        is_refused_at_once = call.delivered and looks_refused(call.delivered.reply) and not handler.start()
+        return self._with_other_side(finding, handler) if is_refused_at_once else finding
 
     def _with_other_side(self, finding: Finding, handler: Handler) -> Finding:
         """Add the second place for a request that was refused at once.
