@@ -12,6 +12,7 @@ from typing import Any, Generic, Protocol, Self, TypeVar
 
 import raft.config
 from kvraft._harness.clerk_calls import ClerkCall
+from kvraft._harness.extras import LearnedExtras, ServedExtras
 from kvraft._harness.history import Judgement, Operation, describe, judge
 from kvraft._harness.linearizability import MAX_STEPS
 from kvraft._harness.service_group import ServiceGroup
@@ -86,6 +87,10 @@ class ClerkTrial(raft.config.Trial):
         """Decide whether the servers get a stand-in for their Raft. Call this before they start."""
         self._controls_raft = controls_raft
         self.uses_stand_in = controls_raft and self.admits_stand_in()
+        if self.uses_stand_in:
+            self.extras = ServedExtras(self.note_extra, self.served_extras)
+        elif self.learns_extras:
+            self.extras = LearnedExtras(self.note_extra)
 
     def note_hang(self, operation: OpenOperation, since: float) -> None:
         """Keep the operation that fails the test, because it has not returned since the servers had to answer (s)."""

@@ -37,11 +37,14 @@ class Activity:
         for e in events:
             if type(e) is j.Sent and (key := (e.request.method, len(e.request.args))) not in self._sizes:
                 self._sizes.add(key)
-                is_foreign = not any(e.server in group and e.to in group for group in journal.groups)
-                self._loads[e.method_name, is_foreign].add(_loaded_fields(e.request.args))
+                groups = [group for group in journal.groups if e.server in group or e.to in group]
+                is_of_client = e.server < 0
+                is_query = len(groups) > 1 and e.to in next(iter(journal.groups))  # the controller comes first
+                if not (is_of_client or is_query):
+                    self._loads[e.method_name, len(groups) > 1].add(_loaded_fields(e.request.args))
 
     def kinds_of_messages(self, *, between_groups: bool = False) -> list[str]:
-        """Return the kinds as `cfg.delays` names them."""
+        """Return the kinds as `cfg.delays` names them: of the requests within a group, or of those that move shards."""
         kinds = []
         for (method, is_foreign), loads in sorted(self._loads.items()):
             if is_foreign == between_groups and method.isidentifier():

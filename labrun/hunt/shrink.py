@@ -55,11 +55,11 @@ def candidates_for(outcome: Outcome, plan: Plan, seeds: int, start: int) -> Iter
             yield place, scenario, seed
 
 
-def size_of(outcome: Outcome) -> tuple[int, ...]:
+def size_of(outcome: Outcome) -> tuple[int | list[str], ...]:
     """Return the sort key by which shrinking compares runs.
 
     The lines to read count most, and two further servers count as one line. The number of steps, the pauses and the
-    numbers in the steps break ties.
+    numbers in the steps and in their code break ties.
     """
     scenario = outcome.scenario
     return (
@@ -69,6 +69,8 @@ def size_of(outcome: Outcome) -> tuple[int, ...]:
         sum(step.kind != "wait" for step in scenario.steps),
         sum(step.pause for step in outcome.timed_steps),
         sum(step.target + step.commands for step in scenario.steps),
+        sum(len(step.code) for step in scenario.steps),
+        [step.code for step in scenario.steps],
     )
 
 

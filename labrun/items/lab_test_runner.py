@@ -78,6 +78,7 @@ class LabTestRunner(ItemRunner):
             self.note_own_base(self.execution.extra)
         self._keep_warnings(verdict.warnings)
         if verdict.error is not None:
+            self.note_stand_in(self.execution)
             raise verdict.error
         time_limit.restart(self.item)  # for the teardown
 

@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from labrun.catalog import LABS
 from labrun.catalog.description import Lab, Piece
 from labrun.lab_files import has_references
 from labrun.solution.locate import Solution, find
+
+
+class FoundExtras(NamedTuple):
+    """What a solution gets from its own base beyond the API."""
+
+    unserved: str = ""  # why it cannot run on a stand-in, in words that continue "because"; "" if it can
+    served: Mapping[str, str] = {}  # the meanings of the extras that the stand-in has, by their names
 
 
 @dataclass(frozen=True)
@@ -76,9 +83,14 @@ class Solutions:
         return frozenset(map(str, of_references - of_user))
 
     @functools.cached_property
-    def extras(self) -> dict[str, str]:
-        """By part: the results of `Tools.find_extra` so far. Its probe takes as long as several scenarios."""
+    def extras(self) -> dict[str, FoundExtras]:
+        """By part: the results of `Tools.find_extras` so far. Its probe takes as long as several scenarios."""
         return {}
+
+    @functools.cached_property
+    def files(self) -> frozenset[str]:
+        """The paths of the files that any piece needs."""
+        return frozenset(str(file) for solution in self for file in solution.modules())
 
     @functools.cached_property
     def files_of_base(self) -> frozenset[str]:

@@ -4,17 +4,19 @@ A test cannot tell a student's Raft to begin an election. But if the clock of on
 timeout ends at once, whether it polls the clock, counts ticks, or waits with a timeout. The paper's safety does not
 depend on clocks, so the jump is legal. A lease does depend on them; the harness has to rule that design out.
 
-A thread belongs to the server that has started it, or whose handler it runs. Only the code in some files sees the
-jumps. So the harness keeps its own time, and the timeouts of a service go on while its Raft's have ended.
+A thread belongs to the server that has started it, or whose handler it runs. All code of a server reads the same
+clock, because a service may compare a time from its Raft with its own. The harness keeps its own time. A jump shortens
+only the waits of the Raft, so that a service's handlers still wait after an election, as if they woke up late.
 """
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Container
+from collections.abc import Callable
 from types import FrameType
 from typing import Any, TypeVar
 
+from labrun.solution.solutions import Solutions
 from labsim.code_origin import is_library
 from labsim.scheduler.core import SECOND, Scheduler
 from labsim.scheduler.simulated_thread import SimThread
@@ -25,11 +27,12 @@ Result = TypeVar("Result")
 
 
 class ServerClock:
-    """The clock of one instance of a server, for the code in `files`, which are paths."""
+    """The clock of one instance of a server."""
 
-    def __init__(self, scheduler: Scheduler, files: Container[str]) -> None:
+    def __init__(self, scheduler: Scheduler, solutions: Solutions) -> None:
         self._scheduler = scheduler
-        self._files = files
+        self._files = solutions.files
+        self._files_of_base = solutions.files_of_base
         self._ahead = 0  # ns
 
     def run(self, function: Callable[..., Result], *args: Any) -> Result:
@@ -53,7 +56,7 @@ class ServerClock:
         if thread.clock_offset != self._offset or thread.frame is None:
             return False
         file = _file_of_caller(thread.frame)
-        return file is None or file in self._files  # a threading.Timer waits before it calls any code of the solution
+        return file is None or file in self._files_of_base  # a threading.Timer waits before it calls the solution
 
 
 def _file_of_caller(frame: FrameType | None) -> str | None:

@@ -8,9 +8,9 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from labrun.catalog.description import Lab
+from labrun.solution.solutions import FoundExtras, Solutions
 
 if TYPE_CHECKING:
-    from labrun.solution.solutions import Solutions
     from labrun.watchers.rule_check import RuleSet
     from labwatch import Journal
     from labwatch.findings.evidence import Evidence
@@ -46,9 +46,9 @@ class Tools:
 
         return Diagnostics[PlainModel](PlainModel, DETECTORS, INSPECTIONS)
 
-    def find_extra(self, solutions: Solutions, part: str) -> str:
-        """Return why the solutions cannot run on a stand-in for their base, or "" if they can."""
-        return ""
+    def find_extras(self, solutions: Solutions, part: str) -> FoundExtras:
+        """Find out whether the solutions can run on a stand-in for their base."""
+        return FoundExtras()
 
     def before_make(self, role: str) -> BeforeMake | None:
         """Return a function that the recorder calls with the arguments of the solution's function for a role."""

@@ -42,6 +42,9 @@ class RaftControl(Protocol):
     def pause(self, what: Pause) -> None:
         """Keep new entries from the followers, or their acknowledgements from the leader. None ends the pause."""
 
+    def hide_commits(self, entries: int) -> None:
+        """Keep the followers from learning of the leader's last commits."""
+
     def elect(self, server: int, majority: Collection[int]) -> None:
         """Let a server lead, if it can. `majority` has the servers that reach each other, or none."""
 
@@ -67,6 +70,10 @@ class StandInControl:
             self._group.pause_commits()
         else:
             self._group.resume_commits()
+
+    def hide_commits(self, entries: int) -> None:
+        self._group.hidden_commits = entries
+        self._group.wake()
 
     def elect(self, server: int, majority: Collection[int]) -> None:
         self._group.elect(server)
@@ -96,6 +103,9 @@ class OwnRaftControl:
         self._pause_is_over.set()
         self._pause_is_over = threading.Event()
         self._paused_leader = next(iter(self._group.leader_numbers()), None) if what else None
+
+    def hide_commits(self, entries: int) -> None:
+        """Do nothing: the walk does not change the messages of a Raft."""
 
     def lets_pass(self, message: Message) -> bool:
         if not message.is_reply:

@@ -10,6 +10,9 @@ It follows Figure 2 of the paper, so a service sees only what some correct Raft 
 - Each election gets a term that the group has never used, so the servers need not save their votes.
 - A leader compares a follower's log with its own directly.
 
+As in most Rafts, a log holds the very objects that Start has got, or that a service has got from applyCh. If the
+service changes such a command, a follower that gets the entry later has the change, and so has a restarted server.
+
 The harness crashes a server without the group's lock: it disconnects the server, and then copies its persister. So a
 vote or an acknowledgement counts only if the two servers are still connected after the save.
 """
@@ -26,6 +29,7 @@ from random import Random
 from typing import Any, NoReturn
 
 import labgob
+from kvraft._harness.extras import Extras
 from labrpc import ClientEnd
 from raft.api import ApplyCh, ApplyMsg
 from raft.persister import Persister
@@ -35,6 +39,7 @@ __tracebackhide__ = True  # no report shows a line of this module
 HEARTBEAT = 0.1  # s between the rounds of an idle group
 LOSS_SHARE = 0.15  # of a leader's contacts with a follower
 SINGLE_SHARE = 0.2  # of these contacts bring only one entry
+EVERY_COMMIT = 2**31  # for `StandInGroup.hidden_commits`
 MARSHAL_VERSION = 2  # the bytes of later versions depend on which objects are shared
 
 Entry = tuple[int, bytes]  # the term, and the encoded command
@@ -86,8 +91,7 @@ class StandInRaft:
         self._leads = False
         self._committed = self._applied = self._base
         self._matched: dict[int, int] = {}  # by follower: the last index that it has acknowledged in this term
-        # By index and term. Most Rafts pass a command back as the same object, and a service may compare with `is`.
-        self._started: dict[tuple[int, int], Any] = {}
+        self._shared: dict[tuple[int, int], Any] = {}  # by index and term: the commands that the service has, too
 
     def __getattr__(self, name: str) -> NoReturn:
         """Only a debugger gets this error. If the service itself asks, the walk begins again on the solution's Raft."""
@@ -105,7 +109,7 @@ class StandInRaft:
                 return -1, self._term, False
             self._log.append((self._term, self._group.encode(command)))
             self._group.note_log(self)
-            self._started[self._last, self._term] = command
+            self._shared[self._last, self._term] = command
             self._save()
             self._group.wake()
             return self._last, self._term, True
@@ -142,12 +146,18 @@ class StandInRaft:
         """Return the term of an entry, or -1 if the log ends before it. `index` must not lie before `_base`."""
         return self._log[index - self._base][0] if index <= self._last else -1
 
+    def _entry_as_it_is_now(self, index: int, entry: Entry) -> Entry:
+        """Return an entry with the changes that the service has made in its command."""
+        term, _ = entry
+        return (term, self._group.encode(self._shared[index, term])) if (index, term) in self._shared else entry
+
     def _save(self) -> None:
         self.persister.Save(marshal.dumps((self._term, self._base, self._log), MARSHAL_VERSION), self._snapshot)
 
     def _replace_by_snapshot(self, index: int, term: int, snapshot: bytes) -> None:
         later_entries = self._log[index - self._base + 1 :] if self._term_at(index) == term else []
         self._base, self._log, self._snapshot = index, [(term, b""), *later_entries], snapshot
+        self._shared = {key: command for key, command in self._shared.items() if key[0] > index}
         self._group.note_log(self)
 
     def _commit(self, index: int) -> None:
@@ -163,8 +173,8 @@ class StandInRaft:
     def _enter_term(self, term: int, *, leads: bool = False) -> None:
         if term > self._term:
             self._term, self._leads, self._matched = term, leads, {}
+            self._group.report_state(self.me, (term, leads))  # first, because the server may crash inside Save
             self._save()
-            self._group.report_state(self.me, (term, leads))
 
     def _receive_entries(self, leader: StandInRaft, limit: int | None) -> int:
         """Take the leader's snapshot if necessary, and up to `limit` entries. Return the last matching index."""
@@ -177,7 +187,8 @@ class StandInRaft:
         matched = min(self._last, leader._last)
         while matched > max(base, self._base) and self._term_at(matched) != leader._term_at(matched):
             matched -= 1
-        if entries := leader._log[matched - base + 1 :][:limit]:
+        unsent = enumerate(leader._log[matched - base + 1 :][:limit], matched + 1)
+        if entries := [leader._entry_as_it_is_now(index, entry) for index, entry in unsent]:
             self._log[matched - self._base + 1 :] = entries
             self._group.note_log(self)
             self._save()
@@ -200,22 +211,30 @@ class StandInRaft:
             index = self._applied = self._base
             term = self._term_at(index)
             messages.append(
-                ApplyMsg(SnapshotValid=True, Snapshot=self._snapshot, SnapshotTerm=term, SnapshotIndex=index)
+                self._message(term, SnapshotValid=True, Snapshot=self._snapshot, SnapshotTerm=term, SnapshotIndex=index)
             )
         while self._applied < self._committed:
-            self._applied += 1
-            term, data = self._log[self._applied - self._base]
-            key = self._applied, term
-            command = self._started.pop(key) if key in self._started else labgob.decode(data, Box).Command
-            messages.append(ApplyMsg(CommandValid=True, Command=command, CommandIndex=self._applied))
+            index = self._applied = self._applied + 1
+            term, data = self._log[index - self._base]
+            if (index, term) not in self._shared:
+                self._shared[index, term] = labgob.decode(data, Box).Command
+            messages.append(
+                self._message(term, CommandValid=True, Command=self._shared[index, term], CommandIndex=index)
+            )
         return messages
+
+    def _message(self, term: int, **fields: Any) -> ApplyMsg:
+        message = ApplyMsg(**fields)
+        for name in self._group.extras.fields_with_term:
+            setattr(message, name, term)
+        return message
 
 
 class StandInGroup:
     """The stand-ins of one group of n servers. Without further orders, it behaves like Rafts on a good network.
 
     `report_state` gets a server and its (term, isLeader) after each change, and `report_log` a server, the last index
-    in its snapshot, and its log. `note_extra` gets the reason if the service turns out to need its own Raft.
+    in its snapshot, and its log.
     """
 
     def __init__(
@@ -224,17 +243,17 @@ class StandInGroup:
         rng: Random,
         report_state: Callable[[int, tuple[int, bool]], None],
         report_log: Callable[[int, int, Sequence[Entry]], None],
-        note_extra: Callable[[str], None],
+        extras: Extras,
     ) -> None:
         self.mu = threading.Lock()
         self.report_state = report_state
         self.round_time = 0.0  # s, on average. An election takes one round, and so does a commit
         self.replicates = True  # whether entries travel, and elections take place by themselves
-        self.announces_commits = True  # whether followers learn of commits
+        self.hidden_commits = 0  # the number of a leader's last commits of which its followers do not learn
+        self.extras = extras
         self._majority = n // 2 + 1
         self._rng = rng
         self._report_log = report_log
-        self._note_extra = note_extra
         self._instances: dict[int, StandInRaft] = {}  # the newest one of each server
         self._newest_term = 0
         self._paused_terms: set[int] = set()  # whose leaders get no acknowledgements yet
@@ -245,6 +264,8 @@ class StandInGroup:
     def Make(self, peers: Sequence[ClientEnd], me: int, persister: Persister, applyCh: ApplyCh) -> StandInRaft:
         rf = StandInRaft(self, peers, me, persister, applyCh)
         with self.mu:
+            if crashed := self._instances.get(me):  # a Raft may have saved its log at any time
+                rf._log = [crashed._entry_as_it_is_now(index, entry) for index, entry in enumerate(rf._log, rf._base)]
             self._instances[me] = rf
             self.note_log(rf)
         threading.Thread(target=rf._apply_committed, name="applyCh", daemon=True).start()
@@ -260,7 +281,7 @@ class StandInGroup:
         try:
             return labgob.encode(Box(command))
         except labgob.LabgobError:
-            self._note_extra("the service passes a command to Start that labgob cannot encode")
+            self.extras.note("the service passes a command to Start that labgob cannot encode")
             raise
 
     def wake(self) -> None:
@@ -356,14 +377,14 @@ class StandInGroup:
         on_majority = sorted([leader._last, *leader._matched.values()], reverse=True)[self._majority - 1 :]
         if on_majority and on_majority[0] > leader._committed and leader._term_at(on_majority[0]) == leader._term:
             leader._commit(on_majority[0])  # section 5.4.2
-            if self.announces_commits:
+            if self.hidden_commits != EVERY_COMMIT:
                 self.wake()
 
     def _lags(self, follower: StandInRaft, leader: StandInRaft) -> bool:
         """Whether a leader has something to tell a follower."""
         if follower._term != leader._term or leader._matched.get(follower.me) != leader._last:
             return True
-        return self.announces_commits and follower._committed < leader._committed
+        return follower._committed < leader._committed - self.hidden_commits
 
     def _contact(self, leader: StandInRaft, follower: StandInRaft, limit: int | None) -> None:
         """Have the effect of an AppendEntries with up to `limit` entries, and of an InstallSnapshot before it."""
@@ -372,7 +393,6 @@ class StandInGroup:
             return
         follower._enter_term(leader._term)
         matched = follower._receive_entries(leader, limit)
-        if self.announces_commits:
-            follower._commit(min(matched, leader._committed))
+        follower._commit(min(matched, leader._committed - self.hidden_commits))
         if leader._reaches(follower):
             leader._matched[follower.me] = matched

@@ -9,7 +9,7 @@
         cfg.walk.finish()
 
 Servers are numbers in the trial. Each step is legal in any state, and does nothing if it is impossible, so a walk stays
-valid when shrinking removes steps. No step waits for the service, apart from those that end a walk.
+valid when shrinking removes steps. No step waits long for the service, apart from the checks.
 """
 
 from __future__ import annotations
@@ -23,6 +23,8 @@ from kvraft._harness.scenarios.echo import Echo
 from kvraft._harness.scenarios.raft_control import OwnRaftControl, Pause, RaftControl, StandInControl
 from kvraft._harness.scenarios.steering import ServiceSteering
 from kvraft._harness.service_group import ServiceGroup
+from labrpc.harness.wording import counted
+from raft._harness.scenarios.crashes import Crashes
 from raft._harness.scenarios.delays import Message
 
 __tracebackhide__ = True
@@ -31,6 +33,8 @@ KEYS = ("a", "ab", "b")  # in part 4B, the first two are in one shard
 MAX_SEARCH = 300_000  # steps for the order of one key's operations, which take about as long as a walk
 FIRST_HEARTBEAT = 0.25  # s after an election. A leader may send it only at its next tick
 SHORT_PATIENCE = 3.0  # s in which most services answer after the faults
+MAX_SAVE_TIME = 0.1  # s for which `restart_in_save` waits
+MIN_CHECKED_LIMIT = 1000  # of maxraftstate, as in the lab's tests. A single entry may exceed 8 times a smaller limit
 MAX_ECHO_TIME = 1.0  # s for the replies
 LATEST_SILENCE = 30.0  # s since the test began. A later minute of silence might exceed the test's time limit
 
@@ -161,6 +165,11 @@ class Walk:
         self._cfg._note(f"resume replication and commits among {list(self._groups[g]._numbers)}")
         self._controls[g].pause(None)
 
+    def hide_commits(self, g: int, entries: int) -> None:
+        """Let a group's followers not learn that its last few entries are committed. 0 ends that."""
+        self._cfg._note(f"followers among {list(self._groups[g]._numbers)} miss the last {counted(entries, 'commit')}")
+        self._controls[g].hide_commits(entries)
+
     def delay_applying(self, server: int, seconds: float) -> None:
         """Let a server's service get nothing from its applyCh for some time. Its Raft goes on."""
         g, i = self._place_of(server)
@@ -189,6 +198,16 @@ class Walk:
     def restart(self, *servers: int) -> None:
         """Crash servers of one group, and start all its crashed servers with their saved state."""
         self.restart_crashed(self._crash(servers))
+
+    def restart_in_save(self, *servers: int, shrinking: bool = False) -> None:
+        """Restart the first of some servers of one group that soon saves a change, inside that Save.
+
+        With `shrinking`, only a Save that makes the state smaller counts, as for a snapshot.
+        """
+        g, _ = self._place_of(servers[0])
+        self.leader(g)  # for `former_leader`
+        if Crashes(self._cfg, self._delays).in_save(servers, MAX_SAVE_TIME, shrinking=shrinking):
+            self._reconnect_peers(g)
 
     def restart_crashed(self, g: int) -> None:
         group = self._groups[g]
@@ -229,7 +248,24 @@ class Walk:
         servers = [i for i in group._running if i != self._cut_off[g]]
         return servers if len(servers) > group.n // 2 else []
 
-    # --- the end of a walk ---
+    # --- checks ---
+
+    def check_sizes(self) -> None:
+        """Let each group that has a majority apply its log. Its saved states must then keep their limit.
+
+        A leader without an entry of its term cannot commit, so its group need not trim its log yet.
+        """
+        limit = self._cfg._trial.maxraftstate
+        if 0 <= limit < MIN_CHECKED_LIMIT:
+            return
+        if self._cfg._trial.stalls:
+            self._cfg.stalls.stop()
+        for g, group in enumerate(self._groups):
+            self._controls[g].pause(None)
+            self._controls[g].hide_commits(0)
+            leader = group.Leader()
+            if leader in self._majority(g) and group._makers[leader].has_started_in(group.GetState(leader)[0]):
+                self._cfg._check_sizes([group], limit)
 
     def check_majority(self) -> None:
         """End all faults but one server of each group that is down or cut off. Each client must then read each key."""
@@ -237,8 +273,8 @@ class Walk:
         self._await_answers()
         self._let_all_clients_read()
 
-    def _let_all_clients_read(self) -> None:
-        for key in self._keys():
+    def _let_all_clients_read(self, keys: Sequence[str] | None = None) -> None:
+        for key in self._keys() if keys is None else keys:
             for client in self.clients.values():
                 self._begin(client, "read", key)
             self._await_answers()
@@ -305,6 +341,7 @@ class Walk:
             self._delays.release()
         for g, control in enumerate(self._controls):
             control.pause(None)
+            control.hide_commits(0)
             control.set_commit_time(0)
             if not (keeps_minorities and self._majority(g)):
                 self.restart_crashed(g)

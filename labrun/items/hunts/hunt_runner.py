@@ -39,6 +39,7 @@ from labrun.items.lifecycle.explaining import diagnose
 from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.known_failures.store import SavedScenario, digest
 from labrun.record import Record, cause_of, facts_of, message_of
+from labrun.solution.solutions import FoundExtras
 from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import Window
@@ -146,7 +147,7 @@ class HuntRunner(ItemRunner):
             self.print_line(f"  {self._note_on_own_raft()}")
 
     def _note_on_own_raft(self) -> str:
-        if self.target.solutions.extras.get(self.node.part):  # the probe has found it
+        if self.target.solutions.extras.get(self.node.part, FoundExtras()).unserved:  # the probe has found it
             return f"walks run on your own Raft, and so are slower, because {shown(self.hunt.extra)}"
         return f"some walks ran again on your own Raft, because {shown(self.hunt.extra)}"
 
@@ -162,6 +163,7 @@ class HuntRunner(ItemRunner):
             self.repeat_with_journal(found.outcome, self.final_window)
             if self.hunt.has_time_to_explain(found.outcome):
                 self.execution.try_without_stalls(LabTest(), self.error)
+            self.note_stand_in(self.execution)
             failure = HuntFailure(found, self._details(), self.offer_to_shrink(found))
             error = failure if self.error is None else self.error
             self.explained.failure = diagnose(Examination(self.execution, error, self._caught))
@@ -400,4 +402,6 @@ def to_saved(outcome: Outcome, plan: Plan, hunt_seed: int, number: int) -> Saved
 def from_saved(saved: SavedScenario, plan: Plan) -> Scenario:
     kinds = {stored: kind for kind, stored in plan.stored_kinds.items()}
     steps = tuple(Step(kinds.get(stored, stored), *fields) for stored, *fields in saved.steps)
-    return Scenario(plan.part, saved.servers, steps, saved.checks_duties)
+    scenario = Scenario(plan.part, saved.servers, steps, saved.checks_duties)
+    walks = plan.walks_of(scenario)
+    return walks.from_stored(scenario) if walks else scenario

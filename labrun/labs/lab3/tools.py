@@ -11,7 +11,7 @@ from labrun.trials.tools import Diagnostics
 if TYPE_CHECKING:
     from labrun.hunt.plan import Plan
     from labrun.isolated.judge.judge import Judge
-    from labrun.solution.solutions import Solutions
+    from labrun.solution.solutions import FoundExtras, Solutions
 
 
 class ServiceTools(RaftTools):
@@ -20,10 +20,10 @@ class ServiceTools(RaftTools):
 
         return Diagnostics[KeyValueModel](KeyValueModel, DETECTORS, INSPECTIONS)
 
-    def find_extra(self, solutions: Solutions, part: str) -> str:
-        from labrun.labs.lab3.walks.probe import find_extra
+    def find_extras(self, solutions: Solutions, part: str) -> FoundExtras:
+        from labrun.labs.lab3.walks.probe import find_extras
 
-        return find_extra(solutions, part)
+        return find_extras(solutions, part)
 
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab3.hunt import PLANS

@@ -39,6 +39,9 @@ class ControllerWalk(Walk):
                 present -= concerned
         return not gids & present if method == "Join" else gids <= present
 
+    def check_sizes(self) -> None:
+        """Do nothing: a controller has no limit for its state."""
+
     def _keys(self) -> Sequence[str]:
         return KEYS[:1]  # the clients of a controller ignore the key
 

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from kvraft._harness.clerk_config import ClerkConfig
+from kvraft._harness.scenarios.stand_in_raft import EVERY_COMMIT
 from kvraft._harness.scenarios.steering import ServiceSteering
 from kvraft._harness.scenarios.walk import KEYS, Walk
+from raft._harness.scenarios.delays import Message
 from shardctrler._harness.client import ControllerClient
 from shardkv._harness.groups import ControllerGroup, ShardGroup
 from shardkv.api import key2shard
@@ -14,6 +16,7 @@ from shardkv.api import key2shard
 __tracebackhide__ = True
 
 TRANSFER_TIME = 1.0  # s that the assignment allows for the moves of one configuration
+SILENCE = 3.0  # s without a Call between the groups, after which no transfer is open. It outlasts a handler's timeout
 
 
 class ShardWalk(Walk):
@@ -31,9 +34,11 @@ class ShardWalk(Walk):
     ) -> None:
         super().__init__(cfg, steering, groups)
         if controller._stand_in:  # its followers would execute each Query, which takes a fifth of a walk's CPU time
-            controller._stand_in.announces_commits = False
+            controller._stand_in.hidden_commits = EVERY_COMMIT
         self._mck = mck
         self._joined: set[int] = set()
+        self._retired: set[int] = set()  # shut down for good
+        self._last_transfer = 0.0  # s since the test began; see `_await_transfers`
 
     def start(self, clients: int, groups: Sequence[int] = (0, 1, 2)) -> None:
         """Also let some groups join."""
@@ -41,10 +46,10 @@ class ShardWalk(Walk):
         self.join(*groups)
 
     def join(self, *groups: int) -> None:
-        """Let those of the groups join that have not joined."""
-        if new := [self._groups[g] for g in groups if g not in self._joined]:
-            self._joined.update(groups)
-            self._mck.Join({group.gid: group.names for group in new})
+        """Let those of the groups join that have not joined, and are not shut down."""
+        if new := [g for g in groups if g not in self._joined | self._retired]:
+            self._joined.update(new)
+            self._mck.Join({self._groups[g].gid: self._groups[g].names for g in new})
 
     def leave(self, *groups: int) -> None:
         """Let groups leave, unless no group would remain."""
@@ -56,7 +61,62 @@ class ShardWalk(Walk):
     def move(self, key: str, g: int) -> None:
         """Give a key's shard to a group. If the group has not joined, it joins first."""
         self.join(g)
-        self._mck.Move(key2shard(key), self._groups[g].gid)
+        if g in self._joined:
+            self._mck.Move(key2shard(key), self._groups[g].gid)
+
+    def shut_down(self, g: int) -> None:
+        """Let a group leave, and shut it down for good once it has handed over its shards. At most one group does."""
+        if self._retired:
+            return
+        if self._joined == {g}:
+            self.join((g + 1) % len(self._groups))
+        self.leave(g)
+        self._await_transfers()
+        self.crash(*self._groups[g]._numbers)
+        self._retired.add(g)
+        self._delays.stop_holding()
+
+    def restart_crashed(self, g: int) -> None:
+        if g not in self._retired:
+            super().restart_crashed(g)
+
+    def check_without(self, g: int) -> None:
+        """Crash a whole group when no transfer is open. Each client must then read the keys of the other groups.
+
+        That a group goes on during a blocked transfer is only a challenge, so no walk demands it.
+        """
+        self._await_transfers()
+        self._await_answers()
+        owners = self._mck.Query(-1).Shards
+        self.crash(*self._groups[g]._numbers)
+        self._let_all_clients_read([key for key in KEYS if owners[key2shard(key)] != self._groups[g].gid])
+        self.restart_crashed(g)
+        self._delays.stop_holding()
+
+    def _await_transfers(self) -> None:
+        """End the faults, and wait until the groups have stopped calling each other, or have had their time.
+
+        One server of each group may stay down or cut off. Until `stop_holding`, it cannot reach other groups either.
+        """
+        self._end_faults(keeps_minorities=True)
+        for group, i in zip(self._groups, self._cut_off, strict=True):
+            if i is not None:
+                others = [number for other in self._groups if other is not group for number in other._numbers]
+                self._delays.drop_requests([group._numbers[i]], others)
+                self._delays.drop_requests(others, [group._numbers[i]])
+        self._delays.filter_by(self._lets_pass)
+        self._last_transfer = self._cfg.seconds()
+        deadline = self._last_transfer + SILENCE + self._time_to_catch_up()
+        while (rest := min(deadline, self._last_transfer + SILENCE) - self._cfg.seconds()) > 0.001:
+            self._cfg.sleep(rest)
+
+    def _lets_pass(self, message: Message) -> bool:
+        """Also note the messages between the groups. A server that is cut off may call for ever."""
+        if min(message.sender, message.receiver) >= self._groups[0]._numbers.start:  # no clerk, and no controller
+            (g, i), (receiving, _) = self._place_of(message.sender), self._place_of(message.receiver)
+            if g != receiving and i != self._cut_off[g]:
+                self._last_transfer = self._cfg.seconds()
+        return super()._lets_pass(message)
 
     def retire(self, g: int) -> None:
         """Let a group get the keys, hand them over and shut down. Then restart the others, and let each client read.

@@ -99,6 +99,8 @@ LINE = st.one_of(
         "cfg.walk.{}(0)".format
     ),
     SERVER.map("cfg.walk.delay_applying({}, 0.05)".format),
+    SERVER.map("cfg.walk.restart_in_save({})".format),
+    st.integers(0, 2).map("cfg.walk.hide_commits(0, {})".format),
     st.sampled_from([0, 0.01]).map("cfg.walk.set_commit_time({})".format),
     st.integers(0, 3).map('cfg.walk.begin({}, "Append", "a", "x")'.format),
 )
@@ -135,8 +137,8 @@ def test_generated_walks_keep_the_contract():
     [
         {" if peer._recency <= candidate._recency]": "]"},
         {"reverse=True)[self._majority - 1 :]": "reverse=True)"},
-        {"            self._log[matched - self._base + 1 :] = entries\n            self._save()": "            self._log[matched - self._base + 1 :] = entries"},
-        {"follower._commit(min(matched, leader._committed))": "follower._commit(min(follower._last + 1, leader._committed))"},
+        {"            self._save()\n        return matched": "        return matched"},
+        {"follower._commit(min(matched, ": "follower._commit(min(follower._last + 1, "},
     ],
     ids=["any log wins", "commits alone", "does not save", "commits too much"],
 )  # fmt: skip

@@ -154,6 +154,9 @@ def TestWalk(make_config):
         cfg.walk.cut_off(cfg.walk.former_leader(0))
         cfg.walk.reconnect(0)
         cfg.walk.restart(1)
+        cfg.walk.hide_commits(0, 1)
+        cfg.walk.restart_in_save(1, 2)
+        cfg.walk.check_sizes()
         cfg.walk.crash(0, 1)
         cfg.walk.restart_crashed(0)
         cfg.walk.check_majority()
@@ -234,7 +237,9 @@ def TestWalk(make_config):
         cfg.walk.join(1)
         cfg.walk.leave(0)
         cfg.walk.move("a", 2)
+        cfg.walk.check_without(0)
         cfg.walk.retire(1)
+        cfg.walk.shut_down(1)
         cfg.walk.finish()
 """
 

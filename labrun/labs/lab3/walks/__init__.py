@@ -4,6 +4,7 @@ Most mistakes of a service need a state that a real Raft rarely reaches, such as
 handlers have timed out. A walk knows no mistake. It keeps the service small, so that its steps often meet, and it is
 cheap, so that a hunt runs hundreds. The harness has the steps (kvraft._harness.scenarios.walk).
 
+    lines    make and read the steps of a walk
     steps    draw the steps of a walk
     run      execute a walk, and shrink it
     probe    find out whether a service can run on the stand-in for Raft

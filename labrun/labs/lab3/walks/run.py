@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from random import Random
@@ -10,7 +11,18 @@ from typing import Any
 from labrun.hunt.activity import Activity
 from labrun.hunt.plan import Outcome, ScenarioRun, Walks
 from labrun.hunt.steps import WAIT, Scenario, Step
-from labrun.labs.lab3.walks.steps import OPERATION, SERVERS, WalkSteps
+from labrun.labs.lab3.walks.lines import (
+    FIRST_STEPS,
+    OPERATION,
+    SERVERS,
+    Arguments,
+    Operation,
+    config_step,
+    from_stored,
+    start_step,
+    with_client,
+)
+from labrun.labs.lab3.walks.steps import WalkSteps
 from labrun.trials.trial_run import LabTest
 from labsim import World
 
@@ -29,7 +41,10 @@ class ServiceWalks(Walks):
         return Scenario(self.part, SERVERS, tuple(self.steps_class(rng, activity, self.limits).steps()))
 
     def config_of(self, scenario: Scenario) -> Mapping[str, int | bool]:
-        return _config_of(scenario)
+        return Arguments.of(scenario.steps[0]).named
+
+    def from_stored(self, scenario: Scenario) -> Scenario:
+        return replace(scenario, steps=from_stored(scenario.steps, self.steps_class.first_client))
 
     def explain_numbers(self, lines: Sequence[str]) -> list[str]:
         return self.steps_class.explain_numbers(lines)
@@ -42,13 +57,8 @@ class ServiceWalks(Walks):
         waits = {n for n, step in enumerate(scenario.steps) if step.kind == WAIT.kind}
         if waits:
             yield replace(scenario, steps=_without(scenario.steps, waits))
-        for steps in _smaller(_without(scenario.steps, waits)):
+        for steps in _smaller(_without(scenario.steps, waits), self.steps_class.first_client):
             yield replace(scenario, steps=steps)
-
-
-def _config_of(scenario: Scenario) -> dict[str, int | bool]:
-    limit = scenario.steps[0].at
-    return {"maxraftstate": limit, "controls_raft": True} if limit >= 0 else {"controls_raft": True}
 
 
 @dataclass(eq=False, kw_only=True)
@@ -63,14 +73,18 @@ class WalkRun(ScenarioRun):
         return self._walk
 
     def _walk(self, make_config: Callable[..., Any]) -> None:
-        with make_config(self.scenario.servers, **_config_of(self.scenario)) as cfg:
+        config, *steps = self.scenario.steps
+        self._steps.append(config)
+        with eval(config.code, {"make_config": make_config}) as cfg:
             cfg.walk.is_patient = self.wait_for_calls
-            for step in self.scenario.steps:
+            for step in steps:
                 if step.kind == OPERATION:
                     step = _for_idle_client(step, cfg.walk)
                 self._steps.append(step)
-                for line in _lines_of(step, cfg.walk):
-                    self._execute(line, cfg)
+                if step.code:
+                    self._execute(step.code, cfg)
+                if step.pause:
+                    self._execute(f"cfg.sleep({step.pause / 1000:g})", cfg)
                 if self.rules and self.rules.failing:
                     return
             self._execute("cfg.walk.finish()", cfg)
@@ -80,7 +94,7 @@ class WalkRun(ScenarioRun):
         eval(line, {"cfg": cfg})
 
     def outcome(self) -> Outcome:
-        steps = tuple(self._steps) or self.scenario.steps[:1]
+        steps = (*self._steps, *self.scenario.steps[len(self._steps) : FIRST_STEPS])
         scenario = replace(self.scenario, steps=steps)
         outcome = Outcome(scenario, self.seed, self.wait_for_calls, self._lines, len(self._lines), timed_steps=steps)
         outcome.has_reached_check, outcome.cause_of_delay = True, "duty"  # so that a patient run confirms a hang
@@ -89,51 +103,52 @@ class WalkRun(ScenarioRun):
 
 def _for_idle_client(step: Step, walk: Any) -> Step:
     """Give an operation to its client or to the next idle one. If it is impossible now, keep only its pause."""
-    clients = list(walk.clients)
-    for offset in range(len(clients)):
-        target = (step.target + offset) % len(clients)
-        if walk.is_idle(clients[target]):
-            if eval(f"walk.is_valid({step.code})", {"walk": walk}):
-                return step._replace(target=target)
+    operation, clients = Operation.of(step), list(walk.clients)
+    for client in sorted(clients, key=lambda client: (client - operation.client) % len(clients)):
+        if walk.is_idle(client):
+            if walk.is_valid(operation.method, *operation.arguments):
+                return with_client(step, client)
             break
     return WAIT.with_pause_of(step)
 
 
-def _lines_of(step: Step, walk: Any) -> Iterator[str]:
-    if step.kind == "walk":
-        yield f"cfg.walk.start({step.commands}{step.code})"
-    elif step.kind == OPERATION:
-        yield f"cfg.walk.begin({list(walk.clients)[step.target]}, {step.code})"
-    elif step.code:
-        yield step.code
-    if step.pause:
-        yield f"cfg.sleep({step.pause / 1000:g})"
+def _smaller(steps: tuple[Step, ...], first_client: int) -> Iterator[tuple[Step, ...]]:
+    """Yield the steps with one reduction each, the greatest first. The first steps always stay."""
+    places_by_topic: dict[tuple[str, str], set[int]] = defaultdict(set)
+    for n in range(FIRST_STEPS, len(steps)):
+        places_by_topic[_topic_of(steps[n])].add(n)
+    for places in places_by_topic.values():
+        yield _without(steps, places)
 
-
-def _smaller(steps: tuple[Step, ...]) -> Iterator[tuple[Step, ...]]:
-    """Yield the steps with one reduction each, the greatest first. The first step always stays."""
-    places = range(1, len(steps))
-    for kind, key in dict.fromkeys((step.kind, step.method) for step in steps[1:]):
-        yield _without(steps, {n for n in places if (steps[n].kind, steps[n].method) == (kind, key)})
-
-    size = len(places) // 2
+    size = (len(steps) - FIRST_STEPS + 1) // 2
     while size:
-        for end in range(len(steps), 1, -size):  # later steps are needed less often
-            block = range(max(1, end - size), end)
+        for end in range(len(steps), FIRST_STEPS, -size):  # later steps are needed less often
+            block = range(max(FIRST_STEPS, end - size), end)
             yield _without(steps, block)
             if any(steps[n].pause for n in block):
                 yield steps[: block.start] + steps[block.stop :]
         size //= 2
 
-    first, *others = steps
-    if first.at >= 0:
-        yield first._replace(at=-1), *others
-    if first.commands > (clients := 1 + max((step.target for step in others), default=0)):
-        yield first._replace(commands=clients), *others
+    config, start, *others = steps
+    if config != config_step(-1):
+        yield config_step(-1), start, *others
+    last_client = max((Operation.of(step).client for step in others if step.kind == OPERATION), default=first_client)
+    (clients,), named = Arguments.of(start)
+    if clients > (needed := last_client - first_client + 1):
+        yield config, start_step(needed, **named).with_pause_of(start), *others
     for n, step in enumerate(steps):
         for pause in (0, 10, 200):
             if pause < step.pause / 2:
                 yield *steps[:n], step._replace(pause=pause), *steps[n + 1 :]
+
+
+def _topic_of(step: Step) -> tuple[str, str]:
+    """Return a value that is equal for the steps of one kind. Operations also share their key, or else their method."""
+    if step.kind != OPERATION:
+        return step.kind, ""
+    operation = Operation.of(step)
+    key = operation.arguments[0]
+    return step.kind, key if isinstance(key, str) else operation.method
 
 
 def _without(steps: Sequence[Step], places: Container[int]) -> tuple[Step, ...]:

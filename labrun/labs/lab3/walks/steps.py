@@ -3,16 +3,11 @@
 Each walk has only a few kinds of faults, so that these meet again and again, and it has a pace of its own. A fault
 lasts for a random time. In half of the walks, it also begins at a random time, whatever else happens then.
 All shares and lengths are guesses.
-
-The `code` of a step is its line of a lab test, so a stored walk needs nothing but the documented calls. There are two
-exceptions. The first step has the arguments of `make_config` and `cfg.walk.start`. An operation has only the arguments
-that follow its client, because the run gives it to a client that is idle.
 """
 
 from __future__ import annotations
 
 import itertools
-import json
 import re
 import textwrap
 from collections.abc import Callable, Iterator, Sequence
@@ -21,12 +16,19 @@ from random import Random
 from kvraft._harness.scenarios.walk import KEYS
 from labrpc.harness.wording import joined
 from labrun.hunt.activity import STALL_LENGTHS, Activity
-from labrun.hunt.steps import Step
+from labrun.hunt.steps import WAIT, Step
 from labrun.labs.lab2.hunt.interpreter import stall_line
 from labrun.labs.lab2.hunt.profile import Profile
+from labrun.labs.lab3.walks.lines import (
+    SERVERS,
+    config_step,
+    disturbance,
+    literal,
+    operation_step,
+    start_step,
+    walk_step,
+)
 
-SERVERS = 3  # in each group
-OPERATION = "operation"  # the kind of step
 MESSAGES = ("requests", "replies")
 # The calls of `cfg.walk` that take a group, in a service with only one.
 CALL_WITH_GROUP = re.compile(
@@ -39,12 +41,15 @@ CLIENTS = (2, 2, 4, 4, 4, 8, 8, 16)
 EQUAL_SHARE = 0.1  # of the walks write only two values, one of which is empty
 ODD_SHARE = 0.2  # of the walks add one of ODD_ENDINGS to some values
 ODD_ENDINGS = ('"x" * 2000', r'" =,;:|/\\\t\n\u00e9"')  # as expressions
+HIDDEN_COMMITS = (1, 2, 3)  # the entries of one transfer
 MAX_LONG_FAULT = 1.5  # s, which outlasts the timeouts of most handlers
 LONG_SHARE = 0.2  # of the faults
 CLOSE_SHARE = 0.5  # of the operations begin just after another step
 QUIET_SHARE = 0.2  # of the walks: their operations stop early, because any request may repair a stuck group
 STALL_SHARE = 0.3  # of the walks
-MINORITY_SHARE = 0.3  # of the walks end with a server that is still cut off
+MINORITY_SHARE = 0.2  # of the walks end with a server that is still cut off
+PROGRESS_SHARE = 0.1  # of the walks demand progress during a fault at some earlier time
+CALM_LIMIT = 1000  # of maxraftstate
 SILENCE = 60  # s
 OUTAGE = 10_000  # ms
 COMMENT_WIDTH = 72  # characters, so that an indented comment fits into 80 columns
@@ -57,6 +62,7 @@ class WalkSteps:
     """Draws one walk. `limits` has the values of maxraftstate to choose from."""
 
     paces: Sequence[float] = (0.02, 0.06, 0.15)  # s that a usual fault lasts
+    first_client = 0
     slots = 40  # a walk lasts so many times its pace
     operations = 120
     silent_share = 0.3  # of the walks
@@ -79,12 +85,16 @@ class WalkSteps:
         self._timeline: list[tuple[float, Step]] = []
 
     def steps(self) -> Iterator[Step]:
-        yield self._first_step()
+        yield from (config_step(self._rng.choice(self._limits)), self._start())
         if self._commit_time:
             yield walk_step("set_commit_time", self._commit_time)
         if self._rng.random() < STALL_SHARE:
             yield from self._stalls()
         self._add_faults()
+        if self._rng.random() < self.outage_share:
+            self._add_outage()
+        if self._rng.random() < PROGRESS_SHARE:
+            self._demand_progress(self._rng.uniform(0, self._length))
         self._add_operations()
         yield from self._in_order()
         yield from self._ending()
@@ -103,24 +113,30 @@ class WalkSteps:
     @classmethod
     def calm_walk(cls, limits: Sequence[int]) -> Iterator[Step]:
         """Yield a fixed walk in which a Raft does each of its jobs once, and no faults overlap."""
-        yield Step("walk", at=max(limit for limit in limits if limit <= 1000), commands=1)
+        yield from (config_step(max(limit for limit in limits if limit <= CALM_LIMIT)), start_step(1))
         yield from cls._calm_faults()
 
     @classmethod
     def _calm_faults(cls) -> Iterator[Step]:
         return cls._calm_faults_of(0, range(SERVERS))
 
-    @staticmethod
-    def _calm_faults_of(g: int, servers: range) -> Iterator[Step]:
+    @classmethod
+    def _calm_faults_of(cls, g: int, servers: range) -> Iterator[Step]:
         """A leader is cut off with a request, and catches up. Then all servers restart, and get no request at first."""
         yield from (walk_step("check_majority"), walk_step("cut_off", f"cfg.walk.leader({g})"))
-        yield from (*[walk_step("check_majority")] * 6, walk_step("write_each_key")._replace(pause=200))
+        yield from (*[walk_step("check_majority")] * 6, walk_step("write_each_key", pause=200))
         yield from (walk_step("elect", f"cfg.walk.former_leader({g})"), walk_step("write_each_key"))
+        yield from (*cls._forcing_snapshot(), walk_step("settle", pause=500))
         for _ in range(2):  # one restart might follow a snapshot directly
-            yield from (walk_step("restart", *servers)._replace(pause=200), walk_step("write_each_key"))
+            yield from (walk_step("restart", *servers, pause=200), walk_step("write_each_key"))
 
-    def _first_step(self) -> Step:
-        return Step("walk", at=self._rng.choice(self._limits), commands=self._clients)
+    @classmethod
+    def _forcing_snapshot(cls) -> Iterator[Step]:
+        """Write a value that is too long for the log of any correct service."""
+        yield operation_step(cls.first_client, "Append", literal(KEYS[0]), f'"x" * {8 * CALM_LIMIT}')
+
+    def _start(self) -> Step:
+        return start_step(self._clients)
 
     def _stalls(self) -> Iterator[Step]:
         """Usually only one line stalls, so that the service still makes progress."""
@@ -131,16 +147,16 @@ class WalkSteps:
             yield Step("stall", code=stall_line(stall, Profile()))
 
     def _in_order(self) -> Iterator[Step]:
-        """Yield the steps of the timeline, each with the pause until the next one."""
+        """Yield the steps of the timeline, each with its own pause and the time until the next one."""
         timeline = [(round(1000 * time), step) for time, step in self._timeline if time <= self._length]
         timeline.sort(key=lambda pair: pair[0])
         ends = [ms for ms, _ in timeline[1:]] + [round(1000 * self._length)]
-        outage = self._rng.randrange(len(timeline)) if self._rng.random() < self.outage_share else None
-        for place, ((ms, step), end) in enumerate(zip(timeline, ends, strict=True)):
-            yield step._replace(pause=OUTAGE if place == outage else end - ms)
+        for (ms, step), end in zip(timeline, ends, strict=True):
+            yield step._replace(pause=step.pause + end - ms)
 
-    def _add(self, time: float, step: Step) -> None:
-        self._timeline.append((time, step))
+    def _add(self, time: float, *steps: Step) -> None:
+        """Add steps that follow each other directly. Their own pauses delay all later steps."""
+        self._timeline += [(time, step) for step in steps]
 
     # --- operations ---
 
@@ -153,18 +169,21 @@ class WalkSteps:
                 time = rng.choice(other_steps) + rng.uniform(0, rng.choice([0.005, self._pace]))
             else:
                 time = rng.uniform(0, end)
-            self._add(time, self._operation()._replace(target=rng.randrange(self._clients)))
+            self._add(time, self._operation())
+
+    def _client(self) -> int:
+        return self.first_client + self._rng.randrange(self._clients)
 
     def _operation(self) -> Step:
-        kind, key = self._rng.choice(["Get", "Put", "Append"]), self._rng.choice(self._keys)
-        code = literals(kind, key) if kind == "Get" else f"{literals(kind, key)}, {self._value()}"
-        return Step(OPERATION, method=key, code=code)
+        method, key = self._rng.choice(["Get", "Put", "Append"]), literal(self._rng.choice(self._keys))
+        arguments = [key] if method == "Get" else [key, self._value()]
+        return operation_step(self._client(), method, *arguments)
 
     def _value(self) -> str:
         """Return an expression for a value. Usually it is new, so that a read shows which writes it has seen."""
         if self._style_of_values < EQUAL_SHARE:
-            return literals(self._rng.choice(["", "x"]))
-        value = literals(next(self._values))
+            return literal(self._rng.choice(["", "x"]))
+        value = literal(next(self._values))
         is_odd = self._style_of_values < EQUAL_SHARE + ODD_SHARE and self._rng.random() < 0.2
         return f"{value} + {self._rng.choice(ODD_ENDINGS)}" if is_odd else value
 
@@ -187,6 +206,8 @@ class WalkSteps:
             self._delay_applying,
             self._crash,
             self._restart,
+            self._restart_in_save,
+            self._hide_commits,
             self._disturb_clerks,
             self._lose_messages,
         ]
@@ -263,6 +284,18 @@ class WalkSteps:
     def _restart(self, time: float) -> None:
         self._add(time, walk_step("restart", *self._victims(self._group(time))))
 
+    def _restart_in_save(self, time: float) -> None:
+        """The operation gives the servers something to save."""
+        servers = self._victims(self._group(time))
+        snapshot = ["shrinking=True"] if self._rng.random() < 0.5 else []
+        self._add(time, self._operation(), walk_step("restart_in_save", *servers, *snapshot))
+
+    def _hide_commits(self, time: float) -> None:
+        """The followers lag behind in their knowledge of commits, and one of them then leads."""
+        g = self._group(time)
+        self._add(time, walk_step("hide_commits", g, self._rng.choice(HIDDEN_COMMITS)))
+        self._add(time + self._duration(), walk_step("elect", self._server(g)), walk_step("hide_commits", g, 0))
+
     def _disturb_clerks(self, time: float) -> None:
         clerks = self._rng.choice(["cfg.walk.clerks", "cfg.walk.clerks[:1]"])
         self._disturb(time, clerks, self._some_servers(self._group(time)))
@@ -284,6 +317,17 @@ class WalkSteps:
         self._add(time, Step("unreliable", code="cfg.setunreliable(True)"))
         self._add(time + self._duration(), Step("reliable", code="cfg.setunreliable(False)"))
 
+    # --- checks during faults ---
+
+    def _add_outage(self) -> None:
+        """Let the faults of some moment last long."""
+        time = self._rng.choice([time for time, _ in self._timeline if time <= self._length] or [0.0])
+        self._add(time, WAIT._replace(pause=OUTAGE), walk_step("check_sizes"))
+
+    def _demand_progress(self, time: float) -> None:
+        g = self._group(time)
+        self._add(time, walk_step(self._rng.choice(["crash", "cut_off"]), self._server(g)), walk_step("check_majority"))
+
     # --- the ending ---
 
     def _ending(self) -> Iterator[Step]:
@@ -295,7 +339,7 @@ class WalkSteps:
         yield walk_step("read_at_each_leader")
         if rng.random() < self.silent_share:
             yield walk_step("keep_silent", SILENCE)
-        yield from (walk_step("write_each_key"), *self._before_echo(), walk_step("echo"))
+        yield from (walk_step("write_each_key"), walk_step("check_sizes"), *self._before_echo(), walk_step("echo"))
         yield from self._new_leaders()
         yield walk_step("echo")
 
@@ -311,25 +355,5 @@ class WalkSteps:
 
     def _new_leader(self, g: int) -> Step:
         if self._rng.random() < 0.5:
-            return walk_step("restart", *self._numbers(g))._replace(pause=10)
-        return walk_step("elect", self._rng.choice(self._numbers(g)))._replace(pause=10)
-
-
-def walk_step(method: str, *arguments: object) -> Step:
-    """Return the step that calls a method of `cfg.walk`. A string among the arguments is an expression."""
-    return Step(method, code=f"cfg.walk.{method}({', '.join(map(str, arguments))})")
-
-
-def disturbance(messages: str, callers: str, called: str, method: str, during: float, until: float | None) -> Step:
-    """Return a step for the requests or the replies of some Calls. See `cfg.delays.disturb`."""
-    arguments = [literals(messages), *([callers, called] if messages == "requests" else [called, callers])]
-    if method:
-        arguments.append(literals(method))
-    arguments.append(f"during={during:.3f}")
-    if until is not None:
-        arguments.append(f"until={until:.3f}")
-    return Step("lose" if until is None else "hold", code=f"cfg.delays.disturb({', '.join(arguments)})")
-
-
-def literals(*values: str | int) -> str:
-    return ", ".join(json.dumps(value) for value in values)
+            return walk_step("restart", *self._numbers(g), pause=10)
+        return walk_step("elect", self._rng.choice(self._numbers(g)), pause=10)

@@ -13,11 +13,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from random import Random
 
+from kvraft._harness.scenarios.walk import MIN_CHECKED_LIMIT
 from labrun.hunt.activity import Activity
 from labrun.hunt.steps import Step
 from labrun.labs.lab2.hunt.density import EVENT_WAIT, crash_at_event, disturb
 from labrun.labs.lab2.hunt.phrases import maybe, replies, requests
-from labrun.labs.lab4.hunt.interpreter import CLIENTS, CONTROLLER, GROUPS, LEADER_ONLY, MIN_CHECKED_LIMIT
+from labrun.labs.lab4.hunt.interpreter import CLIENTS, CONTROLLER, GROUPS, LEADER_ONLY
 from labrun.labs.lab4.hunt.patterns import ANSWERED, ELECTION, LIMITS, LOSE, NEWS, RELEASE, STOP
 from shardkv.api import NShards
 

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
+from kvraft._harness.scenarios.walk import MIN_CHECKED_LIMIT
 from labrun.hunt.steps import Scenario, Step
 from labrun.labs.lab2.hunt.interpreter import crash_line, message_fault, stall_line
 from labrun.labs.lab2.hunt.profile import Profile
@@ -30,7 +31,6 @@ LEADER_ONLY = 1  # as the `target` of a hold: of the senders, only their current
 MAX_CHANGES = 6  # a solution may take a second for each, and an operation has 10 s after the faults
 MAX_DENSE_CHANGES = 24  # for a scenario that runs again, with a second for each change, if an operation does not return
 CATCHING_UP = 5  # s that such a second run waits besides
-MIN_CHECKED_LIMIT = 1000  # of maxraftstate, as in the lab's tests. A single entry may exceed 8 times a smaller limit
 MAX_STEP_TIME = 30_000  # ms for the pauses of all steps
 MAX_WAIT = 3  # s for a message to be held, or for the clients' answers
 

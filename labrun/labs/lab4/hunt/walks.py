@@ -2,31 +2,21 @@
 
 In part 4B, the two shards with the keys move among all three groups, and groups join and leave. Most faults hit a group
 while it hands over or receives a shard. Some walks hold a message of one move until a later move of the same shard, and
-some end by shutting down a group that has handed over its shards.
+some shut down a group that has handed over its shards, and go on without it.
 """
 
 from __future__ import annotations
 
 import itertools
-import json
 from collections.abc import Iterator, Sequence
 from random import Random
 from typing import NamedTuple
 
 from kvraft._harness.scenarios.walk import KEYS
 from labrun.hunt.activity import Activity
-from labrun.hunt.steps import Step
-from labrun.labs.lab3.walks.steps import (
-    FAULTS,
-    MESSAGES,
-    OPERATION,
-    SERVERS,
-    Fault,
-    WalkSteps,
-    disturbance,
-    literals,
-    walk_step,
-)
+from labrun.hunt.steps import WAIT, Step
+from labrun.labs.lab3.walks.lines import SERVERS, disturbance, literal, operation_step, start_step, walk_step
+from labrun.labs.lab3.walks.steps import FAULTS, HIDDEN_COMMITS, MESSAGES, OUTAGE, Fault, WalkSteps
 from shardctrler.api import NShards
 from shardkv.api import key2shard
 from shardkv.config import GIDS
@@ -38,9 +28,11 @@ GAPS = (0.08, 0.25, 0.5)  # s between two changes, on average. Most services ask
 LATE_SHARE = 0.25  # of the walks delay messages until a later move
 LATE_GAP = 0.4  # s between their changes
 LATE_TRANSFERS = 2  # in such a walk. More would disturb each other
-RETIRING_SHARE = 0.1  # of the walks end with a group that has left and is shut down
+RETIRING_SHARE = 0.2  # of the walks shut a group down
+UNATTENDED_SHARE = 0.1  # of the walks have a transfer and a change of leaders without clients
 INVOLVED_SHARE = 0.7  # of the faults begin around a change, and as many hit one of its groups
 TRANSFER_TIME = 0.15  # s after a change in which most services move its shards
+MOVE_PAUSE = 300  # ms in which most services have completed a move
 NOTICE = 0.05  # s. A fault that begins so long before a change may still last during its transfer
 
 
@@ -59,17 +51,22 @@ class ControllerSteps(WalkSteps):
 
     def _operation(self) -> Step:
         rng = self._rng
-        kind = rng.choice(["Join", "Leave", "Move", "Query"])
+        method = rng.choice(["Join", "Leave", "Move", "Query"])
         gids = rng.sample(self._gids, rng.choice([1, 1, 2]))
-        if kind == "Join":
-            arguments = "{" + ", ".join(f"{gid}: {json.dumps([self._name_in(gid)])}" for gid in gids) + "}"
-        elif kind == "Leave":
-            arguments = str(gids)
-        elif kind == "Move":
-            arguments = literals(rng.randrange(NShards), gids[0])
+        if method == "Join":
+            arguments = ["{" + ", ".join(f"{gid}: {literal([self._name_in(gid)])}" for gid in gids) + "}"]
+        elif method == "Leave":
+            arguments = [literal(gids)]
+        elif method == "Move":
+            arguments = [literal(rng.randrange(NShards)), literal(gids[0])]
         else:
-            arguments = literals(rng.choice([-1, rng.randrange(self.operations // 4)]))
-        return Step(OPERATION, method=kind, code=f"{literals(kind)}, {arguments}")
+            arguments = [literal(rng.choice([-1, rng.randrange(self.operations // 4)]))]
+        return operation_step(self._client(), method, *arguments)
+
+    @classmethod
+    def _forcing_snapshot(cls) -> Iterator[Step]:
+        """Yield nothing: a controller makes no snapshots."""
+        yield from ()
 
 
 class Change(NamedTuple):
@@ -85,14 +82,16 @@ class ShardSteps(WalkSteps):
     """Draws a walk of part 4B."""
 
     paces = (0.04, 0.08, 0.15)
+    first_client = 1
     operations = 90
-    outage_share = 0.04
+    outage_share = 0.06
     silent_share = 0.02  # the servers poll during the silence, which costs as much as five walks
 
     def __init__(self, rng: Random, activity: Activity, limits: Sequence[int]) -> None:
         super().__init__(rng, activity, limits)
         self._owners = {key: rng.choice(GROUPS) for key in MOVING_KEYS}  # unless a Join or Leave has moved the shard
         self._changes: list[Change] = []
+        self._running = list(GROUPS)  # at the latest change
         self._gap, self._change_count = rng.choice(GAPS), rng.choice(CHANGES)
         self._delays_transfers = rng.random() < LATE_SHARE
         if self._delays_transfers:  # the groups must keep up with the changes
@@ -109,29 +108,33 @@ class ShardSteps(WalkSteps):
         for g, gid in enumerate(GIDS):
             servers = _servers_of(g)
             comment.append(f"  group {g} is gid {gid}, with servers {servers[0]} to {servers[-1]}")
-        shards = [f"{literals(key)} in {key2shard(key)}" for key in KEYS]
+        shards = [f"{literal(key)} in {key2shard(key)}" for key in KEYS]
         comment.append(f"The shards of the keys: {', '.join(shards)}.")
         return comment
 
     @classmethod
     def _calm_faults(cls) -> Iterator[Step]:
         for g in (0, 1):
-            yield from (walk_step("move", literals(key), g) for key in MOVING_KEYS)
+            yield from (walk_step("move", literal(key), g) for key in MOVING_KEYS)
             yield walk_step("write_each_key")
         yield from cls._calm_faults_of(1, range(2 * SERVERS, 3 * SERVERS))
 
-    def _first_step(self) -> Step:
-        groups = sorted(self._rng.sample(GROUPS, self._rng.randint(1, len(GROUPS))))
-        return super()._first_step()._replace(code=f", groups={groups}")
+    def _start(self) -> Step:
+        return start_step(self._clients, sorted(self._rng.sample(GROUPS, self._rng.randint(1, len(GROUPS)))))
 
     def _add_faults(self) -> None:
         for key, g in self._owners.items():
-            self._add(0, walk_step("move", literals(key), g))
+            self._add(0, walk_step("move", literal(key), g))
         changes_members = not self._delays_transfers and self._rng.random() < 0.6
         keys = self._rng.choice([MOVING_KEYS, MOVING_KEYS[:1]]) if len(self._keys) > 1 else MOVING_KEYS[:1]
+        retiring, unattended = self._some_change(RETIRING_SHARE), self._some_change(UNATTENDED_SHARE)
         for number in range(1, self._change_count + 1):
             time = self._gap * (number + self._rng.uniform(-0.2, 0.2))
-            if changes_members and self._rng.random() < 0.5:
+            if number == retiring:
+                self._retire_owner(time, self._rng.choice(keys))
+            elif number == unattended:
+                self._move_unattended(time, self._rng.choice(keys))
+            elif changes_members and self._rng.random() < 0.5:
                 self._join_or_leave(time)
             else:
                 self._add(time, self._move(time, self._rng.choice(keys)))
@@ -140,11 +143,66 @@ class ShardSteps(WalkSteps):
                 self._delay_transfer()
         super()._add_faults()
 
+    def _some_change(self, share: float) -> int | None:
+        """Return the number of a change for a share of the walks."""
+        return self._rng.randint(1, self._change_count) if self._rng.random() < share else None
+
     def _move(self, time: float, key: str) -> Step:
         old = self._owners[key]
-        new = self._owners[key] = self._rng.choice([g for g in GROUPS if g != old])
+        new = self._owners[key] = self._rng.choice([g for g in self._running if g != old])
         self._changes.append(Change(time, key, old, new))
-        return walk_step("move", literals(key), new)
+        return walk_step("move", literal(key), new)
+
+    def _move_and_wait(self, time: float, key: str) -> Step:
+        return self._move(time, key)._replace(pause=MOVE_PAUSE)
+
+    def _catch_up(self, time: float, key: str) -> None:
+        """End the faults and the earlier transfers, so that the next move of a key begins at once."""
+        move = walk_step("move", literal(key), self._owners[key])
+        self._add(time, move, walk_step("write_each_key", pause=MOVE_PAUSE))
+
+    def _retire_owner(self, time: float, key: str) -> None:
+        """Shut down the owner of a key. The new owner's leader may miss the end of the transfer, and lead again."""
+        rng, old = self._rng, self._owners[key]
+        self._catch_up(time, key)
+        self._running.remove(old)
+        self._add(time, self._move(time, key))
+        new = self._owners[key]
+        if rng.random() < 0.8:
+            leader, method = f"cfg.walk.leader({new})", self._kind_of_transfer()
+            loss = disturbance("requests", f"[{leader}]", self._all_servers(old), method, 2 * TRANSFER_TIME, None)
+            self._add(time, loss._replace(pause=MOVE_PAUSE), walk_step("cut_off", leader))
+            returning = [walk_step("reconnect", new), walk_step("elect", f"cfg.walk.former_leader({new})")]
+        else:
+            returning = [walk_step("restart", *self._numbers(g)) for g in self._running]
+        self._add(time, walk_step("shut_down", old), *returning)
+        for _ in range(3):  # each group hands the shard over, and gets it
+            self._add(time, self._move_and_wait(time, key))
+        self._add(time, walk_step("check_majority"))
+
+    def _move_unattended(self, time: float, key: str) -> None:
+        """Move a shard without clients, whose requests would repair a group that is stuck. Then move all keys on.
+
+        In between, both groups get a leader that has led before, and that does not know their last commits.
+        """
+        self._catch_up(time, key)
+        for entries in HIDDEN_COMMITS:
+            move = self._move_and_wait(time, key)
+            change = self._changes[-1]
+            servers = {g: self._rng.sample(self._numbers(g), 2) for g in (change.old, change.new)}
+            elections = [walk_step("elect", earlier) for earlier, _ in servers.values()]
+            self._add(time, *elections, WAIT._replace(pause=100))
+            for g, (_, leader) in servers.items():
+                self._add(time, walk_step("elect", leader), walk_step("hide_commits", g, entries))
+            self._add(time, move, *elections)
+            for other in MOVING_KEYS:
+                if self._owners[other] == change.new:
+                    self._add(time, self._move(time, other))
+            self._add(time, walk_step("write_each_key"))
+
+    def _kind_of_transfer(self) -> str:
+        """Return one kind of requests between the groups, or "" for all while the hunt knows none."""
+        return self._rng.choice(self._activity.kinds_of_messages(between_groups=True) or [""])
 
     def _join_or_leave(self, time: float) -> None:
         groups = self._rng.sample(GROUPS, self._rng.choice([1, 1, 2]))
@@ -186,7 +244,7 @@ class ShardSteps(WalkSteps):
             return
         first, later = rng.choice(pairs)
         messages = rng.choice(MESSAGES)
-        method = rng.choice(["", rng.choice(["", *self._activity.kinds_of_messages(between_groups=True)])])
+        method = rng.choice(["", "", self._kind_of_transfer()])
         until = later.time + TRANSFER_TIME - first.time
         for caller, called in ((first.old, first.new), (first.new, first.old)):
             leader, successor = rng.sample(self._numbers(caller), 2)
@@ -202,10 +260,27 @@ class ShardSteps(WalkSteps):
     def _disturb_queries(self, time: float) -> None:
         self._disturb(time, self._some_servers(self._group(time)), "cfg.controller.numbers")
 
-    def _ending(self) -> Iterator[Step]:
-        yield from super()._ending()
-        if self._rng.random() < RETIRING_SHARE:
-            yield walk_step("retire", self._rng.choice(GROUPS))
+    def _add_outage(self) -> None:
+        """Usually a whole group goes down during a transfer, whose last messages it may not have got."""
+        rng = self._rng
+        if not self._changes or rng.random() < 0.3:
+            super()._add_outage()
+            return
+        change = rng.choice(self._changes)
+        down, other = rng.sample([change.old, change.new], 2)
+        time = change.time + rng.uniform(0, 2 * TRANSFER_TIME)
+        if rng.random() < 0.7:
+            own, others, during = self._all_servers(down), self._all_servers(other), time - change.time
+            self._add(change.time, disturbance("replies", own, others, "", during, None))
+            self._add(change.time, disturbance("requests", others, own, "", during, None))
+        crash = walk_step("crash", *self._numbers(down), pause=OUTAGE)
+        self._add(time, crash, walk_step("check_sizes"), walk_step("restart_crashed", down))
+
+    def _demand_progress(self, time: float) -> None:
+        if self._rng.random() < 0.3:
+            self._add(time, walk_step("check_without", self._group(time)))
+        else:
+            super()._demand_progress(time)
 
     def _last_fault(self) -> Iterator[Step]:
         """Also move a shard to the group of the server that is cut off, or away from it."""

@@ -340,7 +340,7 @@ def test_saved_walk_runs_once_and_alike_under_any_name(lab):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("code", "leaves_stand_in"), [("print(self.rf.currentTerm)", True), ("breakpoint()", False)])
+@pytest.mark.parametrize(("code", "leaves_stand_in"), [("print(self.rf.commitIndex)", True), ("breakpoint()", False)])
 def test_only_the_code_can_take_a_saved_walk_off_the_stand_in(code, leaves_stand_in):
     copy_sources(SOLUTIONS / "plain_shards/shardctrler", "mine")
     Path("test_saved.py").write_text(SAVED_WALK.format(name="TestHunt4A"))

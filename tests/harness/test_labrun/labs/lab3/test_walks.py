@@ -12,14 +12,16 @@ from labrun import HOME, pinned_files
 from labrun.command_line.options import Amount
 from labrun.hunt.activity import Activity
 from labrun.hunt.execute import Target, execute
+from labrun.hunt.plan import Outcome
 from labrun.hunt.search import Hunt
 from labrun.hunt.steps import Scenario
-from labrun.labs.lab3.walks.probe import find_extra
+from labrun.solution.solutions import FoundExtras
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_run import failure_of, no_output
 from labwatch import journal as j
-from support.changes import INHERITED, PLAIN, changed
+from support.changes import PLAIN, changed
 from support.paths import SOLUTIONS, STYLES
+from test_labrun.labs.lab3.test_walks_extras import SKIPS_OTHER_MESSAGES, WITH_EMPTY_ENTRIES, raft_with
 from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, edited, run_walk, walk_of
 from tools.dense_scenarios import findings_of
 from tools.traps.finding import target_for
@@ -47,10 +49,6 @@ FORGETS_SILENT_CLERKS = {
                     self.last_op = time.monotonic()
 """,
 }
-
-
-def raft_with(methods: str) -> str:
-    return INHERITED + "\nclass Raft(base.Raft):\n" + methods
 
 
 # --- the echo ---
@@ -89,10 +87,49 @@ def test_second_echo_judges_gets_too(seed, tmp_path):
         """                        self.last_seq[op""": """                        self.results[op.client_id] = self.data.get(op.key, "")\n                        self.last_seq[op""",
     }
     target = edited("3B", tmp_path / "kv", keeps_results)
-    target.solutions.extras["3B"] = ""
+    target.solutions.extras["3B"] = FoundExtras()
     lines = *APPEND, 'cfg.walk.begin(0, "Get", "a")', "cfg.walk.echo()", "cfg.sleep(0.1)", "cfg.walk.restart(0, 1, 2)"
     outcome = run_walk(target, *lines, "cfg.sleep(0.1)", "cfg.walk.echo()", maxraftstate=1, seed=seed)
     assert outcome.message == NOT_LINEARIZABLE
+
+
+# --- commands, saves and sizes ---
+
+CHANGES_COMMANDS = {'self.data[op.key] = self.data.get(op.key, "")': 'self.data[op.key] = op.value = self.data.get(op.key, "")'}  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ("cfg.walk.cut_off((cfg.walk.leader(0) + 1) % 3)", "cfg.walk.read_at_each_leader()"),
+        ("cfg.sleep(0)", "cfg.walk.restart(0, 1, 2)"),
+    ],
+    ids=["sent later", "saved"],
+)
+def test_changed_command_has_its_effect_on_the_stand_in(before, after, tmp_path):
+    target = edited("3A", tmp_path / "kv", CHANGES_COMMANDS)
+    appends = (APPEND[0], "cfg.sleep(0.2)") * 2
+    assert run_walk(target, *appends).message == ""
+    outcome = run_walk(target, before, *appends, after)
+    assert (outcome.message, outcome.extra) == (NOT_LINEARIZABLE, "")
+
+
+def test_server_restarts_inside_a_save():
+    lines = "cfg.sleep(0.2)", APPEND[0], "cfg.walk.restart_in_save(0, 1, 2)"
+    run = target_for("3B", PLAIN_SERVICE).new_run(walk_of("3B", *lines), 1, None)
+    assert failure_of(run, LabTest()) is None
+    assert any("crashes inside a Save" in line for line in run.trial.events)
+
+
+@pytest.mark.parametrize(("factor", "message"), [(1, ""), (20, "logs were not trimmed")])
+def test_sizes_are_checked_only_where_a_leader_can_commit(factor, message, tmp_path):
+    target = edited("3B", tmp_path / "kv", {">= self.maxraftstate": f">= {factor} * self.maxraftstate"})
+    long_put = 'cfg.walk.begin(0, "Put", "a", "x" * 9000)', "cfg.sleep(0.05)"
+    no_retry = "cfg.delays.drop_requests(cfg.walk.clerks, [0, 1, 2])"
+    uncommitted = "cfg.walk.pause_commits(0)", *long_put, no_retry, "cfg.walk.restart(0, 1, 2)", "cfg.sleep(0.1)"
+    assert run_walk(target, "cfg.sleep(0.1)", *uncommitted, "cfg.walk.check_sizes()", maxraftstate=1000).message == ""
+    outcome = run_walk(target, *long_put, "cfg.walk.settle()", "cfg.walk.check_sizes()", maxraftstate=1000)
+    assert outcome.message.partition(" (")[0] == message
 
 
 # --- the sweep of stalls ---
@@ -125,7 +162,7 @@ def test_sweep_stalls_each_line_of_the_service_and_finds_the_wrong_one(tmp_path)
 def test_sweep_leaves_out_the_lines_of_the_own_raft(tmp_path):
     target = edited("3A", tmp_path / "kv", {"self.rf.Start(op)": "self.rf.Start(op)\n        self.rf.log"}, raft=PLAIN)  # fmt: skip
     cases = target.cases_of(Scenario.of_fixed("3A", "stalled_line"))
-    assert target.solutions.extras["3A"]
+    assert target.solutions.extras["3A"].unserved
     assert {case.fixed_arguments[0].partition(".")[0] for case in cases} == {"KVServer", "Clerk"}
 
 
@@ -137,62 +174,7 @@ def test_printed_case_of_the_sweep_may_have_any_line():
     assert line in namespace["TestHunt3A"].__doc__
 
 
-# --- extras of the service's own Raft ---
-
-WITH_TERMS = """
-    def __init__(self, peers, me, persister, applyCh):
-        super().__init__(peers, me, persister, applyCh)
-        put = applyCh.put
-        applyCh.put = lambda message: (setattr(message, "CommandTerm", 1), put(message))
-"""
-WITH_EMPTY_ENTRIES = """
-    def becomeLeaderIfElected(self):
-        super().becomeLeaderIfElected()
-        if self.role == LEADER:
-            self.setFrom(self.lastIndex() + 1, [LogEntry(self.currentTerm, None)])
-            self.persist()
-"""
-WITH_NOTICES = """
-    def becomeLeaderIfElected(self):
-        super().becomeLeaderIfElected()
-        self.go("notice", self.applyCh.put, ApplyMsg())
-"""
-WITH_SNAPSHOT_AT_START = """
-    def boot(self):
-        self.readPersist()
-        if snapshot := self.persister.ReadSnapshot():
-            self.snapshotToApply = ApplyMsg(SnapshotValid=True, Snapshot=snapshot, SnapshotIndex=self.lastIncludedIndex)
-        super().boot()
-"""
-SKIPS_OTHER_MESSAGES = {"else:\n                    op = msg": "elif msg.Command:\n                    op = msg"}
-
-
-@pytest.mark.parametrize(
-    ("methods", "service", "extra"),
-    [
-        ("    pass", {}, ""),
-        ("    pass", {"self.persister.RaftStateSize()": "self.rf.persister.RaftStateSize()"}, ""),
-        ("    pass", {"self.persister.RaftStateSize()": "len(self.rf.encodedLog)"}, "the service uses `rf.encodedLog`"),
-        (WITH_TERMS, {}, "the Raft adds `CommandTerm` to an ApplyMsg"),
-        (WITH_EMPTY_ENTRIES, SKIPS_OTHER_MESSAGES, "the Raft adds entries of its own to the log"),
-        (WITH_NOTICES, SKIPS_OTHER_MESSAGES, "the Raft puts messages on applyCh that are neither commands nor snapshots"),
-        (WITH_SNAPSHOT_AT_START, {}, ""),
-        (WITH_SNAPSHOT_AT_START, {"self.restore(persister.ReadSnapshot())": "pass"}, "the service survives simple elections and restarts only with that Raft"),
-        ("    pass", {"self.restore(persister.ReadSnapshot())": "pass"}, "a mistake in simple elections and restarts hides whether the service needs that Raft"),
-    ],
-    ids=["none", "skeleton's field", "field", "message", "empty entry", "notice", "unused snapshot", "needed snapshot", "mistake"],
-)  # fmt: skip
-def test_probe_finds_the_extras_of_a_raft(methods, service, extra, tmp_path):
-    target = edited("3B", tmp_path / "kv", service, raft=raft_with(methods))
-    assert find_extra(target.solutions, "3B") == extra
-
-
-def test_walk_that_meets_a_rare_extra_runs_again_on_the_own_raft(tmp_path):
-    rare = {"ok = self.submit(": 'args.Value == "rare" and self.rf.currentTerm\n        ok = self.submit('}
-    target = edited("3A", tmp_path / "kv", rare)
-    for value, extra in (("rare", "the service uses `rf.currentTerm`"), ("usual", "")):
-        outcome = run_walk(target, f'cfg.walk.begin(0, "Put", "a", "{value}")')
-        assert (outcome.message, outcome.extra) == ("", extra)
+# --- the service's own Raft ---
 
 
 def election_time(raft: str, tmp_path: Path) -> float:
@@ -278,6 +260,22 @@ def test_walks_leave_the_graded_scenarios_as_they_are():
     assert graded_scenarios(Target(target.solutions, "3A", is_graded=True), 2) == (of_student, 0)
 
 
+def test_each_source_of_scenarios_is_inspected():
+    hunt = Hunt(target_for("3A", PLAIN_SERVICE), 1, Amount(scenarios=160), inspect=lambda outcome, number: None)
+    depths = []
+
+    def run(scenario, seed, depth, **options):
+        depths.append(depth)
+        return Outcome(scenario, seed, False)
+
+    hunt._run, inspected = run, []
+    while hunt.left:
+        hunt.try_next()
+        if depths[-1] == "steps":
+            inspected.append(hunt.last.is_graded)
+    assert set(inspected) == {True, False}
+
+
 def test_each_smaller_walk_can_run():
     target = target_for("3B", PLAIN_SERVICE)
     walk = execute(target, target.plan.walks.generate(Random(1), Activity()), 1).scenario
@@ -296,20 +294,26 @@ def test_failing_walk_is_shrunk_printed_stored_and_explained(lab):
     screen = output.partition("first failure")[2]
     assert "server.py:56 in submit" in screen
     assert "raft.py" not in screen
-    assert "stand" not in output.lower()
+    assert "a stand-in replaced your Raft; to use yours, remove controls_raft=True" in screen
 
     lab.solution(record["story"], "test_scenario.py")
     assert NOT_LINEARIZABLE in lab.run_as_given("test_scenario.py", "--service=mykv").stdout.str()
+    lab.solution(changed(record["story"], {", controls_raft=True": ""}), "test_on_own_raft.py")
+    on_own_raft = lab.run_as_given("test_on_own_raft.py", "--service=mykv").stdout.str()
+    assert "stand-in" not in on_own_raft
+    assert "Error" not in on_own_raft
     lab.run_as_given("test_scenario.py", f"--service={PLAIN_SERVICE}").assert_outcomes(passed=1)
     assert "the scenario that failed in the last hunt fails again" in lab.run_as_given(*hunt).stdout.str()
 
 
 def test_hunt_says_in_one_line_that_it_needs_the_own_raft(lab):
-    edited("3A", lab.pytester.path / "mykv", {}, raft=raft_with(WITH_TERMS))
+    edited("3A", lab.pytester.path / "mykv", SKIPS_OTHER_MESSAGES, raft=raft_with(WITH_EMPTY_ENTRIES))
     lab.solution(ONLY_WALKS, "conftest.py")
     result = lab.run_as_given("-m3A", "--service=mykv", "--hunt=3x", "--seed=1")
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["  walks run on your own Raft, * because the Raft adds `CommandTerm` *"])
+    result.stdout.fnmatch_lines(
+        ["  walks run on your own Raft, * because the Raft adds entries *; try an empty command *"]
+    )
 
 
 @pytest.mark.parametrize("way", [[], ["--sim", "--isolate"], ["--race"]], ids=["real", "isolated", "race"])

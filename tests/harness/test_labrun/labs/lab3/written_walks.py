@@ -7,6 +7,7 @@ from pathlib import Path
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.plan import Outcome
 from labrun.hunt.steps import Scenario, Step
+from labrun.labs.lab3.walks.lines import config_step, start_step
 from support.changes import changed
 from support.paths import SOLUTIONS, copy_sources
 from tools.traps.finding import target_for
@@ -17,7 +18,7 @@ PLAIN_SHARDS = SOLUTIONS / "plain_shards/shardkv"
 
 def walk_of(part: str, *lines: str, clients: int = 2, maxraftstate: int = -1) -> Scenario:
     """Return a walk with these lines of a lab test."""
-    return Scenario(part, 3, (Step("walk", at=maxraftstate, commands=clients), *(Step("line", code=x) for x in lines)))
+    return Scenario(part, 3, (config_step(maxraftstate), start_step(clients), *(Step("line", code=x) for x in lines)))
 
 
 def run_walk(target: Target, *lines: str, seed: int = 1, **settings: int) -> Outcome:

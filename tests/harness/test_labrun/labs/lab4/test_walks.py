@@ -9,7 +9,8 @@ import pytest
 
 from labrun import HOME
 from labrun.hunt.activity import Activity
-from labrun.hunt.steps import Step
+from labrun.hunt.execute import execute
+from labrun.hunt.steps import Scenario, Step
 from support.paths import SOLUTIONS
 from test_labrun.labs.lab3.written_walks import PLAIN_SHARDS, edited, run_walk, walk_of
 from tools.traps.finding import target_for
@@ -62,6 +63,57 @@ def test_server_that_is_cut_off_must_not_block_a_key(has_new_clerk, tmp_path):
     assert run_walk(target, *lines).message == ("" if has_new_clerk else "Get('a') has not returned")
 
 
+def test_leader_that_misses_commits_needs_an_empty_command_in_each_term(tmp_path):
+    only_once = edited("4B", tmp_path / "kv", {"if term != lastTerm:": "if lastTerm == 0:"})
+    lines = (
+        *('cfg.walk.move("a", 0)', 'cfg.walk.move("b", 0)', "cfg.walk.write_each_key()"),
+        *("cfg.walk.elect(6)", "cfg.sleep(0.3)", "cfg.walk.elect(7)", "cfg.walk.hide_commits(1, 2)"),
+        *('cfg.walk.move("a", 1)', "cfg.sleep(0.3)", "cfg.walk.elect(6)", 'cfg.walk.move("a", 2)'),
+    )
+    assert run_walk(only_once, *lines).message == "Get('a') has not returned"
+    assert run_walk(target_for("4B", PLAIN_SHARDS), *lines).message == ""
+
+
+def test_group_stays_shut_down_and_has_handed_over_its_shards():
+    lines = *AT_GROUP_0, "cfg.walk.cut_off(6)", "cfg.walk.shut_down(0)", "cfg.walk.restart(3)", *AT_GROUP_0
+    checks = "1 / (not any(cfg.groups[0].rafts))", "1 / (100 not in cfg.mck.Query(-1).Groups)"
+    assert run_walk(target_for("4B", PLAIN_SHARDS), *lines, "cfg.walk.shut_down(1)", *checks).message == ""
+
+
+def test_clerk_must_leave_a_former_owner_that_is_down(tmp_path):
+    asks_only_after_a_refusal = {
+        "            self.config = self.sm": "            if not names or reply.Err:\n                self.config = self.sm"
+    }
+    lines = *AT_GROUP_0, 'cfg.walk.move("a", 1)', "cfg.walk.check_without(0)"
+    assert run_walk(target_for("4B", PLAIN_SHARDS), *lines).message == ""
+    assert run_walk(edited("4B", tmp_path / "kv", {}, client=asks_only_after_a_refusal), *lines).message.endswith(
+        "has not returned"
+    )
+
+
+def test_walks_know_the_requests_that_move_shards():
+    activity = Activity()
+    execute(target_for("4B", PLAIN_SHARDS), walk_of("4B", *AT_GROUP_0, *TO_GROUP_1), 1, activity=activity)
+    assert activity.kinds_of_messages(between_groups=True) == ["DeleteShard", "FetchShard"]
+
+
+def test_walk_that_an_earlier_version_has_stored_runs_the_same_lines():
+    steps = (
+        Step("walk", at=300, commands=2, pause=5, code=", groups=[0, 2]"),
+        Step("operation", target=1, method="a", code='"Put", "a", "(1)" + "x" * 2', pause=10),
+        Step("elect", code="cfg.walk.elect(4)"),
+    )
+    target = target_for("4B", PLAIN_SHARDS)
+    walk = target.plan.walks.from_stored(Scenario("4B", 3, steps))
+    assert target.plan.walks.from_stored(walk) == walk
+    assert target.plan.walks.config_of(walk) == {"maxraftstate": 300, "controls_raft": True}
+    assert execute(target, walk, 1).lines == [
+        *("cfg.walk.start(2, groups=[0, 2])", "cfg.sleep(0.005)"),
+        *('cfg.walk.begin(2, "Put", "a", "(1)" + "x" * 2)', "cfg.sleep(0.01)"),
+        *("cfg.walk.elect(4)", "cfg.walk.finish()"),
+    ]
+
+
 @pytest.mark.slow
 def test_slow_service_gets_time_for_its_transfers():
     slow = target_for("4B", SOLUTIONS / "shard_styles/slow_without_challenges.py")
@@ -94,8 +146,7 @@ def test_lines_of_a_walk_repeat_it_exactly(part):
 
     walk = target.plan.walks.generate(Random(3), Activity())
     lines, log = run(walk)
-    first = walk.steps[0]._replace(pause=0)
-    as_printed = replace(walk, steps=(first, *(Step("line", code=line) for line in lines[1:-1])))
+    as_printed = replace(walk, steps=(walk.steps[0], *(Step("line", code=line) for line in lines[:-1])))
     assert run(as_printed) == (lines, log)
 
 
