@@ -10,8 +10,10 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 
 DATE = re.compile(
     r"(?P<first>\d+)(?P<separator>[-./])(?P<second>\d+)(?P=separator)(?P<third>\d+)"
-    r"(?:[ T,]+(?P<hour>\d+):(?P<minute>\d\d)(?::[\d.]+)?(?: ?(?P<meridiem>[AP])M)?)?"
-    r"(?P<offset>(?(hour) ?| )(?:GMT|UTC|Z|(?=[-+]))(?:(?P<sign>[-+])(?P<hours>\d\d?):?(?P<minutes>\d\d)?)?)?"
+    r"(?:[ T,]+(?P<hour>\d+):(?P<minute>\d\d)(?::[\d.]+)?(?: ?(?P<meridiem>[AP])\.?M\b\.?)?)?"
+    # After a date alone, "+2" may mean two days
+    r"(?P<offset>(?(hour) ?| (?![-+]\d\d?$))(?:GMT|UTC|Z|(?=[-+]))"
+    r"(?:(?P<sign>[-+])(?P<hours>\d\d?):?(?P<minutes>\d\d)?)?)?"
     # A name needs its slash, because "EST" would mean winter time all year
     r"(?(offset)|(?: (?P<zone_name>[A-Z]+(?:/[\w+-]+)+))?)",
     re.IGNORECASE,
@@ -42,8 +44,9 @@ class Dates:
         found = DATE.fullmatch(text)
         if not found:
             beginning = DATE.match(text)
-            if beginning and beginning["hour"]:
-                raise ValueError(f"{text[beginning.end() :].strip()!r} is no time zone such as America/New_York")
+            if beginning:
+                rest = text[beginning.end() :].strip()
+                raise ValueError(f"{rest!r} is no time of day, and no time zone such as America/New_York")
             raise ValueError("it is not a date in digits")
         day = self._choose_day(found, may_be_early)
         hour, minute = _time_of_day(found) if found["hour"] else default

@@ -44,16 +44,18 @@ def notes_on_reopened(differences: Sequence[Difference], out: str) -> list[str]:
 def questions_about_attempts(differences: Sequence[Difference], out: str) -> list[str]:
     """Ask for the worksheet or the files of the students' last attempts."""
     questions = []
-    if asked := [each for each in differences if each.state == "old list"]:
+    new_list = f"`{PROGRAM} return {out} --roster FILE`"
+    if asked := [each for each in differences if each.state == "old list" and not each.is_below_last_upload]:
         questions.append(
             f"no row for {listed(_students(asked))}: the class list is an old download, from before the last "
-            f"attempt. Pass a new one: `{PROGRAM} return {out} --roster FILE`"
+            f"attempt. Pass a new one: {new_list}"
         )
-        if lowered := [each.name for each in asked if each.is_below_last_upload]:
-            questions[-1] += (
-                "\nThe new files score less than your last upload. If a new class list is no different, and the lower "
-                f"score should count: `{PROGRAM} accept {out} {' '.join(lowered)}`"
-            )
+    if asked := [each for each in differences if each.state == "old list" and each.is_below_last_upload]:
+        questions.append(
+            f"no row for {listed(_students(asked))}: the new files score less than the last scores.csv, which the "
+            f"class list does not show\nIf you have uploaded that file, pass a new class list: {new_list}\n"
+            f"To let the lower score count: `{PROGRAM} accept {out} {' '.join(each.name for each in asked)}`"
+        )
     if asked := [each for each in differences if each.state == "old files"]:
         names = " ".join(each.name for each in asked)
         graded = [f"{each.student}'s grade of {each.grade}" for each in asked if each.grade not in ("", each.score)]

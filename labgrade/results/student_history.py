@@ -184,7 +184,7 @@ class StudentHistory:
                 return "replaced"
         return "open"
 
-    def may_lower_unseen_grade(self, submission: Submission, score: float, *, has_new_list: bool) -> bool:
+    def may_lower_unseen_grade(self, submission: Submission, score: float) -> bool:
         """Whether new files score less than the last upload, which may have arrived after the class list was made."""
-        has_new_files = not has_new_list and self.files not in ("", submission.digest)
+        has_new_files = self.files not in ("", submission.digest)
         return (submission.is_newer_than_list or has_new_files) and bool(self.offered) and self.offered[-1] > score

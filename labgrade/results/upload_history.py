@@ -3,7 +3,7 @@
 - The upload fills empty grades, and raises a grade that is still the lab's previous score.
 - For each other difference the grader asks, and the upload has no row until the answer.
 - An answer holds until one of the two numbers changes.
-- If new files score less than the last upload, their row needs a gradebook that is newer than these files.
+- If new files score less than the last upload, the grader also asks while no gradebook shows that upload.
 
 An empty grade is a difference if the student has had a grade. An earlier gradebook shows that, or else the grades of
 other students, who can have got them only from an upload that also had a row for this one.
@@ -261,8 +261,7 @@ class UploadHistory:
         state = history.state_of(grade, score, column, is_outdated=is_outdated)
         if state in ("open", "kept") or is_answered or not column.exists:
             return state
-        may_lower = history.may_lower_unseen_grade(submission, score, has_new_list=self.is_new_gradebook(roster))
-        return "old list" if may_lower else state
+        return "old list" if history.may_lower_unseen_grade(submission, score) else state
 
     def _difference(
         self, student: Student, score: float, state: State, column: ScoreColumn, matches: Matches

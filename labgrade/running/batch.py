@@ -26,6 +26,7 @@ import math
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from pathlib import Path
 
 from labgrade.base.policy import Grading
 from labgrade.base.selection import collect
@@ -35,7 +36,7 @@ from labgrade.running.cluster import Cluster
 from labgrade.running.launch import Processes
 from labgrade.store.graded_class import Counts, GradedClass, open_class
 from labgrade.store.grades_folder import GradesFolder, disk_errors
-from labgrade.store.kept_policy import describe_new_policy, unconfirmed_parts
+from labgrade.store.kept_policy import Dropped, describe_new_policy, go_back, unconfirmed_parts
 from labgrade.store.trial_results import STAGES, Block
 from labgrade.students.roster import Roster
 from labgrade.submissions.submission import Submission
@@ -134,6 +135,11 @@ class Batch:
                 self.graded_class.out_of_time = True
                 engine.stop()
                 blocks = iter(())
+
+
+def drop_further_parts(out: Path, grading: Grading, inputs: Sequence[Path]) -> Dropped | None:
+    """Call `go_back` with the tests that a policy selects. Raises GradingError."""
+    return go_back(out, collect(grading), inputs)
 
 
 def open_batch(

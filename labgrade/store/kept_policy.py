@@ -85,18 +85,18 @@ def unconfirmed_parts(
     return sorted(further_parts.union(folder.unconfirmed_parts))
 
 
-def go_back(out: Path, tests: Mapping[str, str], downloads: Sequence[str]) -> Dropped | None:
+def go_back(out: Path, tests: Mapping[str, str], inputs: Sequence[Path]) -> Dropped | None:
     """Restore a folder's backup if a command selects none of its unconfirmed parts. Raises GradingError.
 
-    `tests` and `downloads` are those of the command.
+    `tests` and `inputs` are those of the command. Nothing is restored if one of these files is missing.
     """
     folder = GradesFolder(out)
     parts = folder.unconfirmed_parts
     if not parts or not set(tests.values()).isdisjoint(parts):
         return None
-    for download in downloads:
-        if not Path(download).exists():
-            raise GradingError(f"{download}: there is no such file. Pass the download of the first assignment")
+    for file in inputs:
+        if not file.exists():
+            raise GradingError(f"{file}: there is no such file")
     digests = {s.digest for s in folder.submissions.values()}
     restore_backup(out, RESERVED)
     return Dropped(parts, digests - {s.digest for s in GradesFolder(out).submissions.values()})

@@ -26,6 +26,7 @@ from labgrade.base.dates import Dates, write_date
         ("11/22/2026 11:59 PM America/New_York", "2026-11-22T23:59:00-05:00"),
         ("2026-12-01 America/Argentina/Buenos_Aires", "2026-12-01T23:59:00-03:00"),
         ("2026-12-04 -05:00", "2026-12-04T23:59:00-05:00"),
+        ("12/14/2026 11:59 p.m.", "2026-12-14T23:59:00"),
         ("12/12/2026", "2026-12-12T23:59:00"),
     ],
 )
@@ -34,9 +35,11 @@ def test_cell_is_read_with_its_time_of_day_and_its_zone(cell, time):
     assert Dates().read(write_date(Dates([cell]).read(cell))).isoformat() == time
 
 
-@pytest.mark.parametrize("cell", ["Friday", "1.2.26", "1.2.99", "2026-13-01", "2026-12-01 24:00", "1.2.99999999999999"])
+@pytest.mark.parametrize(
+    "cell", ["Friday", "1.2.26", "1.2.99", "2026-13-01", "2026-12-01 24:00", "12/14/2026 +2", "1.2.99999999999999"]
+)
 def test_cell_that_is_no_certain_date_is_refused(cell):
-    with pytest.raises(ValueError, match="not a date|four digits|no such day"):
+    with pytest.raises(ValueError, match="not a date|four digits|no such day|no time of day"):
         Dates([cell]).read(cell)
 
 
@@ -66,9 +69,9 @@ def test_other_dates_with_slashes_tell_whether_the_month_comes_first(others, mon
     [
         ("America/Gotham", "no time zone America/Gotham"),
         ("America/Argentina", "no time zone"),
-        ("EST", "'EST' is no time zone"),
-        ("America/New York", "is no time zone such as America/New_York"),
-        ("-05:00 Europe/Oslo", "is no time zone"),
+        ("EST", "'EST' is no time of day, and no time zone"),
+        ("America/New York", "'York' is no time"),
+        ("-05:00 Europe/Oslo", "no time zone"),
         ("+25:00", "no such day, time or zone"),
     ],
 )

@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 
-import labgrade.__main__
 from labgrade.results.student_history import StudentHistory
 from labgrade.results.upload_history import UploadHistory
 from labgrade.running import batch
@@ -69,8 +68,7 @@ def test_cleared_grade_outlasts_a_new_order_of_ids_in_any_list(course):
 
 def add_part(course, monkeypatch, *options, download="in"):
     tests = {"2A": "TestInitialElection2A", "2B": "TestBasicAgree2B"}
-    for module in (batch, labgrade.__main__):
-        monkeypatch.setattr(module, "collect", lambda grading: {tests[p]: p for p in grading.parts.split(" or ")})
+    monkeypatch.setattr(batch, "collect", lambda grading: {tests[part]: part for part in grading.parts.split(" or ")})
     return course.run("grade", *map(str, Path(download).iterdir()), "--out=out", "-m2A or 2B", *options)
 
 
@@ -248,18 +246,18 @@ def test_lower_score_for_new_files_waits_for_a_new_class_list(course):
     course.grade()
     pass_gradebook(course, "Elections (1)", ",")
     course.write("again/bosada_11_5002_raft-1.py", FAILS, hours_ago=-1)
-    assert "Pass a new one" in course.grade(files="again/*")
+    assert "pass a new class list" in course.grade(files="again/*")
     assert not course.upload()
     assert "the gradebook has 10" in pass_gradebook(course, "Elections (1)", "10,")
 
 
-def test_same_class_list_again_releases_no_lower_score(course):
+def test_class_list_without_the_grade_releases_no_lower_score(course):
     course.write("in/bosada_11_5001_raft.py", PASSES)
     course.grade()
     pass_gradebook(course, "Elections (1)", ",")
     course.write("again/bosada_11_5002_raft-1.py", FAILS, hours_ago=-1)
     course.grade(files="again/*")
-    assert "score less than your last upload" in pass_gradebook(course, "Elections (1)", ",")
+    assert "score less than the last scores.csv" in pass_gradebook(course, "Elections (1)", ",")
     assert not course.upload()
     course.run("accept", "out", "bosada_11")
     assert list(course.upload().values()) == ["0"]
