@@ -20,7 +20,7 @@ from itertools import islice, repeat
 from typing import Generic, TypeVar
 
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_model import AnyModel, PlainModel, Result
+from labwatch.findings.examined_model import AnyModel, Passing, PlainModel, Result
 from labwatch.findings.finding import Detector, Finding
 from labwatch.findings.locate import functions_of, locate
 from labwatch.groups import GroupView, in_group
@@ -55,6 +55,10 @@ class GroupedModel(PlainModel, Generic[OfGroup]):
     def explain_result(self, result: Result) -> str:
         sentences = (model.explain_result(result) for model in self.of_groups.values())
         return next(filter(None, sentences), "")
+
+    def passing_of(self, result: Result) -> Passing | None:
+        passings = (model.passing_of(result) for model in self.of_groups.values())
+        return next(filter(None, passings), None)
 
     def name_of_group(self, server: int) -> str:
         return self.evidence.journal.groups[self.group_of(server)]

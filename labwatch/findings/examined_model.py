@@ -46,6 +46,15 @@ class Scene(NamedTuple):
     operation: Footprint | None = None  # None unless a client's operation has failed
 
 
+class Passing(NamedTuple):
+    """An argument that the solution has passed to the lab, such as a command."""
+
+    argument: ast.expr
+    owner: Owner
+    origin: Origin
+    attributes: Variable  # that the failing line has read in this object
+
+
 class Result(NamedTuple):
     """The result of a call into the lab or a library, from which a failing line has got a value."""
 
@@ -120,6 +129,10 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
     def explain_result(self, result: Result) -> str:
         """Say why a call into the lab has returned a value that the solution did not expect; "" if it has not."""
         return ""
+
+    def passing_of(self, result: Result) -> Passing | None:
+        """If a result contains an object that the solution has passed to the lab, return where it has done so."""
+        return None
 
     def action(self, event: j.OfServer) -> Iterator[Fact]:
         """Describe what a server did in one of the lab's own events, with the line that did it."""

@@ -21,6 +21,14 @@ def parameters_of(function: ast.FunctionDef) -> list[str]:
     return [parameter.arg for parameter in function.args.args if parameter.arg != "self"]
 
 
+def fields_of_class(name: str, source: Source) -> dict[str, ast.expr | None]:
+    """Return the annotated fields of a class with their defaults, if it has no base class and no method."""
+    for cls in source.nodes(ast.ClassDef):
+        if cls.name == name and not cls.bases and not any(isinstance(node, ast.FunctionDef) for node in cls.body):
+            return {ast.unparse(node.target): node.value for node in cls.body if isinstance(node, ast.AnnAssign)}
+    return {}
+
+
 def argument_for(parameter: str, parameters: Sequence[str], call: ast.Call) -> ast.expr | None:
     """Return the argument that a call passes for one of some parameters, by its name or by its position."""
     for keyword in call.keywords:

@@ -25,17 +25,19 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import labgob
 from labrpc.harness.command_summary import MAX_SHOWN
 from labrpc.harness.stacks.source_files import name_of
 from labrun.labs.lab2.apply_channel import explain_message, lines_that_use_channel
+from labrun.labs.lab2.apply_messages import receipts_in
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab3.places import ServicePlaces
 from labwatch import journal as j
-from labwatch.findings.examined_model import Result
+from labwatch.findings.examined_model import Passing, Result
 from labwatch.source import Source
+from labwatch.source.data_flow import calls_to
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Part
 from labwatch.state.values import Key
@@ -304,10 +306,29 @@ class ServiceModel(RaftModel):
         yield from ((call.method, call.reply) for call in self.evidence.harness.clerk_calls if call.reply is not None)
 
     def explain_result(self, result: Result) -> str:
+        return explain_message(result, self.evidence.recording) if self._is_message(result) else ""
+
+    def passing_of(self, result: Result) -> Passing | None:
+        """Return the call of Start from which a command on applyCh has come."""
+        recording = self.evidence.recording
+        if not (recording and self._is_message(result) and result.attributes[:1] == ("Command",)):
+            return None
+        receipts = [each for each in receipts_in(recording) if each.origin.ident == result.origin.ident]
+        if not receipts or receipts[-1].owner.server not in self.numbers:
+            return None
+        entry = self.service.log.get(cast(int, receipts[-1].index))
+        origin = recording.origins.get(entry.took.number) if entry else None
+        if entry is None or origin is None or not origin.stack:
+            return None
+        for call in calls_to("Start", origin.stack[0], self.service.source):
+            if call.args:
+                owner = receipts[-1].owner._replace(server=entry.took.server, incarnation=entry.took.incarnation)
+                return Passing(call.args[0], owner, origin, result.attributes[1:])
+        return None
+
+    def _is_message(self, result: Result) -> bool:
         receiving = {line.location for line in lines_that_use_channel("get", self.service.source)}
-        if name_of(result.call.func) == "get" and result.origin.stack[0].location in receiving:
-            return explain_message(result, self.evidence.recording)
-        return ""
+        return name_of(result.call.func) == "get" and result.origin.stack[0].location in receiving
 
     def unchecked_steps(self) -> list[str]:
         return [] if self.evidence.trusts_base else super().unchecked_steps()

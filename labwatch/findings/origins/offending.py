@@ -10,9 +10,10 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from itertools import takewhile
 
-from labwatch.findings.examined_model import AnyModel, Result
+from labwatch.findings.examined_model import AnyModel, Passing, Result
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, ORIGIN, Finding, Link
 from labwatch.findings.origins.trail import Follower, Step, Trail
@@ -22,6 +23,7 @@ from labwatch.state.recording import Origin
 from labwatch.state.values import ABSENT, Object, Value
 
 MISSING_ATTRIBUTE = re.compile(r"'(?P<type>\w+)' object has no attribute '(?P<name>\w+)'")
+NONE_IN_A_MESSAGE = re.compile(r"got `None` for the field (?P<field>\w+)")  # from labgob
 LOOKUP_ERRORS = ("IndexError", "KeyError")
 
 Offends = Callable[[Value], bool]
@@ -36,12 +38,14 @@ def origin_of_exception(trial: AnyModel, *, has_cause: bool) -> Finding | None:
     if error is None or error.line is None:
         return None
     trails = list(_trails(error.line, error.text, trial))
-    is_none = "NoneType" in error.text
-    for trail in trails:
+    is_none = _is_about_none(error.text)
+    for trail in list(trails):
         if isinstance(trail.end, ast.Call):
             result = Result(trail.end, trail.origin, trail.attributes, is_none and trail.is_copy)
             if sentence := trial.explain_result(result):
                 return _finding(sentence, trail.line, [])
+            if passing := trial.passing_of(result):
+                trails += _trails_of_passed(passing, trail, trial)
 
     offends = _offence_in(error.text)
     ways = [steps for trail in trails if offends and (steps := _steps_of_value(trail, offends))]
@@ -71,10 +75,26 @@ def _trails(line: Line, error: str, trial: AnyModel) -> Iterator[Trail]:
         yield from Follower(source, state).follow(suspect, start)
 
 
+def _trails_of_passed(passing: Passing, trail: Trail, trial: AnyModel) -> Iterator[Trail]:
+    """Continue a trail at the line that has passed its object to the lab. Screen: none-in-a-command."""
+    state = trial.state
+    assert state is not None
+    trail = replace(trail, owner=passing.owner, origin=passing.origin, attributes=passing.attributes, end=None, depth=0)
+    trail = replace(trail, position=state.position_at(passing.origin.time))
+    yield from Follower(trial.evidence.source, state).follow(passing.argument, trail)
+
+
+def _is_about_none(error: str) -> bool:
+    return "NoneType" in error or NONE_IN_A_MESSAGE.search(error) is not None
+
+
 def _suspects(nodes: list[ast.AST], error: str) -> list[ast.expr]:
     """Return the object that lacks an attribute, or the indices that are out of range, or else all operands."""
     if missing := MISSING_ATTRIBUTE.search(error):
         return [node.value for node in nodes if isinstance(node, ast.Attribute) and node.attr == missing["name"]]
+    if refused := NONE_IN_A_MESSAGE.search(error):
+        arguments = [argument for node in nodes if isinstance(node, ast.Call) for argument in node.args]
+        return [ast.Attribute(argument, refused["field"]) for argument in arguments]
     if error.startswith(LOOKUP_ERRORS):
         return [node.slice for node in nodes if isinstance(node, ast.Subscript)]
     inner = {node.value for node in nodes if isinstance(node, ast.Attribute)}
@@ -85,7 +105,7 @@ def _suspects(nodes: list[ast.AST], error: str) -> list[ast.expr]:
 
 def _offence_in(error: str) -> Offends | None:
     """Return the test for an offending value; None if the error's text does not tell."""
-    if "NoneType" in error:
+    if _is_about_none(error):
         return lambda value: value is None
     if missing := MISSING_ATTRIBUTE.search(error):
         return lambda value: (value.cls if isinstance(value, Object) else type(value).__name__) == missing["type"]

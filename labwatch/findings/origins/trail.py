@@ -20,7 +20,7 @@ from labwatch.findings.state_index import StateIndex
 from labwatch.messages import decoded, sent_fields
 from labwatch.source import Line, Source
 from labwatch.source.code import Variable, split_chain
-from labwatch.source.data_flow import argument_for, assignments_before, calls_to, parameters_of
+from labwatch.source.data_flow import argument_for, assignments_before, calls_to, fields_of_class, parameters_of
 from labwatch.state.recording import Change, Origin, Owner
 from labwatch.state.values import ABSENT, Value, value_text, values_at
 from labwatch.trial_model import Call, request_fields
@@ -112,9 +112,21 @@ class Follower:
             for statement, line in self._source.executed(ast.Return, inside=function):
                 if statement.value:
                     yield from self.follow(statement.value, trail.with_stack(line, *trail.origin.stack))
-        if not functions:
+        if trail.attributes and (fields := fields_of_class(name_of(call.func), self._source)):
+            yield from self._of_construction(call, fields, trail)
+        elif not functions:
             yield replace(trail, end=call)
             yield from self._of_operands(call, trail)
+
+    def _of_construction(self, call: ast.Call, defaults: dict[str, ast.expr | None], trail: Trail) -> Iterator[Trail]:
+        """Follow a field of a new dataclass object to its argument, or to its default."""
+        field, *inner = trail.attributes
+        if argument := argument_for(field, list(defaults), call):
+            yield from self.follow(argument, replace(trail, attributes=tuple(inner)))
+        elif isinstance(default := defaults.get(field), ast.Constant) and _has_only_plain_arguments(call):
+            value = _plain_value(default.value, inner)
+            text = f"built {name_of(call.func)} without {field}, so {field} was {value_text(value)}"
+            yield replace(trail, steps=(*trail.steps, Step(Fact.at(trail.origin, trail.owner, text), value)))
 
     # --- local variables ---
 
@@ -122,6 +134,13 @@ class Follower:
         if of_message := list(self._of_message(name, trail)):
             yield from of_message
             return
+        if trail.attributes:  # a line may have set the attribute after the object was built
+            first, *inner = trail.attributes
+            if later := assignments_before(trail.line, f"{name}.{first}", self._source):
+                for value, line in later:
+                    at_line = trail.with_stack(line, *trail.origin.stack[1:])
+                    yield from self.follow(value, replace(at_line, attributes=tuple(inner)))
+                return
         assignments = assignments_before(trail.line, name, self._source)
         for value, line in assignments:
             yield from self.follow(value, trail.with_stack(line, *trail.origin.stack[1:]))
@@ -241,6 +260,11 @@ def message_behind(change: Change, state: StateIndex[Any]) -> Iterator[Fact]:
         if len(trail.steps) == 1 and trail.steps[0].change is None and trail.steps[0].value == stored:
             yield trail.steps[0].fact
             return
+
+
+def _has_only_plain_arguments(call: ast.Call) -> bool:
+    has_starred = any(isinstance(argument, ast.Starred) for argument in call.args)
+    return not has_starred and all(keyword.arg for keyword in call.keywords)
 
 
 def _stored_value(change: Change, variable: Variable) -> Value:

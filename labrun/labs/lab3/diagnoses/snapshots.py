@@ -21,7 +21,7 @@ from labwatch.findings.finding import Doubt, Finding, asking
 from labwatch.findings.state_index import MAX_TRANSITION_TIME, StateIndex
 from labwatch.source import Line
 from labwatch.source.code import Variable
-from labwatch.state.recording import Change, Origin, Owner, fields_after
+from labwatch.state.recording import Change, Decision, Origin, Owner, fields_after
 from labwatch.state.values import ABSENT, Key, Object, Path, Value, parts_of, path_text, value_text, values_at
 
 MAX_VALUE = 24  # characters
@@ -36,6 +36,7 @@ class _Checkpoint(NamedTuple):
     log_index: int
     fields: Object
     restored: str  # how the server has got a snapshot; "" if it has executed the entry
+    until: float = math.inf  # s at which the next message came
 
 
 class _Loss(NamedTuple):
@@ -92,7 +93,7 @@ def _checkpoints(
         while changes and changes[0].time < receipt.origin.time:
             fields = fields_after([changes.popleft()], fields)
         if receipt.index == index + 1 and not receipt.is_snapshot:
-            yield _Checkpoint(time, owner, index, Object("", fields), restored)
+            yield _Checkpoint(time, owner, index, Object("", fields), restored, receipt.origin.time)
         time, index = receipt.origin.time, receipt.index
         restored = "received" if receipt.is_snapshot else ""
     is_settled = service.trial.live.get(owner.server) == owner.incarnation and time < state.end - 0.1
@@ -176,12 +177,11 @@ def _describe_loss(
         )
 
     if restored.restored != RESTARTED and _has_ignored(state, restored):
-        return replace(
-            finding,
-            observation=f"{finding.observation}; the service changed no field for that message",
-            question="does its loop over applyCh handle a message with SnapshotValid?",
-            places=service.places.applying(),
-        )
+        finding = replace(finding, observation=f"{finding.observation}; the service changed no field for that message")
+        if decisions := _decisions_about_snapshot(state, restored):
+            return replace(finding, facts=[state.decided(decisions[-1], after=" for that snapshot")])
+        question = "does its loop over applyCh handle a message with SnapshotValid?"
+        return replace(finding, question=question, places=service.places.applying())
 
     expected = values_at(executed[index].fields, variable)
     actual = values_at(restored.fields, variable)
@@ -221,6 +221,16 @@ def _describe_loss(
 def _has_ignored(state: StateIndex[Any], receipt: _Checkpoint) -> bool:
     """Whether a service has the same fields after a snapshot from applyCh as before it."""
     return receipt.fields == Object("", state.fields(receipt.owner, state.position_at(receipt.time)))
+
+
+def _decisions_about_snapshot(state: StateIndex[Any], receipt: _Checkpoint) -> list[Decision]:
+    """Return the conditions that mention a snapshot, and that a service has evaluated for one message."""
+    decisions = []
+    for decision in state.recording.decisions:
+        is_for_message = decision.owner == receipt.owner and receipt.time <= decision.time < receipt.until
+        if is_for_message and "snapshot" in (state.code.condition(decision.line) or "").lower():
+            decisions.append(decision)
+    return decisions
 
 
 def _has_got_snapshot(service: ServiceIndex, restart: _Checkpoint) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labrpc.harness.wording import joined
+from labrpc.harness.wording import counted, joined
 from labrun.labs.lab2.diagnoses import log_stages
 from labrun.labs.lab3.diagnoses import stages, without_messages
 from labrun.labs.lab4.diagnoses.shard_way import ShardWay
@@ -43,7 +43,7 @@ def _describe_state(group: GroupModel, way: ShardWay) -> tuple[str, ...]:
     if group.down_since is not None:
         state = f"shut down at {group.down_since:.2f} s"
     else:
-        state = f"up, but server {joined(down)} is down" if down else "up"
+        state = f"up, but {counted(len(down), 'server')} down: {joined(down)}" if down else "up"
     leader = "no leader" if group.leader is None else f"leader: server {group.leader}"
     newest = max(way.fetched(group), default=0)
     fetched = f"fetched configuration {newest}" if newest else "fetched no configuration"

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from labrun.labs.lab3.diagnoses.execution import Execution
 from labrun.labs.lab3.diagnoses.handling import lines_of
-from labrun.labs.lab3.service_model import Entry
+from labrun.labs.lab3.service_model import Entry, looks_refused
 from labrun.labs.lab4.diagnoses.broken_transfer import confirmed_without_commit
 from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
@@ -88,8 +88,10 @@ class HeldUpGroup:
         stuck = self._oldest_request()
         if stuck and not self._is_about_later_configuration(stuck.call):
             facts[1:1] = stuck.decision_of_handler()
+        else:  # the group may have confirmed a request without doing its part
+            stuck = self._last_accepted_request() or stuck
         return Finding(
-            observation + (self._awaiting_request() or self._last_request()),
+            f"{observation}; {stuck}" if stuck else observation,
             "which line should end the group's wait?" if facts else "what does the group wait for?",
             places=self._polling,
             lines=lines_of(facts[:2]),
@@ -114,12 +116,11 @@ class HeldUpGroup:
         stuck = self._oldest_request()
         return f"; {stuck}" if stuck else ""
 
-    def _last_request(self) -> str:
-        """Continue a sentence with the last request that the group has answered. It may have confirmed too much."""
+    def _last_accepted_request(self) -> StuckRequest | None:
         for call in reversed(self._way.calls_of(self._group)):
-            if call.sent.to in self._group.numbers and call.delivered:
-                return f"; {StuckRequest(self._trial, call)}"
-        return ""
+            if call.sent.to in self._group.numbers and call.delivered and not looks_refused(call.delivered.reply):
+                return StuckRequest(self._trial, call)
+        return None
 
     def _is_about_later_configuration(self, call: Call) -> bool:
         numbers = [value for name, value in request_fields(call.sent).items() if "num" in name.lower()]

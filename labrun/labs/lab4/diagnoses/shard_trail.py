@@ -220,8 +220,9 @@ class ShardTrail:
         if departure and taking and taking.time <= self._answer.ended:
             return self._answered_after(departure)
         arrivals = [move.time for move in self.way.moves if move.new is self.reader and move.time < self._since]
-        may_be_early = not self._has_travelled and self._since < max(arrivals, default=-math.inf) + TRANSFER_TIME
-        return trail_at_reader(self._result, self._steps, effects, ONLY_AFTERWARDS if may_be_early else ONLY_ONCE)
+        was_written_during_move = self._since < max(arrivals, default=-math.inf) + TRANSFER_TIME
+        question = ONLY_AFTERWARDS if was_written_during_move and not self._has_travelled else ONLY_ONCE
+        return trail_at_reader(self._result, self._steps, effects, question)
 
     def _answered_after(self, departure: Move) -> Finding:
         answered = answer_step(self._result)

@@ -73,7 +73,7 @@ class ShardPlan(ServicePlan):
     """How to hunt in part 4B. It varies scenarios and probes the Raft as lab 3 does."""
 
     stored_kinds = STORED_KINDS
-    dense_share = Fraction(1, 2)  # only these crash servers within a Save, and check the sizes of saved states
+    dense_share = Fraction(1, 2)  # on the service's own Raft, only these hide commits from the followers
 
     def generate(self, rng: Random) -> Scenario:
         """Return changes of the configuration between faults of some kinds."""
