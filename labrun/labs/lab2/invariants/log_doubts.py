@@ -65,11 +65,16 @@ def _may_be_a_heartbeat(request: RaftCall) -> bool:
 
 
 def _lowered_by_requests(instances: Sequence[Instance]) -> list[Variable]:
-    """Return the numeric fields that a leader's request has lowered, as a conflict lowers the end of a log."""
+    """Return the numeric fields that a leader's request has lowered, as a conflict lowers the end of a log.
+
+    Fields with a confirmed meaning are left out. For example, a newer term lowers a vote to -1.
+    """
     fields: dict[Variable, None] = {}
     for instance in instances:
         for transition in instance.transitions:
             for change in transition.changes:
+                if change.variable in instance.variables.values():
+                    continue
                 is_lowered = type(change.old) is int and type(change.new) is int and change.new < change.old
                 if is_lowered and any(not request.asks_for_vote for request in instance.requests_in(transition)):
                     fields[change.variable] = None
@@ -82,6 +87,8 @@ def _marks_the_end(field: Variable, logs: Logs) -> bool:
     A copy of the last index that a mistake leaves outdated does not qualify: there the log changes without the field.
     """
     ends = {instance: Track[Any](instance.state, instance.owner, [field]) for instance in logs}
+    if not any(_changes_with_growth(ends[instance], log) for instance, log in logs.items()):
+        return False  # while logs are short, a server's number can equal their last index by chance
     for measure in (lambda log: log.last, lambda log: len(log.items)):
         shifts = set()  # between the field and the measure, after each growth
         lowered = []  # the same, after each time that the field has moved back
@@ -97,4 +104,14 @@ def _marks_the_end(field: Variable, logs: Logs) -> bool:
         for shift in END_SHIFTS:
             if shifts == {shift} and min(lowered, default=shift) < shift:
                 return True
+    return False
+
+
+def _changes_with_growth(end: Track[Any], log: Track[Log | None]) -> bool:
+    """Whether some transition has both added items to a log and changed a field."""
+    moves = [move.transition for move in end.edits]
+    for edit in log.edits:
+        has_grown = edit.before and edit.after and len(edit.after.items) > len(edit.before.items)
+        if has_grown and edit.transition in moves:
+            return True
     return False

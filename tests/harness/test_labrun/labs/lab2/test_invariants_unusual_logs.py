@@ -32,6 +32,40 @@ def test_correct_design_gets_only_a_remedy(design, scenario, remedy, tmp_path):
     assert note.endswith(remedy)
 
 
+def vote_falls_after_one_entry(make_config):
+    """Server 1 gets all votes, and commits entry 1. Then a heartbeat of a newer term lowers its own vote to -1."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        cfg.delays.drop_requests([0, 2], [0, 1, 2])
+        scenario.wait_until("server 1 leads", lambda: scenario.leads(1))
+        scenario.commit([1, 0, 2], "apple")
+        cfg.delays.stop_holding()
+        cfg.disconnect(1)
+        successor, _ = scenario.wait_for_leader([0, 2])
+        cfg.delays.drop_requests([1], [0, 2])
+        cfg.connect(1)
+        scenario.wait_for_replies([1], successor, 2)
+
+
+# Server 2 refuses its vote, and notes the leader as its vote with the first entry. So the vote rises with the log.
+VOTE_WITH_AN_ENTRY = Variation(
+    "vote-with-an-entry",
+    first={"__init__": "self.leader = NOBODY", "consider": "if (self.me, args.CandidateId) == (2, 1):\n    return"},
+    last={
+        "follow": "self.leader = leader",
+        "put_entries": "if self.votedFor == NOBODY:\n    self.votedFor = self.leader",
+    },
+)
+
+
+@pytest.mark.parametrize("variations", [[], [VOTE_WITH_AN_ENTRY], named(["votedFor-as-choice"])], ids=str)
+def test_vote_is_not_taken_for_the_end_of_a_short_log(variations, tmp_path, monkeypatch):
+    target = finding.target_for("2B", write_raft(tmp_path, variations))
+    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: vote_falls_after_one_entry)
+    outcome = execute(target, Scenario.of_fixed("2B", "vote_falls_after_one_entry"), 1, depth="steps")
+    assert (outcome.kind, outcome.has_missed_a_state) == (None, False)
+    assert [symptom for symptom in outcome.symptoms if "no usual name" not in symptom] == []
+
+
 @pytest.mark.parametrize(
     "mistake",
     [
