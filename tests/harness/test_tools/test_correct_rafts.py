@@ -2,9 +2,10 @@
 
 import pytest
 
+from labrun.record import Record
 from tools.correct_rafts import __main__ as command
-from tools.correct_rafts.generator import DRAWN, VARIATIONS, draw, is_available
-from tools.correct_rafts.modes import Run, shrink
+from tools.correct_rafts.generator import DRAWN, VARIATIONS, draw, is_available, named
+from tools.correct_rafts.modes import Run, faults_in, shrink
 from tools.correct_rafts.variation import MAIN_FILE, PLAIN, Variation, files_of
 
 LATE_SAVE = Variation("late-save", edits={"args.CandidateId\n            self.persist()": "args.CandidateId"})
@@ -34,6 +35,13 @@ def test_command_shows_a_finding_with_its_cause(monkeypatch, capsys):
     output = capsys.readouterr().out
     assert "wrong step at myraft.py" in output
     assert "--with late-save\n" in output
+
+
+def test_doubt_about_the_log_is_a_fault_unless_it_is_true():
+    line = "not checked: the changes of log, because your log seems to keep items beyond the position in your field end"
+    record = Record(nodeid="", test="", trial=0, seed=1, mode="virtual", outcome="passed", unchecked=(line,))
+    assert list(faults_in(record, named(["heartbeat-placeholder"]))) == [line]
+    assert list(faults_in(record, named(["log-with-its-end"]))) == []
 
 
 def test_stray_traceback_is_a_fault():

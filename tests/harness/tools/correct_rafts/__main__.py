@@ -2,6 +2,7 @@
 
     python -m tests.harness.tools.correct_rafts --seeds 200 -n 4
     python -m tests.harness.tools.correct_rafts --with ticks pipelining --modes hunt --scenarios 50
+    python -m tests.harness.tools.correct_rafts --modes hunt --part 2D --scenarios 1    # the fixed scenarios
     python -m tests.harness.tools.correct_rafts --first 17 --write FOLDER
 
 The tool shrinks each false alarm to the design variations that cause it. The exit status is 1 if it finds any.
@@ -18,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from .generator import VARIATIONS, draw, is_available, named
-from .modes import MODES, USUAL_MODES, Run, shrink
+from .modes import HUNTED_PARTS, MODES, USUAL_MODES, Run, shrink
 from .variation import Variation, write_raft
 
 SANDBOX_INTERVAL = 10  # seeds
@@ -44,6 +45,7 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
         help=f"modes to run (default: {', '.join(USUAL_MODES)}, plus sandbox for every tenth seed)",
     )
     add("--scenarios", type=int, default=Run.scenarios, metavar="N", help="scenarios per hunt (default: %(default)s)")
+    add("--part", choices=sorted(set(HUNTED_PARTS)), default="", help="part of each hunt (default: chosen by the seed)")
     add("--no-shrink", action="store_true", help="do not shrink false alarms; list all of the Raft's variations")
     add("--python", default=sys.executable, help="interpreter that has another lab version installed")
     add("--write", type=Path, metavar="FOLDER", help="write the first Raft to this new folder, and exit")
@@ -69,7 +71,7 @@ def try_seed(options: argparse.Namespace, seed: int) -> bool:
     variations = variations_for(options, seed)
     reports = []
     for mode in modes_for(options, seed):
-        run = Run(mode, seed, options.scenarios, options.python)
+        run = Run(mode, seed, options.scenarios, options.python, options.part)
         if faults := run.faults(variations):
             causes = variations if options.no_shrink else shrink(variations, run.faults)
             reports.append(describe(run, faults, causes))

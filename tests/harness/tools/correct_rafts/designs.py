@@ -52,15 +52,24 @@ def _prevote_by_field(name: str, field: str, *, of_poll: object, of_vote: object
     )
 
 
-ELECTIONS = [
-    Variation(
-        "prevote-method",
-        "prevote",
-        methods=f"""{POLLS}
+POLLS_BY_METHOD = f"""{POLLS}
     def send_poll(self, peer, args, reply):
         return self.peers[peer].Call("Raft.PreVote", args, reply)
+"""
+
+ELECTIONS = [
+    Variation("prevote-method", "prevote", methods=POLLS_BY_METHOD, last={"reset_timer": "self.poll = None"}),
+    # A server refuses a PreVote while it leads or hears from a leader, as in section 9.6 of the dissertation.
+    Variation(
+        "prevote-refused-by-leader",
+        "prevote",
+        methods=f"""{POLLS_BY_METHOD}
+    def knows_a_leader(self):
+        return self.role == LEADER or time.monotonic() < self.trusts_until
         """,
-        last={"reset_timer": "self.poll = None"},
+        first={"__init__": "self.trusts_until = 0.0"},
+        last={"reset_timer": "self.poll = None", "follow": "self.trusts_until = time.monotonic() + MIN_TIMEOUT"},
+        edits={"args.Term > self.currentTerm and": "not self.knows_a_leader() and args.Term > self.currentTerm and"},
     ),
     _prevote_by_field("prevote-flag", "IsPoll", of_poll=True, of_vote=False),
     _prevote_by_field("prevote-phase", "Phase", of_poll=0, of_vote=1),
@@ -215,6 +224,7 @@ REPLICATION = [
         """,
         first={"AppendEntries": "args.Entries = [entry for entry in args.Entries if entry.Term != -1]"},
         finish=lambda source: re.sub(r'("Raft.(?:AppendEntries|Replicate)"), args', r"\1, self.marked(args)", source),
+        doubt="placeholder entry",
     ),
     # To handle a request later is the same as if the network had delayed a copy of it.
     Variation(

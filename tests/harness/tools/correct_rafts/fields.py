@@ -197,6 +197,7 @@ STRUCTURES = [
                 self.end = index + len(entries) - 1
         """,
         last={"reset_log": "self.end = base + len(entries)"},
+        doubt="keep items beyond",
     ),
     # The list keeps up to three entries that the server's own snapshot has, too.
     Variation(

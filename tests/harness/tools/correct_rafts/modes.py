@@ -22,6 +22,7 @@ USUAL_MODES = (*OPTIONS, "hunt")
 MODES = (*USUAL_MODES, "sandbox", "check")
 SIGNS_OF_A_FAILED_CHECK = ("not checked: the servers' steps", "internal error")
 SIGN_OF_A_HIDDEN_FIELD = "no usual name"
+SIGNS_OF_DOUBTS = ("keep items beyond", "placeholder entry")  # each is false unless a variation has it as its `doubt`
 SIGNS_OF_EXCEPTIONS = ("Traceback (most recent call last)", "Exception ignored", "internal error")
 
 
@@ -33,6 +34,7 @@ class Run:
     seed: int
     scenarios: int = 4  # of a hunt
     python: str = sys.executable
+    part: str = ""  # of a hunt; by default, the seed chooses it
 
     @property
     def arguments(self) -> list[str]:
@@ -44,7 +46,7 @@ class Run:
             return [*pytest, "--check"]
         pytest += ["--report=../report"]
         if self.mode == "hunt":
-            part = HUNTED_PARTS[self.seed % len(HUNTED_PARTS)]
+            part = self.part or HUNTED_PARTS[self.seed % len(HUNTED_PARTS)]
             return [*pytest, "-m", part, f"--hunt={self.scenarios}x", "--inspect"]
         return [*pytest, "-k", " or ".join(SHORT_TESTS), *OPTIONS[self.mode]]
 
@@ -89,7 +91,8 @@ def faults_in(record: Record, variations: Sequence[Variation]) -> Iterator[str]:
     yield from record.warnings or record.printed_warnings
     yield from record.remarks
     yield from (finding.headline for finding in record.findings)
-    signs = list(SIGNS_OF_A_FAILED_CHECK)
+    true_doubts = {variation.doubt for variation in variations}
+    signs = [*SIGNS_OF_A_FAILED_CHECK, *(sign for sign in SIGNS_OF_DOUBTS if sign not in true_doubts)]
     if not any(variation.hides_a_field for variation in variations):
         signs.append(SIGN_OF_A_HIDDEN_FIELD)
     yield from (line for line in record.unchecked if any(sign in line for sign in signs))

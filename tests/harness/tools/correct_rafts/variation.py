@@ -30,6 +30,7 @@ class Variation:
     finish: Callable[[str], str] | None = None  # changes the whole source
     files: Mapping[str, str] = field(default_factory=dict)  # further modules, by file name
     hides_a_field: bool = False  # whether the lab may say that it finds no usual name
+    doubt: str = ""  # the one of SIGNS_OF_DOUBTS (modes.py) that is true of this design
     library: str = ""  # a package that must be installed
 
     def __repr__(self) -> str:
