@@ -111,11 +111,17 @@ class Steering:
         return self._state(server)[0]
 
     def leads(self, server: int) -> bool:
-        return self._state(server)[1]
+        """Whether a server runs, and says that it leads."""
+        return self._runs(server) and self._state(server)[1]
 
     def wait_for_leader(self, servers: Collection[int] | None = None) -> list[int]:
-        """Wait until one of the servers leads, and all are in its term. Return them, the leader first."""
-        among = self._groups[0]._numbers if servers is None else servers
+        """Wait until one of the servers leads, and all are in its term. Return them, the leader first.
+
+        Servers that are down are left out.
+        """
+        if servers is None:
+            servers = self._groups[0]._numbers
+        among = [server for server in servers if self._runs(server)]
         leaders: list[int] = []
 
         def has_leader() -> bool:
@@ -253,6 +259,10 @@ class Steering:
     def _persister_of(self, server: int) -> Persister:
         group, i = self._place_of(server)
         return cast(Persister, group._saved[i])
+
+    def _runs(self, server: int) -> bool:
+        group, i = self._place_of(server)
+        return i in group._running
 
     def _state(self, server: int) -> tuple[int, bool]:
         group, i = self._place_of(server)

@@ -110,6 +110,24 @@ def test_check_of_answers_waits_for_operations_that_have_just_begun(tmp_path, mo
     assert run_with_a_service(checks_at_once, tmp_path, monkeypatch).kind is None
 
 
+def run_with_a_raft(function, variations, folder, monkeypatch):
+    target = finding.target_for("2B", write_raft(folder, variations))
+    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: function)
+    return execute(target, Scenario.of_fixed("2B", function.__name__), 1)
+
+
+def test_waits_leave_out_a_server_that_is_down(tmp_path, monkeypatch):
+    def crashes_leader(make_config):
+        with make_config(3) as cfg, cfg.scenario as scenario:
+            leader, *followers = scenario.wait_for_leader()
+            cfg.crash1(leader)
+            assert not scenario.leads(leader)
+            assert sorted(scenario.wait_for_leader()) == followers
+
+    outcome = run_with_a_raft(crashes_leader, [], tmp_path, monkeypatch)
+    assert (outcome.message, outcome.has_missed_a_state) == ("", False)
+
+
 @pytest.fixture
 def truncates(lab):
     return PLANTED["always-truncates"].designs["with-heartbeats"](lab.pytester.path)

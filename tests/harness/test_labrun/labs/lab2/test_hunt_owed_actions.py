@@ -2,6 +2,8 @@
 
 import pytest
 
+from labrun.hunt.execute import execute
+from labrun.hunt.steps import Scenario
 from support.paths import SOLUTIONS
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft
@@ -48,6 +50,12 @@ def test_scenario_shows_the_mistake(mistake, scenario, words, tmp_path):
 def test_prevote_owes_no_new_term(scenario, is_reached, tmp_path):
     target = finding.target_for("2D", write_raft(tmp_path, named(["prevote-method"])))
     assert finding.run(target, scenario, 1) == ("", is_reached)
+
+
+def test_election_that_a_leader_refuses_asks_no_crashed_server(tmp_path):
+    target = finding.target_for("2C", write_raft(tmp_path, named(["prevote-refused-by-leader"])))
+    outcome = execute(target, Scenario.of_fixed("2C", "late_refusals"), 1)
+    assert (outcome.message, outcome.has_missed_a_state) == ("", True)
 
 
 def test_wait_in_vain_for_a_commit_fails_although_a_server_is_down(tmp_path):
