@@ -8,15 +8,20 @@ The functions of a `Sweep` have further arguments. Each of their cases counts as
 
 A scenario that misses its situation runs again with another seed. After three misses in which no server is at fault, it
 passes, and the hunt lists the situation as never reached.
+
+If a scenario trips over an assertion of the harness, its failure has the cause "harness", and gets no diagnosis.
 """
 
 from __future__ import annotations
 
+import traceback
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
+from labrpc.harness.failures import LabFailure
 from labrun.hunt.plan import FixedScenario, Outcome, ScenarioRun
+from labrun.record import message_of
 from labrun.trials.trial_run import LabTest
 from labsim import World
 
@@ -39,7 +44,20 @@ class FixedScenarioRun(ScenarioRun):
             self._config = make_config(*args, **kwargs)
             return self._config
 
-        self._result = self.function(make_and_keep_config, *self.scenario.fixed_arguments)
+        try:
+            self._result = self.function(make_and_keep_config, *self.scenario.fixed_arguments)
+        except AssertionError as e:
+            if not self._is_assertion_of_harness(e):
+                raise
+            message = f"internal error in the lab's scenario; please report it: {message_of(e)}"
+            raise LabFailure(message, cause="harness") from e
+
+    def _is_assertion_of_harness(self, error: AssertionError) -> bool:
+        """Whether an `assert` has failed outside any call into the solution."""
+        if type(error) is not AssertionError:
+            return False  # a LabFailure is a verdict
+        files = [frame.f_code.co_filename for frame, _ in traceback.walk_tb(error.__traceback__)]
+        return not any(map(self.solutions.owns, files))
 
     def outcome(self) -> Outcome:
         outcome = Outcome(self.scenario, self.seed, waited_for_calls=False, learned=self._result or ())

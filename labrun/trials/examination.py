@@ -17,6 +17,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 from warnings import WarningMessage
 
+from labrpc.harness.failures import LabFailure
 from labrpc.harness.wording import shown
 from labrun.record import cause_of
 from labrun.trials.evidence import gather_evidence, has_facts, line_at
@@ -65,7 +66,7 @@ class Examination:
         cause = "" if self.error is None else cause_of(self.error)
         if cause == "race" and run.findings.races:
             return _explain_race(run.findings.races[0], run.source())
-        if run.journal is None or cause in SELF_EXPLANATORY or _is_misspelling_in_test(self.error):
+        if run.journal is None or cause in SELF_EXPLANATORY or _is_mistake_of_test(self.error):
             return Explanation()
 
         try:
@@ -90,8 +91,10 @@ class Examination:
         return ""
 
 
-def _is_misspelling_in_test(error: BaseException | None) -> bool:
-    """Whether a test function itself, such as a student's own scenario, has used a name that does not exist."""
+def _is_mistake_of_test(error: BaseException | None) -> bool:
+    """Whether a fixed scenario has tripped over the harness, or a test function has used a name that does not exist."""
+    if isinstance(error, LabFailure) and error.cause == "harness":
+        return True
     if not isinstance(error, NameError | AttributeError):
         return False
     if isinstance(error, AttributeError) and error.obj is None:

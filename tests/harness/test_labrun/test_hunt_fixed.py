@@ -128,6 +128,40 @@ def test_waits_leave_out_a_server_that_is_down(tmp_path, monkeypatch):
     assert (outcome.message, outcome.has_missed_a_state) == ("", False)
 
 
+TRIPS_OVER_THE_HARNESS = '''
+from labrun.labs.lab2.hunt.parts import PLANS
+
+def asks_crashed_server(make_config):
+    """A scenario has a mistake."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        scenario.commit(scenario.wait_for_leader(), "apple")
+        cfg.crash1(1)
+        scenario.term(1)
+
+PLANS["2B"].fixed[:] = [asks_crashed_server]
+'''
+
+
+def test_assertion_of_the_harness_blames_no_line_of_the_solution(lab):
+    slip = Variation("slip", last={"commit_up_to": "self.commitIndex == index"})  # any diagnosis would mention it
+    raft = write_raft(lab.pytester.path / "solution", [slip])  # the scenario must lie outside the solution's folder
+    lab.solution(TRIPS_OVER_THE_HARNESS, "wrong_scenario.py")
+    output = lab.run_as_given(*HUNT, f"--raft={raft}", "-pwrong_scenario", "--report=out").stdout.str()
+    (record,) = json.loads(Path("out/results.json").read_text())["trials"]
+    assert (record["cause"], record["causes"], record["facts"]) == ("harness", [], [])
+    assert "internal error in the lab's scenario" in output.partition("first failure")[2]
+    assert "myraft.py:" not in output
+
+
+def test_assertion_of_the_solution_is_its_own_failure(tmp_path, monkeypatch):
+    def starts(make_config):
+        with make_config(3) as cfg, cfg.scenario as scenario:
+            scenario.commit(scenario.wait_for_leader(), "apple")
+
+    asserts = Variation("asserts", first={"Start": "assert command == 0"})
+    assert run_with_a_raft(starts, [asserts], tmp_path, monkeypatch).kind[0] == "died"
+
+
 @pytest.fixture
 def truncates(lab):
     return PLANTED["always-truncates"].designs["with-heartbeats"](lab.pytester.path)
