@@ -5,6 +5,7 @@ A fixed scenario is a function of `make_config`. The first line of its docstring
 function's body as a test, so the body may use no name of its module. The store of known failures keeps the name.
 
 The functions of a `Sweep` have further arguments. Each of their cases counts as a fixed scenario of its own.
+So does a function with the keyword argument `servers` that `with_servers` runs in a cluster of another size.
 
 A scenario that misses its situation runs again with another seed. After three misses in which no server is at fault, it
 passes, and the hunt lists the situation as never reached.
@@ -15,6 +16,7 @@ If a scenario trips over an assertion of the harness, its failure has the cause 
 from __future__ import annotations
 
 import traceback
+import types
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
@@ -26,6 +28,14 @@ from labrun.trials.trial_run import LabTest
 from labsim import World
 
 __tracebackhide__ = True
+
+
+def with_servers(servers: int, function: FixedScenario, situation: str) -> FixedScenario:
+    """Return a copy of a fixed scenario with another default for `servers`, and with its own name and situation."""
+    copy = types.FunctionType(function.__code__, function.__globals__, f"{function.__name__}_with_{servers}_servers")
+    copy.__kwdefaults__ = {"servers": servers}
+    copy.__doc__ = situation
+    return copy
 
 
 @dataclass(eq=False, kw_only=True)

@@ -162,6 +162,24 @@ def test_assertion_of_the_solution_is_its_own_failure(tmp_path, monkeypatch):
     assert run_with_a_raft(starts, [asserts], tmp_path, monkeypatch).kind[0] == "died"
 
 
+@pytest.mark.parametrize(
+    ("scenario", "edits", "words"),
+    [
+        ("growing_log", {"matches[len(matches) // 2]": "matches[len(self.peers) // 2]"}, "only 2 of 4 servers"),
+        ("silent_peer", {"count > len(self.peers) // 2": "count > (len(self.peers) - 2) * 3 // 2"}, "got none"),
+    ],
+)
+def test_four_servers_show_a_majority_that_is_right_only_for_three(scenario, edits, words, tmp_path):
+    target = finding.target_for("2B", write_raft(tmp_path, [Variation("wrong-majority", edits=edits)]))
+    assert finding.run(target, scenario, 1) == ("", True)
+    assert words in finding.run(target, f"{scenario}_with_4_servers", 1).finding
+
+
+def test_printed_scenario_has_its_own_situation_and_number_of_servers():
+    test = PLANS["2B"].as_test(Scenario.of_fixed("2B", "growing_log_with_4_servers"), [], "seed=1")
+    assert 'four servers get the entry."""\n    servers = 4\n    with make_config(servers)' in test
+
+
 @pytest.fixture
 def truncates(lab):
     return PLANTED["always-truncates"].designs["with-heartbeats"](lab.pytester.path)

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from labrun.hunt.fixed import with_servers
 from raft.config import Config
 
 
@@ -107,9 +108,9 @@ def persistent_old_leader(make_config: Callable[..., Config]) -> None:
         scenario.wait_until("the candidate starts further elections", lambda: scenario.term(candidate) > term + 1, 12)
 
 
-def silent_peer(make_config: Callable[..., Config]) -> None:
+def silent_peer(make_config: Callable[..., Config], *, servers: int = 3) -> None:
     """Two servers need a second election while their Calls to the third take 7 s."""
-    with make_config(3) as cfg, cfg.scenario as scenario:
+    with make_config(servers) as cfg, cfg.scenario as scenario:
         silent, *others = scenario.wait_for_leader()
         cfg.delays.hold_requests(others, [silent])
         cfg.delays.drop_requests([silent, *others], others)
@@ -147,5 +148,6 @@ SCENARIOS = [
     deposed_by_a_reply,
     persistent_old_leader,
     silent_peer,
+    with_servers(4, silent_peer, "Three servers need a second election while their Calls to the fourth take 7 s."),
     leads_again,
 ]

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from labrun.hunt.fixed import with_servers
 from raft.config import Config
 
 
@@ -41,21 +42,25 @@ def late_entry(make_config: Callable[..., Config]) -> None:
         cfg.one("cherry", 2, True)
 
 
-def growing_log(make_config: Callable[..., Config]) -> None:
+def growing_log(make_config: Callable[..., Config], *, servers: int = 3) -> None:
     """The leader's log grows during a Call, and the new entry reaches no follower."""
-    with make_config(3) as cfg, cfg.scenario as scenario:
+    with make_config(servers) as cfg, cfg.scenario as scenario:
         leader, *followers = scenario.wait_for_leader()
+        too_few = followers[: servers // 2 - 1]  # with the leader, they are one short of a majority
         cfg.delays.hold_replies(followers, [leader], containing="apple")
         index = scenario.start(leader, "apple")
         scenario.wait_until_received(followers, "apple")
         scenario.happens(lambda: cfg.delays.count_held(followers, [leader]) > 3, 0.15)  # it may send the entry again
-        cfg.delays.drop_requests([leader], followers)
+        cfg.delays.drop_requests([leader], followers[len(too_few) :])
         scenario.start(leader, "banana")
         scenario.deliver(followers)
         scenario.wait_until_applied([leader], index)
+        for follower in too_few:
+            scenario.wait_until_received([follower], "banana")
+            scenario.deliver([follower])
 
         cfg.disconnect(leader)
-        cfg.one("cherry", 2, True)
+        cfg.one("cherry", servers - 1, True)
 
 
 def lost_replies(make_config: Callable[..., Config]) -> None:
@@ -283,6 +288,7 @@ SCENARIOS = [
     late_heartbeat,
     late_entry,
     growing_log,
+    with_servers(4, growing_log, "The leader's log grows during a Call, and only two of four servers get the entry."),
     lost_replies,
     last_command,
     wrong_entries_after_the_match,
