@@ -75,10 +75,12 @@ def log_tracks(
     history = instances[0].history
     changes = [change for change in state.in_order if concerns(change, field)]
     layout = find_log(changes, history.accepted, min(state.events, default=0))
+    if layout is None and not history.accepted:
+        return None  # without a command, the requests may have had only placeholders
     if layout is None or layout.path != field:
         return {}  # the field's own items are not entries with a term
     if history.counts_from_snapshots:
-        return {}  # the requests do not show the indices of Start
+        return None  # the requests do not show the indices of Start, and the rules say so
 
     containers = {instance: Track[Any](state, instance.owner, [field]) for instance in instances}
     growths: list[Growth] = []

@@ -32,6 +32,14 @@ def test_correct_design_gets_only_a_remedy(design, scenario, remedy, tmp_path):
     assert note.endswith(remedy)
 
 
+@pytest.mark.parametrize(
+    ("design", "scenario"), [("heartbeat-placeholder", "late_rival"), ("heartbeat-rpc", "election_after_snapshot")]
+)
+def test_unreadable_messages_are_not_blamed_on_the_log(design, scenario, tmp_path):
+    symptoms = symptoms_of(tmp_path, named([design, "own-words-in-messages"]), scenario)
+    assert not any("does not agree" in symptom for symptom in symptoms)
+
+
 def vote_falls_after_one_entry(make_config):
     """Server 1 gets all votes, and commits entry 1. Then a heartbeat of a newer term lowers its own vote to -1."""
     with make_config(3) as cfg, cfg.scenario as scenario:
