@@ -7,7 +7,8 @@ They are in tests/harness/staff/solutions/unseen_mistakes/:
     mistakes/NAME/proof.py      a scenario that fails with the edit, and passes without it
 
 The designs and the mistakes are model-written. Each mistake passes the lab's tests with seed 1. The names
-that begin with a or b are the first set, after which the walks were generalised; c and d are the second set.
+that begin with a or b are the first set, after which the walks were generalised; c and d are the second set, and e is
+the third.
 """
 
 from __future__ import annotations

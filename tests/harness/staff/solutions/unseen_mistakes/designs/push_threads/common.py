@@ -1,0 +1,46 @@
+"""Messages between clerks, servers and groups."""
+
+from dataclasses import dataclass, field
+
+OK = "OK"
+ErrWrongGroup = "ErrWrongGroup"
+ErrWrongLeader = "ErrWrongLeader"
+ErrNotReady = "ErrNotReady"
+
+
+@dataclass
+class GetArgs:
+    Key: str = ""
+
+
+@dataclass
+class GetReply:
+    Err: str = ""
+    Value: str = ""
+
+
+@dataclass
+class PutAppendArgs:
+    Key: str = ""
+    Value: str = ""
+    Op: str = ""
+    ClientId: int = 0
+    Seq: int = 0
+
+
+@dataclass
+class PutAppendReply:
+    Err: str = ""
+
+
+@dataclass
+class PushShardArgs:
+    ConfigNum: int = 0
+    Shard: int = 0
+    Data: dict[str, str] = field(default_factory=dict)
+    LastSeq: dict[int, int] = field(default_factory=dict)
+
+
+@dataclass
+class PushShardReply:
+    Err: str = ""
