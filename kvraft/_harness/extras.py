@@ -13,10 +13,10 @@ keeps a service on its own Raft.
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import inspect
 import re
+import types
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -167,7 +167,7 @@ class LearnedExtras(Extras):
 
     def attribute(self, name: str, known: KnownRaft, observed: Any) -> Any:
         value = getattr(known.rf, name, None)
-        if not inspect.ismethod(value):
+        if not isinstance(value, types.MethodType | functools.partial):  # RaftWithoutKill wraps some methods
             return self._compare(name, known, (), lambda: getattr(known.rf, name))
         if method := _method_behind(value):
             self._aliases[f"{name}()"] = method
@@ -185,8 +185,8 @@ class LearnedExtras(Extras):
         possible = _meanings_for(args)
         results = self._results.setdefault(getter, {meaning: set() for meaning in possible})
         # Asking the Raft takes its lock, which the service may hold if it has used another extra.
-        is_hopeless = not all(self._results.values())
-        before = {} if is_hopeless else {m: _value_of(m, known, args) for m in possible if m in results}
+        has_unserved_getter = not all(self._results.values())
+        before = {} if has_unserved_getter else {m: _value_of(m, known, args) for m in possible if m in results}
         result = get()
         for meaning in list(results):
             if meaning not in before:
@@ -236,17 +236,35 @@ class LearnedExtras(Extras):
 
 
 def _method_behind(alias: Any) -> str:
-    """Return the method of the API that is the same as a bound method, or "". One may also just call the other."""
+    """Return the method of the API that is the same as a method, or "". One may also just call the other."""
+    if not inspect.ismethod(alias):
+        return ""
     for name in API:
         method = getattr(alias.__self__, name, None)
-        if not inspect.ismethod(method):
-            continue
-        with contextlib.suppress(AttributeError):  # a decorator may have replaced a function by an object
-            code, other = alias.__func__.__code__, method.__func__.__code__
-            only_forwards = code.co_names == (name,) or other.co_names == (alias.__name__,)
-            if alias == method or (only_forwards and code.co_argcount == other.co_argcount):
-                return name
+        if inspect.ismethod(method) and (
+            alias == method or _forwards(alias, name) or _forwards(method, alias.__name__)
+        ):
+            return name
     return ""
+
+
+def _forwards(method: types.MethodType, name: str) -> bool:
+    """Whether a method does nothing but pass its arguments to another one, and return that result or None."""
+    code = getattr(method.__func__, "__code__", None)
+    if code is None or code.co_names != (name,):
+        return False
+    arguments, result, calls = [object() for _ in range(code.co_argcount - 1)], object(), []
+
+    def callee(*args: Any) -> object:
+        calls.append(list(args))
+        return result
+
+    try:  # the function uses no other name, so a trial run changes nothing
+        returned = method.__func__(types.SimpleNamespace(**{name: callee}), *arguments)
+    except Exception:
+        return False
+    needs_no_result = {name, method.__name__} & {"Snapshot", "Kill"}
+    return calls == [arguments] and (returned is result or (returned is None and bool(needs_no_result)))
 
 
 def _only_adds_fields(message: ApplyMsg) -> bool:

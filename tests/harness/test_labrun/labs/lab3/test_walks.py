@@ -21,7 +21,6 @@ from labrun.trials.world_run import failure_of, no_output
 from labwatch import journal as j
 from support.changes import PLAIN, changed
 from support.paths import SOLUTIONS, STYLES
-from test_labrun.labs.lab3.test_walks_extras import SKIPS_OTHER_MESSAGES, WITH_EMPTY_ENTRIES, raft_with
 from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, edited, run_walk, walk_of
 from tools.dense_scenarios import findings_of
 from tools.traps.finding import target_for
@@ -294,7 +293,7 @@ def test_failing_walk_is_shrunk_printed_stored_and_explained(lab):
     screen = output.partition("first failure")[2]
     assert "server.py:56 in submit" in screen
     assert "raft.py" not in screen
-    assert "a stand-in replaced your Raft; to use yours, remove controls_raft=True" in screen
+    assert "ran on a stand-in; for your Raft, save the test without controls_raft=True" in screen
 
     lab.solution(record["story"], "test_scenario.py")
     assert NOT_LINEARIZABLE in lab.run_as_given("test_scenario.py", "--service=mykv").stdout.str()
@@ -307,12 +306,12 @@ def test_failing_walk_is_shrunk_printed_stored_and_explained(lab):
 
 
 def test_hunt_says_in_one_line_that_it_needs_the_own_raft(lab):
-    edited("3A", lab.pytester.path / "mykv", SKIPS_OTHER_MESSAGES, raft=raft_with(WITH_EMPTY_ENTRIES))
+    edited("3A", lab.pytester.path / "mykv", {"self.rf.Start(op)": "self.rf.Start(op)\n        self.rf.commitIndex"}, raft=PLAIN)  # fmt: skip
     lab.solution(ONLY_WALKS, "conftest.py")
     result = lab.run_as_given("-m3A", "--service=mykv", "--hunt=3x", "--seed=1")
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(
-        ["  walks run on your own Raft, * because the Raft adds entries *; try an empty command *"]
+        ["  walks run on your own Raft, * because the service uses `rf.commitIndex`; try the index *"]
     )
 
 

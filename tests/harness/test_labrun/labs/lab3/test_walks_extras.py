@@ -83,12 +83,13 @@ def before_start(expression: str) -> dict[str, str]:
         ("def get(self): return self.log[-1].term == self.current_term", before_start("self.rf.get()"), "has an entry of its term"),
         ("def get(self): return self.state == LEADER", before_start("self.rf.get()"), "leads"),
         ("def get(self, command): return self.Start(command)", {"self.rf.Start(": "self.rf.get("}, "Start"),
+        ("def get(self): return self.GetState()[0]", before_start("self.rf.get() + 1"), "term"),
         ("def get(self): return 50 * len(self.log)", {SIZE: "self.rf.get()"}, None),
         ("def get(self): return True", before_start("self.rf.GetState()[1] and self.rf.get()"), None),
         ("def get(self): return self.commit_index", before_start("self.rf.get()"), None),
         ("def get(self, command): return tuple(self.Start(command))", {"self.rf.Start(": "self.rf.get("}, None),
     ],
-    ids=["size", "limit", "entry of the term", "leader", "alias", "other size", "constant", "unknown", "no alias"],
+    ids=["size", "limit", "entry of the term", "leader", "alias", "part of the state", "other size", "constant", "unknown", "no alias"],
 )  # fmt: skip
 def test_stand_in_serves_a_method_with_exactly_one_meaning(method, service, meaning, tmp_path):
     target = edited("3B", tmp_path / "kv", service, raft=plain_raft_with(method))
