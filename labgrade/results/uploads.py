@@ -246,13 +246,13 @@ def _before_uploading(out: Path, results: ClassResults, agenda: Agenda, upload: 
     if not (roster and roster.platform) or upload.has_new_list:
         return []
     title, name = roster.platform.title, roster.platform.list_name
+    command = f"{PROGRAM} return {folder} --roster FILE"
     if lowered := [each.student for each in results.differences if each.is_lowered]:
         return [
             f"upload the lower grade of {listed(lowered)} before you pass a new {name}; if you have done so, pass a "
-            "new one now, so that the next upload overwrites nothing"
+            f"new one now, so that the next upload overwrites nothing: `{command}`"
         ]
     risk = roster.platform.risk_of_old_list
-    command = f"{PROGRAM} return {folder} --roster FILE"
     return [f"if a grade has changed on {title}, first pass a new {name}: `{command}`. Otherwise {risk}"]
 
 

@@ -172,7 +172,8 @@ class Term:
                 commands.append(f"keep out '{overwritten[0]}'")
             elif not re.search("--on-time|--late", command):  # the grader has all dates, so it can tell who was late
                 commands.append(command)
-        return commands or re.findall("first pass a new .*`(.*?)`", output.text)
+        reminder = "(?:first|if you have done so,) pass" if self.platform.has_newer_grades else "first pass"
+        return commands or re.findall(f"{reminder} a new .*`(.*?)`", output.text)
 
     def check_grades(self):
         for student, attempts in self.platform.attempts.items():

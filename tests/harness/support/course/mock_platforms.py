@@ -48,6 +48,7 @@ class Platform:
         self.attempts = {student: [] for student in STUDENTS}
         self.files = 0
         self.waived = set()  # the students whom the staff has declared on time
+        self.has_newer_grades = False  # whether an upload has followed the last download of the class list
         self.mistakes = []  # of the grader
 
     def tick(self):
@@ -90,6 +91,7 @@ class Platform:
 
     def download_class_list(self):
         self.tick()
+        self.has_newer_grades = False
         text = io.StringIO()
         csv.writer(text).writerows(self.class_list())
         self.course.write(f"class{self.files}.csv", text.getvalue(), self.files)
@@ -97,6 +99,7 @@ class Platform:
 
     def upload(self):
         upload = self.course.upload(self.gradebook())
+        self.has_newer_grades = True
         for student, row in self.course.rows().items():
             attempt, score = self.attempts[student][-1], upload.scores[student]
             if score == attempt.grade or self.is_skipped(attempt, row):
