@@ -191,7 +191,7 @@ class ShardSteps(WalkSteps):
             change = self._changes[-1]
             servers = {g: self._rng.sample(self._numbers(g), 2) for g in (change.old, change.new)}
             elections = [walk_step("elect", earlier) for earlier, _ in servers.values()]
-            self._add(time, *elections, WAIT._replace(pause=100))
+            self._add(time, *elections, WAIT._replace(pause=MOVE_PAUSE))
             for g, (_, leader) in servers.items():
                 self._add(time, walk_step("elect", leader), walk_step("hide_commits", g, entries))
             self._add(time, move, *elections)
