@@ -86,6 +86,10 @@ def grade_class(
     results = _publish(graded_class, folder, scores)
     shown_rows = {graded.name for graded in (batch.graded if folder.anew else graded_class)}
     table = closing_table([g for g in results.grades.values() if g.name in shown_rows], grading, graded_class.tests)
+    if folder.has_chosen_files and results.history and roster:
+        for student, submission in results.matches.by_student(roster, results.submissions).items():
+            if submission.name in shown_rows:
+                results.history.confirm_files(student, submission)
     next_steps = return_grades(out, results, scores, shown_rows if folder.anew else ())
     print(*news, *table, *_notes_on_other_pythons(graded_class), *next_steps, sep="\n")
 

@@ -186,5 +186,5 @@ class StudentHistory:
 
     def may_lower_unseen_grade(self, submission: Submission, score: float) -> bool:
         """Whether new files score less than the last upload, which may have arrived after the class list was made."""
-        has_new_files = self.files not in ("", submission.digest)
-        return (submission.is_newer_than_list or has_new_files) and bool(self.offered) and self.offered[-1] > score
+        has_new_files = self.files != submission.digest and (bool(self.files) or submission.is_newer_than_list)
+        return has_new_files and bool(self.offered) and self.offered[-1] > score

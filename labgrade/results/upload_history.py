@@ -151,12 +151,16 @@ class UploadHistory:
                 self.differences[key_of(student)] = self._difference(student, score, state, column, matches)
             if state in (None, "replaced"):
                 uploaded[student] = cell
-                if not student.status:  # otherwise `see_files` has decided to which attempt they belong
-                    self.students[key_of(student)].files = submissions[student].digest
+                self.confirm_files(student, submissions[student])
         self._note_old_answers()  # version 1.6 stored no difference for an accepted score
         self._note_upload(uploaded, column)
         self.gradebook = _digest_of(roster)
         return uploaded
+
+    def confirm_files(self, student: Student, submission: Submission) -> None:
+        """Note that a student's files are no longer new. If her row has a status, `see_files` decides that."""
+        if not student.status and key_of(student) in self.students:
+            self.students[key_of(student)].files = submission.digest
 
     def is_new_gradebook(self, roster: Roster) -> bool:
         """Whether the command has passed a class list that differs from the one of the last upload."""

@@ -22,6 +22,7 @@ from labrun.solution.solutions import Solutions
 from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
+from labwatch.findings.finding import ORIGIN
 from screens import assert_no_internal_error
 from support.fork_server import run_module
 
@@ -139,7 +140,7 @@ def read(path: Path) -> Raft:
 def verdict(raft: Raft, found: Diagnosed) -> str:
     """Whether the diagnosis is "correct", "wrong" or "none"; "" if the trial has passed and needs none."""
     is_right = not raft.tests or raft.path.parent.name == "right"
-    kinds = set(found.kinds) - {"exception"}  # which only says where it was raised
+    kinds = set(found.kinds) - {"exception", ORIGIN}  # these only say where a line has failed, or made a value
     if (found.message or is_right) and not kinds <= set(raft.expected):
         return "wrong"
     if not found.message:

@@ -251,7 +251,7 @@ def test_hostile_submission_cannot_change_its_score(gradescope: Gradescope) -> N
     [
         ("07-01", [None], True),
         ("07-01", ["07-03"], False),
-        ("07-01", [None, "07-03"], True),
+        ("07-01", [None, "07-03"], False),
         ("07-03", ["07-01"], True),
     ],
 )

@@ -160,7 +160,9 @@ def test_loose_file_counts_in_place_of_the_upload_until_a_new_one_comes(canvas, 
     assert canvas.upload() == {"Bos, Ada": "5"}
     canvas.write("second/bosada_LATE_11_6001_raft-1.py", f"{FAILS}# new")
     assert "mail/abos.py is left out, because other files of bosada_11" in canvas.grade(files="second/* mail/*")
-    assert (canvas.upload(), canvas.corrections()) == ({"Bos, Ada": "0"}, [])
+    assert (canvas.upload(), canvas.corrections()) == ({}, [])  # the lower score needs an answer
+    canvas.run("accept", "out", "abos")
+    assert canvas.upload() == {"Bos, Ada": "0"}
 
 
 @pytest.mark.parametrize(("file", "why"), [("mail/ada.py", "only part of"), ("mail/abos.txt", "neither a Python file")])

@@ -203,7 +203,7 @@ def test_next_step_after_a_lowering_is_the_upload(uploaded):
     pass_grades(uploaded, "7", "8")
     uploaded.run("accept", "out", "abos")
     for printed in uploaded.run("keep", "out", "beng"), uploaded.run("accept", "out", "abos"):
-        assert "--roster" not in printed
+        assert "first pass" not in printed
         assert "upload the lower grade of Bos, Ada before you pass a new gradebook; if you have done so," in printed
 
 

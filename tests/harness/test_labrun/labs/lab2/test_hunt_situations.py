@@ -173,7 +173,7 @@ def test_situation_that_the_design_rules_out_is_not_missed(lab: Lab) -> None:
     raft = SOLUTIONS / "right/prevote_by_flag.py"
     done = run_module("pytest", "-m", "2A", "--hunt", "1x", "--raft", raft, "--seed", 1, cwd=lab.pytester.path)
     pytest.LineMatcher(done.stdout.splitlines()).re_match_lines(
-        [r"  the hunt aims at 15 tricky situations, and has tested \d+", r"  this design rules out 2 other situations"]
+        [r"  the hunt aims at 16 tricky situations, and has tested \d+", r"  this design rules out 2 other situations"]
     )
 
 
