@@ -16,7 +16,7 @@ from labrun.solution.locate import Solution, find
 
 
 class FoundExtras(NamedTuple):
-    """What a solution gets from its own base beyond the API."""
+    """The result of the probe: the extras that a service uses from its own Raft, beyond raft.api."""
 
     unserved: str = ""  # why it cannot run on a stand-in, in words that continue "because"; "" if it can
     served: Mapping[str, str] = {}  # the meanings of the extras that the stand-in has, by their names

@@ -26,7 +26,7 @@ def hanging_operation(trial: ShardedModel) -> Iterator[Finding]:
 
 @detects("states of the groups", CONTEXT)
 def states_of_groups(trial: ShardedModel) -> Iterator[Finding]:
-    """Whatever has caused the hang of a key's operation, its reader needs the state of each group."""
+    """List the state of each group when an operation on a key hangs. The report shows this table with any cause."""
     way = _way_of_key(trial) if trial.evidence.is_hang else None
     if way is None:
         return

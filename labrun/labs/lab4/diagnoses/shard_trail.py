@@ -31,10 +31,10 @@ from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel
 from labrun.labs.lab4.diagnoses.transfers import acceptance_of, source_of
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.source import Line
+from shardkv._harness.scenarios.walk import TRANSFER_TIME
 
 ONLY_ONCE = "does a group install or delete a shard only once, and only for the configuration of that move?"
 ONLY_AFTERWARDS = "does the group install a shard exactly once, and serve its keys only afterwards?"
-TRANSFER_TIME = 1.0  # s after a change in which its shards may still be on their way
 IN_ONE_STEP = "does a server check its ownership in the step that applies the operation?"
 
 
