@@ -343,7 +343,7 @@ class Config(shared.Config, RaftGroup):
     def snapshot_arrival(
         self, has: str, snapshot: int, committed: int, last: int, service: str = "idle"
     ) -> SnapshotArrival:
-        """Return a context in which a leader's snapshot is on its way to a follower with this state."""
+        """Return a context manager, in which a leader's snapshot is on its way to a follower with this state."""
         return SnapshotArrival(self, self.scenario, self.delays, FollowerState(has, snapshot, committed, last, service))
 
 

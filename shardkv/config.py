@@ -134,10 +134,12 @@ class Config(ClerkConfig):
         self.groups[g].ShutdownServer(i)
 
     def StartGroup(self, g: int) -> None:
+        """Start all servers of group g."""
         for i in self.groups[g].All():
             self.StartServer(g, i)
 
     def ShutdownGroup(self, g: int) -> None:
+        """Kill all servers of group g."""
         for i in self.groups[g].All():
             self.ShutdownServer(g, i)
 
@@ -224,11 +226,11 @@ class Config(ClerkConfig):
                 )
 
     def check_sizes(self) -> None:
-        """Fail the test if the saved states of a running group stay too large. For --hunt."""
+        """Check the sizes of the saved states as in lab 3, for each running group."""
         self._check_sizes([group for group in self.groups if all(group.rafts)], self.maxraftstate)
 
     def wait_for_transfers(self, seconds: float) -> bool:
-        """Wait up to `seconds` until the groups have stopped calling each other, and return whether they have."""
+        """Wait up to `seconds` until the groups have not called each other for 0.3 s. Return whether that is so."""
         gids = {number: group.gid for group in self.groups for number in group.numbers}
         last_call = began = self.seconds()
 

@@ -244,7 +244,7 @@ class ClerkConfig(Cluster):
         raise NotImplementedError
 
     def check_answers(self) -> None:
-        """Fail the test if an open operation does not return. A majority of each group must be up and connected."""
+        """Check that the pending operations return within 20 s. A majority of each group must be up and connected."""
         while any(user.is_about_to_call for user in self._clerk_users):
             self.sleep(POLL)
         operations = [(user, user.call) for user in self._clerk_users]

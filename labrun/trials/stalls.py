@@ -173,7 +173,10 @@ class Stalls:
         return self._held_threads > 0 or self._until > self._scheduler.now()
 
     def before(self, function: str, code: str, seconds: float, *, nth: int = 1) -> None:
-        """From now on, let half of the threads that reach a line without a lock wait there, for up to `seconds`."""
+        """From now on, stall half of the threads that reach the line `code` in a function, for up to `seconds` each.
+
+        If the function has this line several times, `nth` selects one.
+        """
         line = StallLine(function, code, nth)
         self.note(f"threads stall before {line}")
         self._taken.clear()  # so that a run stalls in the same way whether or not `watch` was called earlier
@@ -182,7 +185,10 @@ class Stalls:
 
     @contextlib.contextmanager
     def holding(self, server: int, line: str) -> Iterator[None]:
-        """Within this context, stall each thread of a server that reaches a line without a lock, until `stop`."""
+        """In a `with` block, stall each thread of a server that reaches a line, until `stop` or for 3 s.
+
+        `line` is a text such as ``"occurrence 2 of `with self.mu:` in Raft.Start"``.
+        """
         chosen = None if line == NO_LINE else StallLine.from_text(line)
         self.note(f"threads of {server} stall before {line}")
         self._hold = _Hold(server, chosen)
@@ -197,7 +203,7 @@ class Stalls:
             self._note_unreached(chosen)
 
     def stop(self) -> None:
-        """Stall no further thread, release the held ones, and wait until all have continued."""
+        """Stop stalling threads, and wait until all stalled threads have resumed."""
         for line in self._stalls:
             if not self.visits[line]:
                 self._note_unreached(line)

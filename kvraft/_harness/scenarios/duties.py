@@ -35,7 +35,7 @@ class ServiceDuties(Duties):
         self._awaited: Operation | None = None  # the operation that was due last
 
     def check_clerks(self) -> None:
-        """Cut the leader off from the other servers. A Put and a Get whose clerks have used it must still return."""
+        """From part 3A on: cut the leader off from its peers. A Put and a Get of its clerks must still return."""
         writer, reader = self._new_client(), self._new_client()
         writer.Put(KEY, "before")
         reader.Get(KEY)

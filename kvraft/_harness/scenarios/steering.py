@@ -79,10 +79,8 @@ class ServiceSteering(Steering):
             super().elect(server)
 
     def wait_for_heartbeats(self, *groups: Collection[int]) -> None:
-        """Wait until each group's leader has had two further replies from each follower, for up to 1 s.
-
-        The group has then committed the entries that its leader had.
-        """
+        """Wait up to 1 s until each group's leader has received two more replies from each follower."""
+        # The group has then committed the entries that its leader had.
         answers = []
         for group in groups:
             leader, *followers = self.wait_for_leader(group)
@@ -100,34 +98,32 @@ class ServiceSteering(Steering):
         group.partition([i], [peer for peer in range(group.n) if peer != i])
 
     def separate(self, one: Collection[int], other: Collection[int]) -> None:
-        """Lose all requests between two sets of servers."""
+        """Drop all requests between two sets of servers."""
         self._delays.drop_requests(one, other)
         self._delays.drop_requests(other, one)
 
     # --- a deposed leader ---
 
     def depose(self, group: Collection[int]) -> list[int]:
-        """Separate a leader from its followers, and wait for its successor. Return both, and then the other servers."""
+        """Separate a leader from its followers, and wait for its successor. Return both, and then the others."""
         deposed, *followers = self.wait_for_leader(group)
         self.separate([deposed], followers)
         return [deposed, *self.wait_for_leader(followers)]
 
     def hold_entries(self, successor: int, deposed: int) -> None:
-        """Hold one request with the entries that a new leader has now, and lose its further ones.
-
-        `deliver([successor])` then replaces the deposed leader's entries at once, before a handler's timeout.
-        """
+        """Hold one request that carries the new leader's entries to the deposed leader, and drop all later ones."""
+        # `deliver([successor])` then replaces the deposed leader's entries at once, before a handler's timeout.
         self._delays.hold_requests([successor], [deposed])
         self.wait_until_held([successor], [deposed])
         self._delays.drop_requests([successor], [deposed])
 
     def similar_operations(self) -> tuple[list[PlannedOperation], list[PlannedOperation]]:
-        """Return two lists for `send_in_order`. Operations at the same position differ in only one respect."""
+        """Return two lists for `send_in_order`. Operations at one position differ in the clerk, key, value or kind."""
         pairs = list(similar_pairs(self.new_client, suffix=str(len(self._open))))  # each call gets new keys
         return [earlier for earlier, _ in pairs], [later for _, later in pairs]
 
     def send_in_order(self, server: int, operations: Sequence[PlannedOperation]) -> None:
-        """Begin operations of different clerks, and let a server get them in this order. Its peers get none."""
+        """Begin operations of different clerks, and deliver their requests only to this server, in this order."""
         clerks = self.numbers_of(*(operation.client for operation in operations))
         self._delays.drop_requests(clerks, self._place_of(server)[0]._numbers)
         self._delays.hold_requests(clerks, [server])
@@ -143,7 +139,7 @@ class ServiceSteering(Steering):
     # --- clients ---
 
     def new_client(self, avoiding: int | None = None) -> Any:
-        """Return a client of the lab's kind. Its clerk reaches all servers, but not `avoiding` until `finish`."""
+        """Return a client with a new clerk, which cannot reach the server `avoiding` until `finish`."""
         client = self._make_client()
         client.number = -1 - self.numbers_of(client)[0]  # as the log of `cfg.delays` calls it
         if avoiding is not None:
@@ -152,16 +148,16 @@ class ServiceSteering(Steering):
         return client
 
     def numbers_of(self, *clients: ClerkUser[Any]) -> list[int]:
-        """Return the numbers by which `cfg.delays` knows some clients."""
+        """Return the clients' numbers, which are negative, as senders or receivers for `cfg.delays`."""
         return [self._cfg._routes[next(iter(client.ends.values()))][0] for client in clients]
 
     def begin(self, operation: Callable[..., Any], *args: Any) -> None:
-        """Call a client's method, such as `client.Append`, in a thread of its own."""
+        """Begin an operation, such as `client.Append`, in the background."""
         client = _client_of(operation)
         self._open[client] = client._thread = self._cfg.spawn(f"client {client.number}", operation, *args)
 
     def aim_at(self, server: int, operation: Callable[..., Any], *args: Any) -> None:
-        """Begin an operation, and wait until its request to a server is held. Those to the server's peers are lost."""
+        """Begin an operation, hold its request to this server, and drop its requests to the server's peers."""
         client = self.numbers_of(_client_of(operation))
         self._delays.drop_requests(client, self._place_of(server)[0]._numbers)
         self._delays.hold_requests(client, [server])
@@ -169,7 +165,7 @@ class ServiceSteering(Steering):
         self.wait_until_held(client, [server])
 
     def lose_reply(self, leader: int, operation: Callable[..., Any], *args: Any) -> None:
-        """Begin an operation, and wait until a leader has answered. The clerk hears nothing until `finish`."""
+        """Begin an operation, and wait until the leader replies. The clerk receives no reply until `finish`."""
         client = self.numbers_of(_client_of(operation))
         self._delays.hold_replies([leader], client)
         self.begin(operation, *args)
@@ -177,32 +173,33 @@ class ServiceSteering(Steering):
         self._delays.hold_requests(client, [server for group in self._groups for server in group._numbers])
 
     def has_returned(self, *clients: ClerkUser[Any]) -> bool:
-        """Whether the operations that these clients have begun are over; by default, those of all clients."""
+        """Return whether the operations of these clients have returned; by default, those of all clients."""
         return not any(self._open[client].is_alive() for client in clients or self._open)
 
     # --- saved states ---
 
     def has_saved(self, servers: Collection[int], text: str) -> bool:
-        """Whether the saved log of one of these servers contains a text."""
+        """Return whether the saved log of any of these servers contains a text."""
         return any(text.encode() in self._persister_of(server).ReadRaftState() for server in servers)
 
     def wait_for_save(self, server: int) -> None:
-        """Wait until a server saves another state, as after a new entry."""
+        """Wait until a server saves a changed state, as after a new entry."""
         persister = self._persister_of(server)
         before = persister.ReadRaftState()
         self.wait_until(f"server {server} saves an entry", lambda: persister.ReadRaftState() != before)
 
     def has_snapshots(self, servers: Collection[int], text: str) -> bool:
-        """Whether each of these servers has saved a snapshot that contains a text."""
+        """Return whether the snapshots of all these servers contain a text."""
         return all(text.encode() in self._persister_of(server).ReadSnapshot() for server in servers)
 
     def wait_for_snapshots(self, servers: Collection[int], text: str) -> None:
+        """Wait until the snapshots of all these servers contain a text."""
         self.wait_until(f"{text!r} is in a snapshot", lambda: self.has_snapshots(servers, text))
 
     def fill_log(self, servers: range, add_entry: Callable[..., object] | None = None, *args: Any) -> None:
-        """Let one kind of entry fill a group's log until the servers trim it. Fail the test if they never do.
+        """Repeat an operation until the group trims its log. Fail the test if the log stays over its size limit.
 
-        Without `add_entry`, the entries come by themselves, as those of a clerk that retries.
+        Without an operation, only watch the log while other activity fills it, such as a clerk's retries.
         """
         group = cast(ServiceGroup, self._place_of(servers[0])[0])
         limit = self._cfg._trial.maxraftstate
@@ -223,7 +220,7 @@ class ServiceSteering(Steering):
     # --- checks ---
 
     def finish(self) -> None:
-        """End all faults, and wait for the open operations. Fail the test if one of them does not return."""
+        """End all faults, and check that the pending operations return."""
         self.heal()
         while self._avoided_ends:
             self._cfg.net.Enable(self._avoided_ends.pop(), True)

@@ -105,7 +105,7 @@ class Walk:
         return True
 
     def begin(self, client: int, method: str, *args: Any) -> None:
-        """Let an idle client begin a valid operation, as in `begin(1, "Put", "a", "x")`."""
+        """Let a client begin an operation in the background, as in `begin(1, "Put", "a", "x")`, unless it is busy."""
         if self.is_idle(client) and self.is_valid(method, *args):
             self._begin(self.clients[client], method, *args)
 
@@ -124,14 +124,14 @@ class Walk:
     # --- leaders and commits ---
 
     def leader(self, g: int) -> int:
-        """Return the leader of a group's newest term. Without a leader, return the last one."""
+        """Return the leader of group `g`, or its last leader if it has none."""
         leader, seen = self._groups[g].Leader(), self._leaders[g]
         if leader is not None and leader != seen[-1]:
             seen[:] = seen[-1], leader
         return self._groups[g]._numbers[seen[-1]]
 
     def former_leader(self, g: int) -> int:
-        """Return the server that led a group before `leader`."""
+        """Return the server that led group `g` before `leader`."""
         self.leader(g)
         return self._groups[g]._numbers[self._leaders[g][0]]
 
@@ -144,17 +144,17 @@ class Walk:
             self._controls[g].elect(i, self._majority(g))
 
     def set_commit_time(self, seconds: float) -> None:
-        """Let commits take about so long in all groups."""
+        """Let each commit take about this long."""
         self._cfg._note(f"commits take about {1000 * seconds:g} ms")
         for control in self._controls:
             control.set_commit_time(seconds)
 
     def pause_replication(self, g: int) -> None:
-        """Keep a group's new entries from its followers, until `resume`."""
+        """Keep the leader's new entries from its followers, until `resume`."""
         self._pause(g, "replication")
 
     def pause_commits(self, g: int) -> None:
-        """Let a group's new entries reach its followers, but commit none of them until `resume`."""
+        """Let new entries reach the followers, but delay their acknowledgements until `resume`."""
         self._pause(g, "commits")
 
     def _pause(self, g: int, what: Pause) -> None:
@@ -162,16 +162,20 @@ class Walk:
         self._controls[g].pause(what)
 
     def resume(self, g: int) -> None:
+        """End `pause_replication` and `pause_commits`."""
         self._cfg._note(f"resume replication and commits among {list(self._groups[g]._numbers)}")
         self._controls[g].pause(None)
 
     def hide_commits(self, g: int, entries: int) -> None:
-        """Let a group's followers not learn that its last few entries are committed. 0 ends that."""
+        """Keep the followers from learning that the last few entries are committed; 0 entries ends that.
+
+        This works only on the stand-in.
+        """
         self._cfg._note(f"followers among {list(self._groups[g]._numbers)} miss the last {counted(entries, 'commit')}")
         self._controls[g].hide_commits(entries)
 
     def delay_applying(self, server: int, seconds: float) -> None:
-        """Let a server's service get nothing from its applyCh for some time. Its Raft goes on."""
+        """Deliver nothing on a server's `applyCh` for some seconds. Its Raft keeps running."""
         g, i = self._place_of(server)
         self._cfg._note(f"applyCh of {server} delivers nothing for {seconds:g} s", "hold")
         self._groups[g]._makers[i].delay_messages(seconds)
@@ -179,13 +183,16 @@ class Walk:
     # --- servers ---
 
     def cut_off(self, server: int) -> None:
-        """Cut a server off from its peers, in place of another one. Clerks and other groups still reach it."""
+        """Cut a server off from its peers, but not from clerks and other groups.
+
+        A group has at most one such server, so an earlier one is reconnected.
+        """
         g, i = self._place_of(server)
         self._cut_off[g] = i
         self._reconnect_peers(g)
 
     def reconnect(self, g: int) -> None:
-        """Connect the server of a group that is cut off."""
+        """Reconnect the server of group `g` that is cut off."""
         if self._cut_off[g] is not None:
             self._cut_off[g] = None
             self._reconnect_peers(g)
@@ -200,9 +207,9 @@ class Walk:
         self.restart_crashed(self._crash(servers))
 
     def restart_in_save(self, *servers: int, shrinking: bool = False) -> None:
-        """Restart the first of some servers of one group that soon saves a change, inside that Save.
+        """Wait up to 0.1 s until one of these servers of a group saves a change, and restart it inside that `Save`.
 
-        With `shrinking`, only a Save that makes the state smaller counts, as for a snapshot.
+        With `shrinking`, only a `Save` that makes the state smaller counts.
         """
         g, _ = self._place_of(servers[0])
         self.leader(g)  # for `former_leader`
@@ -210,6 +217,7 @@ class Walk:
             self._reconnect_peers(g)
 
     def restart_crashed(self, g: int) -> None:
+        """Start the crashed servers of group `g`."""
         group = self._groups[g]
         crashed = [i for i in group.All() if i not in group._running]
         for i in crashed:
@@ -251,10 +259,8 @@ class Walk:
     # --- checks ---
 
     def check_sizes(self) -> None:
-        """Let each group that has a majority apply its log. Its saved states must then keep their limit.
-
-        A leader without an entry of its term cannot commit, so its group need not trim its log yet.
-        """
+        """End the pauses, stalls and hidden commits. Then check the sizes of each group whose leader can commit."""
+        # A leader without an entry of its term cannot commit, so its group need not trim its log yet.
         limit = self._cfg._trial.maxraftstate
         if 0 <= limit < MIN_CHECKED_LIMIT:
             return
@@ -268,7 +274,10 @@ class Walk:
                 self._cfg._check_sizes([group], limit)
 
     def check_majority(self) -> None:
-        """End all faults but one server of each group that is down or cut off. Each client must then read each key."""
+        """End all faults, except that one server of each group may stay down or cut off.
+
+        Each client must then read each key.
+        """
         self._end_faults(keeps_minorities=True)
         self._await_answers()
         self._let_all_clients_read()
@@ -280,12 +289,12 @@ class Walk:
             self._await_answers()
 
     def settle(self) -> None:
-        """End all faults. The open operations must then return."""
+        """End all faults, and check that the pending operations return."""
         self._end_faults(keeps_minorities=False)
         self._await_answers()
 
     def read_at_each_leader(self) -> None:
-        """Call `settle`, and let a new client read each key. Then do so again with each other server as the leader."""
+        """Call `settle`, and let a new client read each key, with each server as the leader in turn."""
         self.settle()
         reader = self._steering.new_client()
         self._read_each_key(reader)  # before an election can repair a group that is stuck
@@ -296,12 +305,13 @@ class Walk:
             self._read_each_key(reader)
 
     def keep_silent(self, seconds: float) -> None:
-        """Let time pass without any operation."""
+        """Pause without any operation, unless the test has already taken 30 s."""
         if self._cfg.seconds() < LATEST_SILENCE:
             self._cfg.sleep(seconds)
 
     def write_each_key(self) -> None:
-        """Call `settle`, and let a new client append to each key. A Put that is executed again would undo that."""
+        """Call `settle`, and let a new client append to each key."""
+        # A Put that is executed again would undo that.
         self.settle()
         client = self._steering.new_client()
         for key in self._keys():
@@ -309,13 +319,19 @@ class Walk:
             self._await_answers()
 
     def echo(self) -> None:
-        """Call `settle`, and send each client's last request to all servers again (see the module `echo`)."""
+        """Call `settle`, and send each client's last request to all servers again.
+
+        A reply to a Get joins the history, as a Get that lasted from the original call until now.
+        """
         self.settle()
         for thread in Echo(self._cfg, [group._numbers for group in self._groups]).send(self.clients.values()):
             self._cfg.wait_for(thread, MAX_ECHO_TIME)
 
     def finish(self) -> None:
-        """Call `settle`, read each key with a new client, and check the history."""
+        """Call `settle`, read each key with a new client, and check the history.
+
+        A history that is too hard to decide passes.
+        """
         self.settle()
         self._read_each_key(self._steering.new_client())
         self._check_history()
@@ -366,7 +382,7 @@ class Walk:
     # --- a whole walk, for the sweep of stalls ---
 
     def keep_changing(self) -> None:
-        """Keep clients busy while leaders change, servers restart and shards move. Then call `finish`."""
+        """Run a whole walk, in which clients work while leaders change, servers restart and shards move."""
         self.start(BUSY_CLIENTS)
         self._work(BUSY_TIME)
         for number in range(CHANGES):

@@ -79,7 +79,10 @@ class Crashes:
         self._delays = delays
 
     def in_save(self, servers: Collection[int], seconds: float, *, nth: int = 1, shrinking: bool = False) -> bool:
-        """Crash a server inside a Save, when the bytes are stored. With `shrinking`, only a smaller state counts."""
+        """Crash the first of these servers that saves a change, after the bytes are stored and before `Save` returns.
+
+        With `shrinking`, only a `Save` that makes the state smaller counts.
+        """
         event = _Event(nth)
 
         def on_save(server: int, growth: int) -> None:
@@ -93,10 +96,10 @@ class Crashes:
         return self._restart(server, "inside a Save")
 
     def after_commit(self, servers: Collection[int], seconds: float, *, nth: int = 1, later: float = 0.0) -> bool:
-        """Crash a server of a group when a majority has saved something and answered it, as for a commit or a vote.
+        """Crash a leader when a majority has saved its entry, or a candidate when a majority has saved its vote.
 
-        Its peers hear nothing from it after these replies. It crashes `later` seconds after them, so it may still
-        apply the entry, and tell clients and other groups.
+        The server runs for another `later` seconds, in which its peers hear nothing from it. So it may still apply the
+        entry, and tell clients and other groups.
         """
         event = _Event(nth)
         has_saved: set[int] = set()  # since the server's last reply

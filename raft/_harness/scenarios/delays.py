@@ -128,37 +128,37 @@ class Delays:
     def hold_requests(
         self, senders: Collection[int], receivers: Collection[int], method: str = "", *, containing: str = ""
     ) -> None:
-        """Hold the requests that these senders send to these receivers from now on: all, or those of one method."""
+        """From now on, hold the requests from these senders to these receivers."""
         self._add(_Hold(False, senders, receivers, method, containing))
 
     def hold_replies(
         self, senders: Collection[int], receivers: Collection[int], method: str = "", *, containing: str = ""
     ) -> None:
-        """Hold the replies that these senders send to these receivers from now on: all, or those of one method."""
+        """From now on, hold the replies from these senders to these receivers."""
         self._add(_Hold(True, senders, receivers, method, containing))
 
     def drop_requests(
         self, senders: Collection[int], receivers: Collection[int], method: str = "", *, containing: str = ""
     ) -> None:
-        """Lose such requests from now on, until `stop_holding`."""
+        """From now on, drop the matching requests."""
         self._add(_Hold(False, senders, receivers, method, containing, drops=True))
 
     def drop_replies(
         self, senders: Collection[int], receivers: Collection[int], method: str = "", *, containing: str = ""
     ) -> None:
-        """Lose such replies from now on, until `stop_holding`."""
+        """From now on, drop the matching replies."""
         self._add(_Hold(True, senders, receivers, method, containing, drops=True))
 
     def delay_requests(
         self, senders: Collection[int], receivers: Collection[int], seconds: float, method: str = ""
     ) -> None:
-        """Delay each such request for a random time of up to `seconds`, from now on until `stop_holding`."""
+        """From now on, delay each matching request by a random time of up to `seconds`."""
         self._add(_Hold(False, senders, receivers, method, "", seconds=seconds))
 
     def delay_replies(
         self, senders: Collection[int], receivers: Collection[int], seconds: float, method: str = ""
     ) -> None:
-        """Delay each such reply for a random time of up to `seconds`, from now on until `stop_holding`."""
+        """From now on, delay each matching reply by a random time of up to `seconds`."""
         self._add(_Hold(True, senders, receivers, method, "", seconds=seconds))
 
     def disturb(
@@ -171,7 +171,10 @@ class Delays:
         during: float,
         until: float | None = None,
     ) -> None:
-        """Hold the messages of the next `during` seconds until `until` seconds from now, or else lose them."""
+        """Hold the `"requests"` or `"replies"` of the next `during` seconds.
+
+        They arrive `until` seconds from now. Without `until`, they are dropped.
+        """
         now = time.monotonic()
         hold = _Hold(messages == "replies", senders, receivers, method, "", drops=until is None, ends_at=now + during)
         self._add(hold if until is None else replace(hold, releases_at=now + until))
@@ -213,9 +216,10 @@ class Delays:
         ]
 
     def hold_service(self, server: int, index: int, *, until: Callable[[], object] = lambda: True) -> None:
-        """Stop a server's service when it has received the entry at `index`, before it applies that entry (lab 2).
+        """Pause a server's service when it has received the entry at `index`, before it applies that entry.
 
-        The service continues at `release` or `lose`, or 0.8 s after the condition `until` holds.
+        The service resumes on `release` or `lose`, or after 0.8 s. With `until`, the 0.8 s begin when `until()` is
+        true, or after 7 s.
         """
         self._note(f"hold the service of {server} at index {index}", "hold")
         with self._mu:
@@ -249,31 +253,31 @@ class Delays:
         return self.has_held
 
     def stop_holding(self) -> None:
-        """Let new messages pass. Held ones stay held."""
+        """Stop holding, dropping and delaying new messages. Held messages stay held, so new ones overtake them."""
         self._note("hold no further messages")
         with self._mu:
             self._holds.clear()
 
     def release(self, senders: Collection[int] | None = None, method: str = "", *, in_order: bool = False) -> None:
-        """Let the held messages arrive in any order: all, or those of some senders.
+        """Deliver the held messages in any order, even if a server has restarted: all, or those of some senders.
 
-        With a method, only its messages arrive. Then, or with `in_order`, they arrive 1 ms apart and in their order.
+        With a method, only its messages arrive. Then, or with `in_order`, they keep their original order.
         """
         self._note(f"release {_describe(senders, method)}")
         self._end_holds(senders, method, arrive=True, in_order=in_order or bool(method))
 
     def lose(self, senders: Collection[int] | None = None, method: str = "") -> None:
-        """Lose the held messages: all, or those of some senders and of one method."""
+        """Drop the held messages: all, or those of some senders and of one method."""
         self._note(f"lose {_describe(senders, method)}")
         self._end_holds(senders, method, arrive=False)
 
     def slow_services(self, servers: Collection[int]) -> None:
-        """From now on, the services of exactly these servers take 50 ms for each message on applyCh (lab 2)."""
+        """From now on, let the services of exactly these servers take 50 ms for each message on `applyCh`."""
         self._note(f"slow services {sorted(servers)}")
         self._slow = frozenset(servers)
 
     def snapshot_every(self, servers: Collection[int], interval: int) -> None:
-        """From now on, the services of these servers make snapshots at the multiples of `interval` (part 2D)."""
+        """In part 2D: let these servers' services take snapshots at the multiples of `interval`."""
         if interval < 1:
             raise ValueError(f"snapshot_every: the interval must be at least 1, not {interval}")
         self._note(f"services {sorted(servers)} make snapshots at multiples of {interval}")
@@ -282,7 +286,7 @@ class Delays:
             self.snapshot_indices.pop(server, None)
 
     def snapshot_at(self, servers: Collection[int], indices: Collection[int]) -> None:
-        """From now on, the services of these servers make snapshots only at these indices (part 2D)."""
+        """In part 2D: let these servers' services take snapshots only at these indices."""
         self._note(f"services {sorted(servers)} make snapshots at {sorted(indices)}")
         self.snapshot_indices.update(dict.fromkeys(servers, indices))
 

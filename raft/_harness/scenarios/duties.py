@@ -64,23 +64,22 @@ class Duties:
         self._one = one
 
     def check_applied(self) -> None:
-        """Wait until all servers have applied the commands that the leader has applied, or accepted in its term.
+        """In lab 2, from part 2B on: all servers must apply the leader's entries, although no new command arrives.
 
-        Other entries need not be applied, because a leader commits those of older terms only with one of its own.
+        This covers the entries that the leader has applied, or has accepted in its term.
         """
+        # A leader commits the entries of older terms only together with one of its own.
         self._watch("all servers apply without a further command", self._applying())
 
     def check_leader(self, server: int, command: Any = None) -> None:
-        """Let a server become the leader, send heartbeats, and commit a command if there is one.
-
-        The requests to this server are lost until it sends one. From then on, all requests of the others are lost, so
-        only this server can win an election, even if voters stick to their leader.
-        """
+        """Let only this server win an election. It must win, send heartbeats, and commit `command` if there is one."""
+        # The requests to this server are dropped until it sends one. From then on, all requests of the others are
+        # dropped, so only this server can win, even if voters stick to their leader.
         if not self._lead(server, command) and command is not None:
             self._one(command, self._group.n, True)  # makes the logs equal again for the next check
 
     def check_timeouts(self) -> None:
-        """Lose all requests, until each connected server that does not lead has sent one. A PreVote counts, too."""
+        """Drop all requests. Each connected follower and candidate must start an election, or send a PreVote."""
         senders: set[int] = set()
 
         def lose(sender: int, receiver: int) -> bool:
@@ -94,7 +93,7 @@ class Duties:
         self._cluster._note("lose no further requests")
 
     def check_idle_traffic(self, away: int, seconds: float) -> bool:
-        """Cut a connected server off for some seconds. If a server sends too much meanwhile, warn and return False."""
+        """Disconnect the server `away` for some seconds. If a server sends too many requests, warn and return False."""
         traffic = IdleTraffic(away)
         with _intercepting(self._group, traffic.lets_pass):
             for _ in range(round(seconds / PERIOD)):

@@ -33,7 +33,7 @@ class RandomCommands:
         return sum(self._accepted)
 
     def start(self, interval: float) -> None:
-        """Offer commands to each server, on average every `interval` seconds."""
+        """Submit commands to each server that claims to be leader, about every `interval` seconds."""
         self.stop()
         self._group._cluster._note(f"commands flow to each leader, about every {interval:g} s")
         self._stopped = stopped = threading.Event()
@@ -42,7 +42,7 @@ class RandomCommands:
             threading.Thread(target=self._offer, args=(i, interval, stopped), name=name, daemon=True).start()
 
     def stop(self) -> None:
-        """Offer no further command. Do not wait for an agreement."""
+        """Stop submitting commands, without waiting for an agreement."""
         if self._stopped is not None:
             self._stopped.set()
             self._stopped = None

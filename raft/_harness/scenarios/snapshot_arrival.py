@@ -107,14 +107,14 @@ class SnapshotArrival:
     # --- the deliveries, in this order ---
 
     def deliver_earlier_request(self) -> None:
-        """Deliver the entries or the other snapshot that the follower is to have, and lose the reply."""
+        """Deliver the leader's entries or the other snapshot, and drop the reply."""
         term = self._scenario.term
         self._scenario.wait_until("the leader has the newest term", lambda: term(self.follower) <= term(self.leader), 0)
         self._has_got_a_snapshot = self._state.has == "another snapshot"
         self._deliver(self._earlier)
 
     def wait_for_service(self) -> None:
-        """Wait until the follower's service has the state in which the snapshot is to find it."""
+        """Wait until the follower's service is in the chosen state."""
         state = self._state
         pause_index = state.pause_index
         if pause_index is None or pause_index > state.committed:
@@ -131,7 +131,7 @@ class SnapshotArrival:
         self._deliver(snapshot)
 
     def deliver_late_entries(self) -> None:
-        """Deliver a request whose entries the snapshot has replaced, if the leader's design has let it be overtaken."""
+        """Deliver an old request with entries 6 to 8, unless the leader sends only one request at a time."""
         self._deliver(self._late)
 
     # --- the preparation ---

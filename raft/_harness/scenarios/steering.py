@@ -87,7 +87,7 @@ class Steering:
     # --- any state ---
 
     def happens(self, condition: Callable[[], object], seconds: float = MAX_WAIT) -> bool:
-        """Wait up to `seconds` until a condition holds, and return whether it does."""
+        """Wait up to `seconds` until `condition()` is true, and return whether it is. The scenario goes on."""
         for _ in range(round(seconds / POLL)):
             if condition():
                 return True
@@ -95,7 +95,7 @@ class Steering:
         return bool(condition())
 
     def wait_until(self, state: str, condition: Callable[[], object], seconds: float = MAX_WAIT) -> None:
-        """Wait until a condition holds, or else end the scenario. `state` continues the words "wait until"."""
+        """Wait until `condition()` is true. In the output, `state` continues the words "wait until"."""
         self._require(state, condition, seconds)
 
     def _require(self, state: str, condition: Callable[[], object], seconds: float) -> None:
@@ -108,17 +108,15 @@ class Steering:
     # --- terms and leaders ---
 
     def term(self, server: int) -> int:
+        """Return the term of a server, which must be running."""
         return self._state(server)[0]
 
     def leads(self, server: int) -> bool:
-        """Whether a server runs, and says that it leads."""
+        """Return whether a server is running, and says that it is the leader."""
         return self._runs(server) and self._state(server)[1]
 
     def wait_for_leader(self, servers: Collection[int] | None = None) -> list[int]:
-        """Wait until one of the servers leads, and all are in its term. Return them, the leader first.
-
-        Servers that are down are left out.
-        """
+        """Wait until all running servers, or the given ones, are in one leader's term. Return them, leader first."""
         if servers is None:
             servers = self._groups[0]._numbers
         among = [server for server in servers if self._runs(server)]
@@ -139,11 +137,11 @@ class Steering:
         self.wait_until(state, lambda: min(map(self.term, servers)) >= term, (elections + 1) * MAX_WAIT / 2)
 
     def elect(self, server: int) -> None:
-        """Lose the requests that keep a server from leading, until it leads.
+        """Drop the other servers' requests until this server is the leader.
 
-        A server that lacks a committed entry cannot win, and gets no entries meanwhile. So if its elections fail, it
-        gets the time to catch up with another leader.
+        If its log is behind, it first gets time to catch up with another leader.
         """
+        # A server that lacks a committed entry cannot win, and gets no entries while the requests are dropped.
         for elections in FAILED_ELECTIONS:
             if self._wins_within(server, elections):
                 return
@@ -178,7 +176,7 @@ class Steering:
         self.wait_until("a message is held", lambda: self._delays.count_held(senders, receivers) >= count)
 
     def wait_for_replies(self, senders: Collection[int], receiver: int, count: int = 1) -> None:
-        """Wait until each sender has answered `count` further requests of the receiver, even with lost replies."""
+        """Wait until each sender has answered `count` more requests of the receiver, even if the replies are lost."""
         answers = [self.watch_replies([sender], [receiver]) for sender in senders]
 
         def have_answered() -> bool:
@@ -193,7 +191,7 @@ class Steering:
         return lambda: sum(reply.sender in senders and reply.receiver in receivers for reply in self._replies[before:])
 
     def wait_until_received(self, servers: Collection[int], text: str) -> None:
-        """Wait until each server has answered another server's request that contains a text, such as a command."""
+        """From part 2B on: wait until each server has answered a peer's request that contains a text."""
 
         def have_received() -> bool:
             return {reply.sender for reply in self._replies if reply.receiver >= 0 and reply.has(text)} >= {*servers}
@@ -201,12 +199,12 @@ class Steering:
         self.wait_until(f"{text!r} reaches {named_servers(servers)}", have_received)
 
     def deliver(self, senders: Collection[int] | None = None) -> None:
-        """Let the held messages of these senders arrive in their order, and give the receivers time to react."""
+        """Deliver these senders' held messages in their original order, and give the receivers time to react."""
         self._delays.release(senders, in_order=True)
         self._cluster.sleep(HANDLING_TIME)
 
     def heal(self) -> None:
-        """End all faults: lose the held messages, start the crashed servers, and connect all."""
+        """End all faults: drop the held messages, start the crashed servers, and connect all."""
         self._delays.stop_holding()
         self._delays.lose()
         for group in self._groups:
@@ -218,7 +216,7 @@ class Steering:
     # --- crashes ---
 
     def restart(self, *servers: int) -> None:
-        """Crash servers. Then start them with their saved state, and connect them."""
+        """Crash servers, start them with their saved state, and connect them."""
         places = list(map(self._place_of, servers))
         for group, i in places:
             group.crash1(i)
@@ -227,7 +225,7 @@ class Steering:
             group.connect(i)
 
     def crash_after_save(self, server: int) -> None:
-        """Wait for a server's next Save that changes something, and crash the server before that call returns."""
+        """From part 2C on: wait until a server saves a change, and crash it before `Save` returns. It stays down."""
         group, i = self._place_of(server)
         instance = group._instances[i]
         assert instance is not None, f"server {server} is down"
@@ -302,7 +300,7 @@ class RaftSteering(Steering):
             self._duties.check_applied()
 
     def start(self, server: int, *commands: Any) -> int:
-        """Give commands to a server that should be a leader, and return the index of the last one."""
+        """In lab 2, from part 2B on: submit commands to a leader, and return the index of the last one."""
         group, i = self._place_of(server)
         rf = group.rafts[i]
         assert rf is not None, f"server {server} is down"
@@ -313,6 +311,7 @@ class RaftSteering(Steering):
         return index
 
     def wait_until_applied(self, servers: Collection[int], index: int) -> None:
+        """In lab 2, from part 2B on: wait until these servers have applied an index."""
         state = f"entry {index} is applied on {named_servers(servers)}"
         self._awaits_commit = True
         self.wait_until(state, lambda: self._services.applied(index).keys() >= {*servers})
@@ -320,13 +319,14 @@ class RaftSteering(Steering):
         self._cluster.sleep(HANDLING_TIME)  # for the service's call of Snapshot
 
     def commit(self, servers: Sequence[int], *commands: Any) -> None:
-        """Give commands to the first of these servers, and wait until all of them have applied the last one."""
+        """In lab 2, from part 2B on: submit commands to the first server, and wait until all have applied them."""
         self.wait_until_applied(servers, self.start(servers[0], *commands))
 
     def depose_by_reply(self, leader: int, follower: int, *, containing: str) -> None:
-        """Cut a leader off until it has a successor. Then deliver only its requests to a follower that contain a text.
+        """In lab 2: cut a leader off until it has a successor.
 
-        These include the held requests. The rules judge whether the leader steps down.
+        Then deliver only its requests to the follower that contain a text, including the held ones, until it steps
+        down.
         """
         others = [server for server in self._groups[0]._numbers if server != leader]
         self._delays.drop_requests([leader], others)

@@ -97,7 +97,7 @@ class MovingShard:
     # --- moves ---
 
     def move(self, losing: str = "") -> None:
-        """Give the shard to the other group. With `losing`, lose these messages, and wait until they hold it up."""
+        """Give the shard to the other group. With `losing`, drop these messages, and wait until the move stops."""
         self.old, self.new = self.new, self.old
         if not losing:
             self._give_to(self.new)
@@ -111,11 +111,9 @@ class MovingShard:
         self._scenario.happens(lambda: self._is_called(route, since), MAX_ANSWER)  # its caller may be in a Call
 
     def move_and_hold(self, message: str) -> HeldMessage:
-        """Move the shard, and hold such a message between the two leaders. Further ones are lost.
-
-        Both groups first get the configuration. A reply is held only when the rest of the transfer has had its time, so
-        that it does not just say "try again".
-        """
+        """End earlier faults, move the shard, and hold this message between the two leaders. Retries are dropped."""
+        # Both groups first get the configuration. A reply is held only when the rest of the transfer has had its time,
+        # so that it does not just say "try again".
         scenario, delays = self._scenario, self._delays
         delays.stop_holding()
         scenario.separate(self.old, self.new)
@@ -139,15 +137,15 @@ class MovingShard:
         return HeldMessage(self, route, caller, callee)
 
     def lose(self, message: str) -> None:
-        """From now on, lose such messages of the newest move, until `cfg.delays.stop_holding`."""
+        """From now on, drop these messages of the most recent move."""
         self._lose(self._route(message))
 
     @contextlib.contextmanager
     def splitting(self, message: str) -> Iterator[tuple[range, range, int]]:
-        """Move the shards, and depose the receiver of this message. Yield the two groups, and the new leader.
+        """In a `with` block: move the shards, and depose the leader that would receive this message.
 
-        The new leader has then committed these messages for some shards. Those for the other shards are held on their
-        way to the deposed leader, and reach no other server until the block ends.
+        The block gets the sending group, the receiving group and its new leader. The new leader has committed the
+        messages for some shards. Those for the other shards are held on their way to the deposed leader.
         """
         scenario, delays = self._scenario, self._delays
         self.move(losing=message.removeprefix(REPLY_TO))
@@ -234,12 +232,12 @@ class MovingShard:
     # --- clerks ---
 
     def write(self) -> None:
-        """Append a new value to each key, and wait until that has returned."""
+        """Append a new value to each key, and wait up to 3 s for the result."""
         writers = list(map(self._begin_write, self.keys))
         self._scenario.wait_until("the owner executes a write", lambda: self._scenario.has_returned(*writers), MAX_MOVE)
 
     def try_to_write(self) -> None:
-        """Begin such Appends, and wait only until the new owner's leader has answered them, perhaps with a refusal."""
+        """Like `write`, but wait only until the new owner's leader replies, even if it rejects the operation."""
         scenario = self._scenario
         leader = scenario.wait_for_leader(self.new)[0]
         writers = list(map(self._begin_write, self.keys))
@@ -249,7 +247,8 @@ class MovingShard:
         )
 
     def write_without_reply(self) -> None:
-        """Let the owner execute an Append whose clerk hears nothing. Its repetition later tests the duplicate table."""
+        """Let the owner execute an Append, but hold its reply to the clerk."""
+        # The clerk's retry later tests the duplicate table.
         scenario = self._scenario
         scenario.lose_reply(scenario.wait_for_leader(self.new)[0], scenario.new_client().Append, self.key, "apple")
         self._delays.stop_holding()
@@ -264,11 +263,12 @@ class MovingShard:
         return writer
 
     def other_key_of(self, group: range) -> str:
-        """Return a key of a group in another shard, which does not move."""
+        """Return a key from one of this group's shards that does not move."""
         return self._shards.key_of(group, unlike=self.key)
 
     def finish_and_check(self) -> None:
-        """Call `scenario.finish_and_check`, also after one further move, which a group that is stuck cannot make."""
+        """Call `scenario.finish_and_check`, move the shard once more, and check again."""
+        # A group that is stuck cannot make that move.
         self._scenario.finish_and_check(*self.keys)
         self.move()
         self._scenario.new_client().Append(self.key, "end")
@@ -291,10 +291,8 @@ class HeldMessage:
         self._deadline = time.monotonic() + labrpc.LONG_DELAY_MS / 1000
 
     def let_retry_overtake(self) -> None:
-        """End the other faults, and let the transfer go on. A caller that waits for its Call gets a successor.
-
-        A Call to another server or about another shard is no retry: the caller may have a thread for each of these.
-        """
+        """Let retries through. If the caller is blocked in its Call, elect a new leader in its group."""
+        # A Call to another server or about another shard is no retry: the caller may have a thread for each of these.
         route = self._route
         since = len(self._shard._requests)
         held = {request.args for request in self._delays.held_requests(self.senders, self.receivers)}
@@ -311,15 +309,16 @@ class HeldMessage:
             self._scenario.elect(next(server for server in route.callers if server != self._caller))
 
     def elect_caller(self) -> None:
-        """If this is a reply, let its caller lead again, so that it can act on it."""
+        """If the message is a reply, make the server that sent the request the leader again."""
         if self._route.is_reply:
             self._scenario.elect(self._caller)
 
     def lose_retries(self) -> None:
+        """Drop retries again."""
         self._delays.drop_requests(self._route.callers, self._route.called, self._route.method)
 
     def release(self) -> None:
-        """Let the message arrive."""
+        """Deliver the message."""
         self._scenario.wait_until("the message arrives within 7 s", lambda: time.monotonic() < self._deadline, 0)
         self._has_answered = self._scenario.watch_replies([self.receiver], self.senders)
         self._requests_before_release = len(self._shard._requests)

@@ -45,17 +45,18 @@ class RandomClients:
         self._workers = Workers(cfg, CLIENTS, self._operate, clients=self._clients)
 
     def start(self) -> None:
+        """Start the clients, or let them go on after `pause`."""
         self._cfg._note("the clients work")
         self._may_work.set()
 
     def focus(self, moving: Sequence[int], staying: int) -> None:
-        """Let the clients use only the keys of some shards."""
+        """From now on, let two clients use only the shard `staying`, and the others only the shards `moving`."""
         key_of = {key2shard(key): key for key in KEYS}
         moving_keys = [key_of[shard] for shard in moving]
         self._keys = [*[moving_keys] * (CLIENTS - STAYING_CLIENTS), *[[key_of[staying]]] * STAYING_CLIENTS]
 
     def pause(self) -> None:
-        """Let the clients begin no further operation. Do not wait for their open ones."""
+        """Let the clients begin no further operation, without waiting for their pending ones."""
         self._cfg._note("the clients pause")
         self._may_work.clear()
 

@@ -53,10 +53,8 @@ class ShardSteering(ServiceSteering):
         return MovingShard(self, self, owner, other, [key], give_to=lambda group: self.move(key, group))
 
     def moving_shards(self) -> MovingShard:
-        """Like `moving_shard`, but half of the shards move at once, because their first owner leaves and joins again.
-
-        A Move could not do this: it makes a configuration for each shard.
-        """
+        """Like `moving_shard`, but five shards move at once, because their first owner leaves and joins again."""
+        # A Move could not do this: it makes a configuration for each shard.
         self._crash_spare_groups(2)
         resident, visitor = list(self._shard_groups)[:2]
         self._join(resident)
@@ -97,7 +95,7 @@ class ShardSteering(ServiceSteering):
         self._mck.Join({self._shard_groups[group].gid: self._shard_groups[group].names for group in groups})
 
     def key_of(self, group: range, unlike: str = "") -> str:
-        """Return a key that belongs to a group in the newest configuration, in another shard than the key `unlike`."""
+        """Return a key that a group owns in the newest configuration, in another shard than the key `unlike`."""
         return self._keys_of(group, unlike)[0]
 
     def _keys_of(self, group: range, unlike: str = "") -> list[str]:
@@ -121,11 +119,9 @@ class ShardSteering(ServiceSteering):
         self._mck.Leave([self._shard_groups[group].gid])
 
     def wait_for_configuration(self, *groups: range, seconds: float = 2) -> None:
-        """Wait until these groups have committed a configuration since the last `move` or `leave`, or for `seconds`.
-
-        A group may log a configuration only when it can get its new shards. The shards are under way in that design,
-        too, so the scenario has missed nothing.
-        """
+        """Wait up to `seconds` until these groups have committed a configuration since the last `move` or `leave`."""
+        # A group may log a configuration only when it can get its new shards. The shards are under way in that design,
+        # too, so the scenario has missed nothing.
 
         def has_replicated(group: range) -> bool:
             within = (
@@ -139,7 +135,7 @@ class ShardSteering(ServiceSteering):
             self.wait_for_replies(followers, leader)
 
     def wait_for_calls(self, callers: range, called: range) -> None:
-        """Wait until a group's leader has answered another group, and that group has reacted, for up to 1 s each."""
+        """Wait until the called group's leader has answered, and the callers have reacted, for up to 1 s each."""
         self.happens(self.watch_replies(self.wait_for_leader(called)[:1], callers), 1)
         self.wait_for_heartbeats(callers)
 

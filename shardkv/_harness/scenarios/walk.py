@@ -41,12 +41,12 @@ class ShardWalk(Walk):
         self._last_transfer = 0.0  # s since the test began; see `_await_transfers`
 
     def start(self, clients: int, groups: Sequence[int] = (0, 1, 2)) -> None:
-        """Also let some groups join."""
+        """Make some clients, let these groups join, and wait for leaders."""
         super().start(clients)
         self.join(*groups)
 
     def join(self, *groups: int) -> None:
-        """Let those of the groups join that have not joined, and are not shut down."""
+        """Let these groups join, unless they have joined or are shut down."""
         if new := [g for g in groups if g not in self._joined | self._retired]:
             self._joined.update(new)
             self._mck.Join({self._groups[g].gid: self._groups[g].names for g in new})
@@ -65,7 +65,11 @@ class ShardWalk(Walk):
             self._mck.Move(key2shard(key), self._groups[g].gid)
 
     def shut_down(self, g: int) -> None:
-        """Let a group leave, and shut it down for good once it has handed over its shards. At most one group does."""
+        """Let a group leave, and end the faults as `check_majority` does. Then shut the group down for good.
+
+        The shutdown waits until the groups have not called each other for 3 s, but at most 3 s plus 1 s for each
+        configuration. Only one group can be shut down.
+        """
         if self._retired:
             return
         if self._joined == {g}:
@@ -81,10 +85,8 @@ class ShardWalk(Walk):
             super().restart_crashed(g)
 
     def check_without(self, g: int) -> None:
-        """Crash a whole group when no transfer is open. Each client must then read the keys of the other groups.
-
-        That a group goes on during a blocked transfer is only a challenge, so no walk demands it.
-        """
+        """Wait as `shut_down` does, crash a group, let each client read the other groups' keys, and restart it."""
+        # That a group goes on during a blocked transfer is only a challenge, so no walk demands it.
         self._await_transfers()
         self._await_answers()
         owners = self._mck.Query(-1).Shards
@@ -119,11 +121,10 @@ class ShardWalk(Walk):
         return super()._lets_pass(message)
 
     def retire(self, g: int) -> None:
-        """Let a group get the keys, hand them over and shut down. Then restart the others, and let each client read.
-
-        A new client asks only the newest owners, so its reads wait for a slow transfer. But an owner may answer under
-        an older configuration in which it had the key, too. So the groups also get the time that the assignment allows.
-        """
+        """Let a group get the keys, hand them over and shut down. Then restart the others, and let each client read."""
+        # A new client asks only the newest owners, so its reads wait for a slow transfer. But an owner may answer under
+        # an older configuration in which it had the key, too. So the groups also get the time that the assignment
+        # allows.
         self.settle()
         others = [other for other in range(len(self._groups)) if other != g]
         self.join(*others)

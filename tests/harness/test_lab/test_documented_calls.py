@@ -6,6 +6,7 @@ import pytest
 
 from conftest import REPOSITORY
 from tools.correct_rafts.variation import PLAIN
+from tools.scenarios_page import printed_calls
 
 LAB_2 = """
 def TestMessages(make_config):
@@ -253,9 +254,9 @@ CASES = [(part, way) for part in SOURCES for way in (VIRTUAL_WAYS if SOURCES[par
 def test_each_documented_call_is_used():
     page = (REPOSITORY / "docs/scenarios.md").read_text()
     tables = "\n".join(line.split(" | ")[0] for line in page.splitlines() if line.startswith("| `"))
-    documented = set(re.findall(r"\.([a-z_]+)\b", tables))
+    documented = set(re.findall(r"\.(\w+)\(", tables))
     used = set(re.findall(r"\.(\w+)", "".join(SOURCES.values())))
-    assert documented - used == set()
+    assert documented - used - printed_calls() == set()  # the tests of hunts run the printed calls
 
 
 @pytest.mark.slow

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import ast
 import importlib
-import inspect
 import io
 import re
 import runpy
@@ -17,7 +15,6 @@ import pytest
 
 import labgob
 from conftest import REPOSITORY, needs_fork
-from kvraft._harness.scenarios.duties import ServiceDuties
 from labgrade.base import policy
 from labgrade.base.paths import GALLERY
 from labgrade.base.policy import Grading
@@ -27,21 +24,12 @@ from labrpc.harness.cluster import KILL_PATIENCE
 from labrun import TESTS
 from labrun.command_line import options
 from labrun.scoring import POINTS
-from labrun.trials.stalls import Stalls
-from raft._harness.scenarios.crashes import Crashes
-from raft._harness.scenarios.delays import Delays
-from raft._harness.scenarios.random_commands import RandomCommands
-from raft._harness.scenarios.steering import RaftSteering
 from raft.persister import Persister
 from raft.raft import LogEntry
-from shardkv._harness.groups import ShardGroup
-from shardkv._harness.scenarios.random_clients import RandomClients
-from shardkv._harness.scenarios.steering import ShardSteering
-from shardkv._harness.scenarios.walk import ShardWalk
 from support.changes import REFERENCE, changed, write_raft, write_service
 from support.course.own_lab_example import write_example
 from support.fork_server import run_module
-from tools import options_page
+from tools import options_page, scenarios_page
 from tools.retake_pictures import run_tutorial
 
 PAGES = {
@@ -134,31 +122,14 @@ def test_documented_functions_for_solutions_exist(name: str, owner: object) -> N
     assert documented <= set(dir(owner))
 
 
-@pytest.mark.parametrize(
-    ("owner", "classes"),
-    [
-        ("cfg.delays", [Delays]),
-        ("cfg.stalls", [Stalls]),
-        ("cfg.crashes", [Crashes]),
-        ("cfg.duties", [ServiceDuties]),
-        ("cfg.random_commands", [RandomCommands]),
-        ("cfg.random_clients", [RandomClients]),
-        ("cfg.groups[0]", [ShardGroup]),
-        ("cfg.walk", [ShardWalk]),
-        ("scenario", [RaftSteering, ShardSteering]),
-    ],
-)
-def test_documented_calls_of_scenarios_fit_their_methods(owner: str, classes: list[type]) -> None:
-    calls = re.findall(rf"`(?:[^`=]* = )?({re.escape(owner)}\.\w+\([^`]*\))`", PAGES["scenarios.md"])
-    assert calls
-    methods = {name: getattr(cls, name) for cls in classes for name in dir(cls)}
-    for text in calls:
-        call = ast.parse(text, mode="eval").body
-        keywords = {keyword.arg: keyword.value for keyword in call.keywords}
-        signature = inspect.signature(methods[call.func.attr])
-        unpacks_arguments = any(isinstance(argument, ast.Starred) for argument in call.args)
-        bind = signature.bind_partial if unpacks_arguments else signature.bind
-        bind("self", *call.args, **keywords)
+def test_rows_of_a_scenarios_calls_are_up_to_date() -> None:
+    assert PAGES["scenarios.md"] == scenarios_page.render(PAGES["scenarios.md"]), f"run {scenarios_page.COMMAND}"
+
+
+def test_each_call_of_a_printed_scenario_is_documented() -> None:
+    documented = set(re.findall(r"\.(\w+)\(", PAGES["scenarios.md"] + PAGES["api.md"]))
+    assert {"wait_for_transfer", "count_held", "hide_commits", "joinm"} <= scenarios_page.printed_calls()
+    assert scenarios_page.printed_calls() - documented == set()
 
 
 @pytest.mark.parametrize("vote", [None, -1, 0])

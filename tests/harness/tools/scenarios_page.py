@@ -1,0 +1,107 @@
+"""Generate the tables of calls in docs/scenarios.md from the calls' signatures and docstrings.
+
+    python -m tests.harness.tools.scenarios_page
+
+The tool rewrites each row that begins with a call, and keeps all other text. So to document a call, add a row such as
+"| `scenario.elect()` |" to the right table, and run the tool.
+"""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Callable
+
+import kvraft.config
+import shardctrler.config
+import shardkv.config
+from kvraft._harness.client import Client
+from kvraft._harness.scenarios.duties import ServiceDuties
+from kvraft._harness.scenarios.walk import Walk
+from labgrade.base.paths import DOCS
+from labrpc import Network
+from labrun import HOME
+from labrun.catalog import PARTS, lab_of_part
+from labrun.hunt.plan import hunts_of
+from labrun.trials.stalls import Stalls
+from raft._harness.scenarios.crashes import Crashes
+from raft._harness.scenarios.delays import Delays
+from raft._harness.scenarios.duties import Duties
+from raft._harness.scenarios.random_commands import RandomCommands
+from raft._harness.scenarios.snapshot_arrival import SnapshotArrival
+from raft._harness.scenarios.steering import RaftSteering
+from shardkv._harness.groups import ShardGroup
+from shardkv._harness.scenarios.moving_shard import HeldMessage, MovingShard
+from shardkv._harness.scenarios.random_clients import RandomClients
+from shardkv._harness.scenarios.steering import ShardSteering
+from shardkv._harness.scenarios.walk import ShardWalk
+
+COMMAND = "python -m tests.harness.tools.scenarios_page"
+PAGE = DOCS / "scenarios.md"
+ROW = re.compile(r"\| `(?P<result>[^`(]* = )?(?P<owner>[\w.\[\]]+)\.(?P<name>\w+)\(")
+
+# The objects of the harness, as the fixed scenarios name them.
+CALL_IN_A_FUNCTION = re.compile(r"\b(?:cfg(?:\.(?!rng)\w+)*|scenario|arrival|shards?|held)\.(\w+)\(")
+# The generators build their lines from strings.
+CALL_IN_A_STRING = re.compile(r"""(?:"cfg[\w.]*|\{party\}|\{servers\})\.(\w+)\(|walk_step\(\s*"(\w+)\"""")
+
+CLASSES: dict[str, tuple[type, ...]] = {  # of each object in a scenario, in the order of the labs
+    "arrival": (SnapshotArrival,),
+    "cfg": (kvraft.config.Config, shardctrler.config.Config, shardkv.config.Config),
+    "cfg.crashes": (Crashes,),
+    "cfg.delays": (Delays,),
+    "cfg.duties": (Duties, ServiceDuties),
+    "cfg.groups[g]": (ShardGroup,),
+    "cfg.net": (Network,),
+    "cfg.random_clients": (RandomClients,),
+    "cfg.random_commands": (RandomCommands,),
+    "cfg.stalls": (Stalls,),
+    "cfg.walk": (Walk, ShardWalk),
+    "client": (Client,),
+    "held": (HeldMessage,),
+    "scenario": (RaftSteering, ShardSteering),
+    "shard": (MovingShard,),
+}
+
+
+def render(page: str) -> str:
+    """Return the page with new rows. A row describes the method of the first lab, or in part 4B that of the last."""
+    lines = []
+    is_part_4b = False
+    for line in page.splitlines():
+        if line.startswith("## "):
+            is_part_4b = "4B" in line
+        if row := ROW.match(line):
+            owner, name = row["owner"], row["name"]
+            methods = [getattr(cls, name) for cls in CLASSES[owner] if hasattr(cls, name)]
+            if not methods:
+                raise LookupError(f"{PAGE.name} has a row for {owner}.{name}, which does not exist")
+            line = _format_row(f"{row['result'] or ''}{owner}.{name}", methods[-1 if is_part_4b else 0])
+        lines.append(line)
+    return "\n".join(lines) + "\n"
+
+
+def _format_row(call: str, method: Callable[..., object]) -> str:
+    if not method.__doc__:
+        raise LookupError(f"{method.__qualname__} needs a docstring")
+    return f"| `{call}{_format_parameters(method)}` | {' '.join(method.__doc__.split())} |"
+
+
+def _format_parameters(method: Callable[..., object]) -> str:
+    """Return a method's parameters in brackets, without `self` and the types."""
+    _, *parameters = inspect.signature(method).parameters.values()
+    plain = inspect.Signature([parameter.replace(annotation=parameter.empty) for parameter in parameters])
+    return re.sub(r"<function .*? at \w+>", "...", str(plain)).replace("'", '"')
+
+
+def printed_calls() -> set[str]:
+    """Return the names of the harness's methods that the fixed scenarios and the generators use."""
+    functions = {function for part in PARTS for function in hunts_of(lab_of_part(part))[part].fixed}
+    names = set(CALL_IN_A_FUNCTION.findall("".join(map(inspect.getsource, functions))))
+    for file in (HOME / "labrun/labs").rglob("*.py"):
+        names.update(call or step for call, step in CALL_IN_A_STRING.findall(file.read_text(encoding="utf-8")))
+    return names
+
+
+if __name__ == "__main__":
+    PAGE.write_text(render(PAGE.read_text(encoding="utf-8")), encoding="utf-8")
