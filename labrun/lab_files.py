@@ -33,6 +33,11 @@ SOLUTIONS = {file.reference: file.skeleton for piece in PIECES for file in piece
 """The files of the reference solutions, each with the skeleton that takes its place in a handout. Relative to HOME."""
 
 
+def starter_code(skeleton: bytes) -> bytes:
+    """Return a skeleton as a student's file in a handout has it: without the methods that no student needs."""
+    return skeleton.partition(b"    # Not in a handout:")[0].rstrip() + b"\n"
+
+
 def module_of(file: str) -> str:
     """Return the name of the module in a file whose path is relative to HOME."""
     return file.removesuffix(".py").replace("/", ".")

@@ -2,7 +2,8 @@
 
 A handout contains the packages, tools, tests and pages (labgrade.handout.handout_pages) that its parts need, and the
 skeletons in the places of the solutions. It contains neither solutions nor `labgrade`, and of this project's own tests
-only those of labgob and labrpc. README.md and pyproject.toml come from `templates/`.
+only those of labgob and labrpc. README.md and pyproject.toml come from `templates/`, and the settings for editors
+from labgrade.handout.editor_settings.
 
 The handout of an instructor's own lab has the layout of the lab's folder (labgrade.base.own_lab_files), and this
 project's packages in the folder TOOLS.
@@ -31,6 +32,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
 from labgrade.handout import lab_copy, workflow_files
+from labgrade.handout.editor_settings import write_editor_settings
 from labgrade.handout.handout_pages import for_handout
 from labgrade.handout.readme import README, Rules, readme_of_own_lab, readme_of_project
 from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manifest
@@ -38,7 +40,7 @@ from labrpc.harness.wording import listed
 from labrun.catalog import LABS
 from labrun.catalog.description import Lab
 from labrun.catalog.own import FILE_NAME
-from labrun.lab_files import MANIFEST, TESTS, TOOLS
+from labrun.lab_files import MANIFEST, TESTS, TOOLS, starter_code
 from labrun.version import digests_of_harness, digests_of_tests, lab_version, running_python
 
 GRADERS_DEPENDENCIES = ("jinja2", "pyyaml")  # a handout does not need them
@@ -241,6 +243,7 @@ class Handout:
         for name, template in ((".gitignore", "gitignore.in"), ("conftest.py", "conftest.py.in")):
             if not (to / name).exists():
                 shutil.copyfile(lab_copy.TEMPLATES / template, to / name)
+        write_editor_settings(to, self.parts[0], is_own_lab=bool(self.syllabus.own_lab))
         if self.workflow:
             workflow_files.write_programs(to, rules.workflow_python)
             if self.grading:
@@ -264,7 +267,9 @@ class Handout:
             marker.unlink()
         lab_copy.write_tests(to / "tests", omit=self._omitted_tests)
         lab_copy.write_pyproject(to, self._omitted, unneeded=GRADERS_DEPENDENCIES)
-        lab_copy.copy_files({f.reference: to / f.skeleton for lab in self._labs for f in lab.subject.files}, to)
+        for lab in self._labs:
+            for file in lab.subject.files:
+                (to / file.reference).write_bytes(starter_code((to / file.skeleton).read_bytes()))
         lab_copy.copy_files(self._course_files, to / "tests")
         if self.harness:
             lab_copy.copy_files(TESTS_OF_HARNESS, to / "tests" / "harness")

@@ -22,7 +22,7 @@ RAFT = Piece(
             "c5ca56a30c7c2f68",  # skeleton.py of version 1.1 (e33de1a)
             "af356b0dfa79e24f",  # skeleton.py of version 1.1 (3e1d70c) to 1.3
             "38a7fb9d7864b911",  # skeleton.py of version 1.4
-            "5a952da767910d06",  # skeleton.py of version 1.5
+            "5a952da767910d06",  # skeleton.py of version 1.5 to 1.10
             "baabbae43d17c4d4",  # raft.py of version 1.0
             "a590aa2c0b08ede4",  # raft.py of version 1.1 (79d03a1)
             "ce1ee639d49d724b",  # raft.py of version 1.1 (b7ef8d7 and e33de1a)

@@ -23,7 +23,17 @@ from typing import NamedTuple
 
 from labrun.catalog import LABS, PIECES
 from labrun.catalog.description import Piece
-from labrun.lab_files import HOME, LAB_MODULES, PACKAGES, SOLUTIONS, STUDENT_PACKAGES, TOOLS, has_references, module_of
+from labrun.lab_files import (
+    HOME,
+    LAB_MODULES,
+    PACKAGES,
+    SOLUTIONS,
+    STUDENT_PACKAGES,
+    TOOLS,
+    has_references,
+    module_of,
+    starter_code,
+)
 from labrun.solution.needed_files import imported_by, with_modules
 from labrun.solution.parsed_file import ParsedFile, outline_of
 from labrun.toml_text import parse_toml
@@ -266,9 +276,12 @@ def _given_code(piece: Piece) -> list[bytes]:
     """The code of a piece's skeleton, and of its reference solution if students may have it."""
     if not piece.package:
         return [piece.skeleton_code.encode()] if piece.skeleton_code else []
-    names = [file.skeleton for file in piece.files]
-    if has_references():
-        names += [file.reference for file in piece.files]
+    skeletons = _read(file.skeleton for file in piece.files)
+    references = _read(file.reference for file in piece.files) if has_references() else []
+    return [*skeletons, *map(starter_code, skeletons), *references]
+
+
+def _read(names: Iterable[str]) -> list[bytes]:
     return [(HOME / name).read_bytes() for name in names if (HOME / name).is_file()]
 
 

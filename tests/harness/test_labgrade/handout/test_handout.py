@@ -45,8 +45,10 @@ def run(tree: Path, *arguments: str) -> str:
 
 
 def test_handout_contains_the_skeleton_and_no_solution(tree: Path) -> None:
-    for name in ("raft/raft.py", "raft/skeleton.py"):
-        assert (tree / name).read_text() == (REPOSITORY / "raft/skeleton.py").read_text()
+    skeleton, starter = (REPOSITORY / "raft/skeleton.py").read_text(), (tree / "raft/raft.py").read_text()
+    assert (tree / "raft/skeleton.py").read_text() == skeleton
+    assert skeleton.startswith(starter)
+    assert re.findall(r"def (\w+)", skeleton.removeprefix(starter)) == ["CondInstallSnapshot"]
     names = {str(path.relative_to(tree)) for path in tree.rglob("*")}
     assert not {"labgrade", "tests/harness/broken", "tests/harness/staff/solutions/styles", ".git", ".ci"} & names
     for path in tree.rglob("*.py"):
