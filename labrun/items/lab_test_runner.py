@@ -58,7 +58,7 @@ class LabTestRunner(ItemRunner):
         """A context in which to run and report the trial."""
         option = _option_that_started(self.item.config)
         no_debugger = debugger_refused(lambda: self._judging.run.trial, option) if option else nullcontext()
-        with exit_refused(lambda: self._judging.run.trial), no_debugger:
+        with exit_refused(lambda: self._judging.run.trial), no_debugger, self.execution.until_teardown:
             yield
             if self.execution.trial:
                 self.settings.leaked += self.execution.trial.leaked

@@ -71,17 +71,21 @@ class RealTimeRun(TrialRun):
         return Path(path) != self.file and self.solutions.owns(path)
 
     def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:
-        return self.make_config(*args, **kwargs)
+        """The servers of a fixture run until its teardown, so the solution stays loaded after the test."""
+        return self._make_config(self.until_teardown, *args, **kwargs)
 
     def make_config(self, *args: Any, **kwargs: Any) -> Config:
-        """Load the solution, and create its servers."""
+        return self._make_config(self._context, *args, **kwargs)
+
+    def _make_config(self, lifetime: contextlib.ExitStack, /, *args: Any, **kwargs: Any) -> Config:
+        """Load the solution until `lifetime` is closed, and create its servers."""
         journal = Journal(time.monotonic, RING)
         journal.calls = self._calls.examine
         self.follow_rules(journal)
         capture = self._context.enter_context(OutputCapture(journal, threading.get_ident))
         out = capture.reinstall_after(self.out)
         self.trial = trial = self._make_trial(
-            lambda what: self._context.enter_context(load.loaded(what)), importlib.import_module, out, journal
+            lambda what: lifetime.enter_context(load.loaded(what)), importlib.import_module, out, journal
         )
         self.journal = journal
         self._watchdog.watch(trial)

@@ -12,6 +12,7 @@ from __future__ import annotations
 import traceback
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Container, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from types import ModuleType
@@ -100,6 +101,7 @@ class TrialRun(ABC):
     trial: Trial | None = field(default=None, init=False)  # None until the test creates its servers
     journal: Journal | None = field(default=None, init=False)  # the last RING events, if they are kept
     journal_error: str = field(default="", init=False)  # why the journal is missing
+    until_teardown: ExitStack = field(default_factory=ExitStack, init=False)  # closed after the test's fixtures
     recording: Recording | None = field(default=None, init=False)  # the changes of fields, if they were recorded
     is_repeatable: bool = field(default=True, init=False)  # False if a repetition has ended differently
     rules: RuleCheck | None = field(default=None, init=False)  # with `paper`, or once the report needs them

@@ -135,7 +135,7 @@ def test_lab_tests_keep_the_global_random_state(lab: Lab) -> None:
             marks=needs_fork,
         ),
         (["--sim", "my.py"], "my.py is a Raft, not a test: write --raft my.py"),
-        (["--raft", "folder"], "--raft folder: the folder *?folder holds no Python file that offers Make"),
+        (["--raft", "folder"], "--raft folder: the folder *?folder has no Python file that defines Make"),
         (["--raft", "mine.py"], "--raft mine.py: there is no file or folder *; did you mean *?my.py?"),
         (["--raft", "notes.txt"], "--raft notes.txt: *?notes.txt is not a Python file"),
     ],
@@ -221,6 +221,7 @@ import pytest
 def cluster(make_config):
     with make_config(3) as cfg:
         yield cfg
+        cfg.checkOneLeader()  # the servers still work after the test
 
 @getattr(pytest.mark, "2A")
 def TestCluster2A(cluster, make_config):
