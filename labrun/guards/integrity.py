@@ -50,7 +50,9 @@ def refuse_changes(changed: Sequence[str]) -> None:
     """Raise LabFailure if `SavedAttributes.restore` has found changes."""
     if changed:
         raise LabFailure(
-            f"the solution changed {', '.join(changed[:3])}", "it is judged by the harness as it was", cause="changed"
+            f"the solution changed {', '.join(changed[:3])}",
+            "the lab judges it with the original harness",
+            cause="changed",
         )
 
 

@@ -186,7 +186,7 @@ def _search(path: Path, piece: Piece) -> Path:
     if found.chosen or found.usual:
         return path / (found.chosen or found.usual[0])
     if found.candidates:
-        raise SolutionError(f"several files offer {entry}; name one of {', '.join(found.candidates[:10])}")
+        raise SolutionError(f"several files define {entry}; name one of {', '.join(found.candidates[:10])}")
     if piece.is_one_file and "__init__.py" in folder.python:
         fitting.append("__init__.py")
     if fitting:
@@ -195,7 +195,7 @@ def _search(path: Path, piece: Piece) -> Path:
         file, other = folder.root / usual[0], held[usual[0]][0]
         raise SolutionError(f"{file} belongs to a {other.name}, not to a {piece.name}: name it with {other.option}")
     if piece.is_one_file:
-        raise SolutionError(f"the folder {path} holds no Python file that offers {entry}")
+        raise SolutionError(f"the folder {path} has no Python file that defines {entry}")
     raise SolutionError(f"there is no Python file {path}, nor a folder of that name with a {piece.entry_files[0]}")
 
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from labwatch.source import Source
 
 SELF_EXPLANATORY = ("exit", "forbidden")  # a call such as breakpoint() has cut the trial short, so all else is missing
-NOT_REPEATABLE = "no changes of fields are shown, because a repetition ended differently; --sim-check finds out why"
+NOT_REPEATABLE = "field changes are not shown, because a repetition ended differently; --sim-check finds out why"
 
 
 class Examination:

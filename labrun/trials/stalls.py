@@ -215,7 +215,7 @@ class Stalls:
         if (left := self._until - self._scheduler.now()) > 0:
             self._scheduler.sleep(left)
         if had_stalls:
-            self.note("no thread stalls any more")
+            self.note("stop stalling threads")
 
     def watch(self) -> None:
         """Count the `visits` from now on. Until then, the trial pays nothing for stalls."""

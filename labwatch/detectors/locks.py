@@ -102,7 +102,7 @@ def _describe_self_deadlock(own: SelfDeadlock, trial: AnyModel) -> Finding:
     if own.held_at == own.at:
         return Finding(
             f"{waits}, which it has taken earlier and not released",
-            "does each way through that function release the lock, also before `continue`?",
+            "does each path through that function release the lock, also before `continue`?",
             quoted=own.at,
         )
     if source.functions_at(own.held_at) == source.functions_at(own.at) and own.held_at.number < own.at.number:

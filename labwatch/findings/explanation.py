@@ -68,7 +68,7 @@ def no_cause(error: Exception) -> str:
 
 
 def no_facts(error: Exception) -> str:
-    return f"no changes of fields are shown; {_ask_to_report(error)}"
+    return f"field changes are not shown; {_ask_to_report(error)}"
 
 
 def _ask_to_report(error: Exception) -> str:

@@ -19,8 +19,7 @@ from labwatch.findings.stalls import STALLED, explain_by_stall, list_stalled_lin
 from labwatch.findings.wording import has_happened, quote, word, word_briefly
 from labwatch.source import Line
 
-UNRELATED = "perhaps unrelated"  # the preamble of a finding without a link to the failure
-REMARK = "remark"  # the preamble of a slip
+REMARK = "remark"  # the preamble of a finding without a link to the failure, such as a slip
 
 MAX_CAUSES = 3  # the slips follow them
 
@@ -39,10 +38,11 @@ def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     linked = [*exceptions, *in_order_of_evidence(others)]
     stalls = _linked_stalls(linked, trial)
     linked = [*stalls, *linked] if stalls else _with_origin(linked, trial)
-    unrelated = [] if stalls else list(_run(Detector(list_stalled_lines, "stalled lines", Family.HINT), trial))
+    stalled_lines = [] if stalls else _run(Detector(list_stalled_lines, "stalled lines", Family.HINT), trial)
+    unrelated = [finding.after(REMARK) for finding in stalled_lines]
     for finding in others:
         if finding.link is Link.NONE and finding.observation and not finding.needs_restart:
-            unrelated.append(replace(finding, question="").after(UNRELATED))
+            unrelated.append(replace(finding, question="").after(REMARK))
     slips = _find_slips(trial, detectors)
 
     try:
@@ -53,8 +53,8 @@ def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     with_sentence = [finding for finding in linked if finding.observation]
     if with_sentence:
         with_sentence += unrelated
-    else:  # the report names no cause, and has these as remarks
-        slips += [replace(finding, family=Family.SLIP).after(REMARK) for finding in unrelated[:MAX_CAUSES]]
+    else:  # the report names no cause
+        slips += [replace(finding, family=Family.SLIP) for finding in unrelated[:MAX_CAUSES]]
     causes = []
     for finding in (*with_sentence[:MAX_CAUSES], *slips):
         try:

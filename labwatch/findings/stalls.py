@@ -80,8 +80,8 @@ def list_stalled_lines(trial: AnyModel) -> Iterator[Finding]:
     lines = list(dict.fromkeys(str(stall.line) for stall in stalls))
     if lines:
         yield Finding(
-            f"this mistake shows only if threads wait, as a busy machine can make them; "
-            f"they waited at {listed(lines, MAX_LINES)}"
+            f"this mistake shows only if threads stall, as they can on a busy machine; "
+            f"they stalled at {listed(lines, MAX_LINES)}"
         )
 
 

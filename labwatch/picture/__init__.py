@@ -106,7 +106,7 @@ def ours(page: str, title: str) -> str:
     except zlib.error as e:
         raise ValueError(f"the data of this picture cannot be read: {e}") from None
     if not inflate.eof:
-        raise ValueError("the data of this picture are too much, or not whole")
+        raise ValueError("the picture's data is too large or incomplete")
     return _filled(title, found[1])
 
 

@@ -375,7 +375,7 @@ const LEGEND = [
   ["sign repeat", "a poll or a retry without a new reply: at first only a tick at the bottom of its sender's lane", RAFT_CLIENTS],
   ["", "▸ a folded group: one lane for all its servers, without the messages among them", GROUPS],
   ["", "a bar above the servers: a check of the test; green if it passed, red if it failed, grey for a pause"],
-  ["", "amber below a check: an attempt in vain, with the reason"],
+  ["", "amber below a check: a failed attempt, with the reason"],
   ["", "a dotted arrow: a reply; ✕  lost there"],
   ["", "▪  printed, or a thread stalled"],
   ["", "•  applied,  ▾  Start accepted,  ▪  on the band: a snapshot", RAFT],

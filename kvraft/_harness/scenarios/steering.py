@@ -40,7 +40,7 @@ class ServiceSteering(Steering):
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
         if error is None and self.missed:
-            self._cfg.print(f"  this pass may show nothing, because the scenario waited in vain until {self.missed}")
+            self._cfg.print(f"  this pass may show nothing, because the scenario timed out waiting until {self.missed}")
         return super().__exit__(kind, error, traceback)
 
     # --- any state ---
@@ -58,7 +58,7 @@ class ServiceSteering(Steering):
         with self._cfg._checks.step(f"wait until {state}"):
             is_reached = self.happens(condition, seconds)
         if not is_reached:
-            self._cfg._note(f"waited in vain until {state}")
+            self._cfg._note(f"timed out waiting until {state}")
         return is_reached
 
     # --- servers ---

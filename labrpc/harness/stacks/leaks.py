@@ -147,7 +147,7 @@ def warn_of_leaks(leaked: list[threading.Thread]) -> Iterator[str]:
     for place, threads in by_place.items():
         others = f" (and {len(threads) - 1} others)" if len(threads) > 1 else ""
         yield f"LEAK thread {stacks.name(threads[0])!r}{others} {place}"
-        advice = "Let every loop of a thread look at killed(), and Kill wake each thread that waits"
+        advice = "Check killed() in each loop, and let Kill wake each thread that waits"
         message = f"a thread still runs after Kill, {place}. {advice}"
         warnings.warn_explicit(message, LeakWarning, place.file, place.line)
 

@@ -71,7 +71,7 @@ class HuntFailure(Exception):
         if found.is_out_of_time:
             where += ", until the time for shrinking was over"
         if found.origin:
-            where += f"\nthe hunt looked for this harm after it had seen: {found.origin}"
+            where += f"\nthe hunt searched for this worse failure after it had seen: {found.origin}"
         if continuation:
             where += f"\nshrinking was cut short; to continue it for a few minutes, run:\n  {continuation}"
         below = "".join(f"\n  {line}" for line in details)

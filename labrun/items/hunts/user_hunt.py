@@ -157,7 +157,7 @@ class UserHunt(HuntRunner):
         else:
             self.print_line("  the scenario that failed in the last hunt fails again")
         if rules := hunt.last.reported_rules:
-            self.print_line(f"  as in the check, it goes on past these broken rules: {', '.join(rules)}")
+            self.print_line(f"  as in the check, it ignores these broken rules: {', '.join(rules)}")
 
         if self._is_named(saved) and hunt.amount.seconds:
             self._continued = failure

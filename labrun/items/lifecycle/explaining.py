@@ -212,7 +212,7 @@ class Explaining:
         explanation = diagnose(self._examine(error))
         subject = f"{symptom_of(error)}: {explanation.mistake}"
         if explanation.mistake.kind and (answer := self._claims.answers.get(subject)):
-            note = f"this looks like the failure of {answer.test}; run this test alone to see the changes of fields"
+            note = f"this looks like the failure of {answer.test}; run this test alone to see the field changes"
             return replace(explanation, facts=(note,), fact_ranks=(), fact_code=(), mistake=answer.mistake)
         self._run.record_changes(self._lab_item.test(), error)
         explanation = diagnose(self._examine(error))

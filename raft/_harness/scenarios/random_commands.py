@@ -35,7 +35,7 @@ class RandomCommands:
     def start(self, interval: float) -> None:
         """Submit commands to each server that claims to be leader, about every `interval` seconds."""
         self.stop()
-        self._group._cluster._note(f"commands flow to each leader, about every {interval:g} s")
+        self._group._cluster._note(f"submit a command to each leader about every {interval:g} s")
         self._stopped = stopped = threading.Event()
         for i in range(self._group.n):
             name = f"commands for server {i}"

@@ -67,7 +67,7 @@ class Steering:
         if not isinstance(error, _NotReached):
             return False
         self.missed = str(error)
-        self._cluster.print(f"  this pass shows nothing, because the scenario waited in vain until {self.missed}")
+        self._cluster.print(f"  this pass shows nothing, because the scenario timed out waiting until {self.missed}")
         return True
 
     def _note_reply(self, reply: Message) -> None:

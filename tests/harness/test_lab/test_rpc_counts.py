@@ -52,7 +52,7 @@ SURPLUS = {
             if self.commitIndex > before:
                 self.broadcast()
         """,
-        r"^2\d of the [45]\d RPCs .* only brought a new LeaderCommit.*; see sendEntries \(myraft.py:\d+\) "
+        r"^2\d of the [45]\d RPCs .* carried only a new LeaderCommit.*; see sendEntries \(myraft.py:\d+\) "
         r"and advanceCommitIndex \(myraft.py:\d+\)$",
     ),
     "repetitions": (
@@ -98,7 +98,7 @@ SURPLUS = {
             for _ in range(4 if self.commitIndex == 12 else 1):
                 super().broadcast()
         """,
-        r"AppendEntries from server \d that brought nothing new.* see sendEntries",
+        r"AppendEntries from server \d that carried nothing new.* see sendEntries",
     ),
     "empty messages among the entries": (
         """
@@ -109,7 +109,7 @@ SURPLUS = {
                     self.go(self.sendEntries, peer, AppendEntriesArgs(self.currentTerm, self.me))
             return answer
         """,
-        r"AppendEntries from server \d that brought nothing new.* see sendEntries",
+        r"AppendEntries from server \d that carried nothing new.* see sendEntries",
     ),
 }
 

@@ -270,7 +270,7 @@ def test_stall_at_the_first_line_of_a_handler_is_listed_and_not_blamed(tmp_path)
     (tmp_path / "test_scenario.py").write_text(INNOCENT_STALLS)
     _, output = run_test(tmp_path)
     assert "the term has changed" in output
-    assert re.search(r"threads wait, as a busy machine can make them; they waited at myraft.py:\d+", output)
+    assert re.search(r"threads stall, as they can on a busy machine; they stalled at myraft.py:\d+", output)
     assert "check again" not in output
 
 

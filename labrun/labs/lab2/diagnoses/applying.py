@@ -77,7 +77,7 @@ def _skipped_rule(heard: Sequence[RaftCall], index: int) -> tuple[str, RaftCall 
     if accepted := next((call for call in committing if call.yes), None):
         if (accepted.previous or 0) >= index:
             return "does AppendEntries compare the term at PrevLogIndex, in messages without entries too?", accepted
-        return "does AppendEntries commit no further than the last entry that a message compares or brings?", accepted
+        return "does AppendEntries commit at most up to PrevLogIndex plus the request's entries?", accepted
     if refused := next((call for call in committing if call.yes is False), None):
         return "does AppendEntries look at LeaderCommit only after the logs agree?", refused
     return "", None
@@ -270,7 +270,7 @@ def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapsho
     if previous_index:
         starters = trial.places.starters(puts[-1]) if puts else []
         may_overlap = len(starters) > 1 and not (trial.state and has_one_thread)
-        question = f"can the threads from {joined(starters[:2])} put at once?" if may_overlap else ""
+        question = f"can the threads from {joined(starters[:2])} put at the same time?" if may_overlap else ""
         return Finding(
             f"{observation} after index {previous_index}", question, places=puts, lines=starters[:2] if question else ()
         )

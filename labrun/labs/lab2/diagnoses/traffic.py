@@ -21,9 +21,9 @@ SHORT_GAP = 0.03  # s. The lab allows about ten heartbeats a second.
 MAX_SHORT_GAPS = 50  # on a busy machine, the RPCs of a correct Raft may pile up, and then leave together
 MAX_RPCS_PER_COMMAND = 4  # in addition
 
-ANNOUNCEMENTS = "that only brought a new LeaderCommit, which can wait for the next entry or heartbeat"
+ANNOUNCEMENTS = "that carried only a new LeaderCommit, which can wait for the next entry or heartbeat"
 REPETITIONS = "with entries that were all sent before: repeat them after a refusal, or with the next heartbeat"
-HEARTBEATS = "that brought nothing new: the lab allows about ten a second to each follower"
+HEARTBEATS = "that carried nothing new: the lab allows about ten a second to each follower"
 TO_ITSELF = "to itself: leave out the server's own number"
 
 

@@ -76,7 +76,7 @@ def test_finding_that_follows_from_an_earlier_one_is_left_out(found_by, kinds):
 
 def test_finding_without_a_link_follows_as_a_remark_and_explains_nothing():
     explanation = explain(finds("a", PITFALL, link=Link.NONE), finds("b", SYMPTOM))
-    assert explanation.causes == ("saw b", "perhaps unrelated: saw a")
+    assert explanation.causes == ("saw b", "remark: saw a")
     assert explanation.mistake.kind == "b"
 
 
@@ -89,7 +89,7 @@ def explain_wrong_result(*found_by):
 @pytest.mark.parametrize("fields", [{"times": [2.5]}, {"servers": [2]}, {"only_delays": True}], ids=str)
 def test_finding_outside_the_scene_is_never_first(fields):
     outside, inside = finds("a", PITFALL, **fields), finds("b", SYMPTOM, times=[1.5, 2.5], servers=[1, 2])
-    assert explain_wrong_result(outside, inside).causes == ("saw b", "perhaps unrelated: saw a")
+    assert explain_wrong_result(outside, inside).causes == ("saw b", "remark: saw a")
     alone = explain_wrong_result(outside)
     assert ([cause.finding.family for cause in alone.found], alone.mistake.kind) == ([SLIP], "")
 

@@ -231,7 +231,7 @@ PLANTED = [
         "wrong_entries_after_the_match",
         {"min(args.LeaderCommit, args.PrevLogIndex + len(args.Entries))": "min(args.LeaderCommit, self.last_index())"},
         needs=[EMPTY_HEARTBEATS],
-        missing="commit no further than the last entry that a message compares",
+        missing="commit at most up to PrevLogIndex plus",
     ),
     plant(
         "2B",

@@ -145,7 +145,7 @@ def in_get(statement: str) -> dict[str, str]:
 def test_harmless_change_outside_the_log_follows_the_cause(explain, statement):
     failure = explain("TestRestart", {RESTORE: "", **in_get(statement)})
     assert failure.kinds == ("write lost in a snapshot", "change outside the log")
-    assert failure.causes[1].startswith("perhaps unrelated")
+    assert failure.causes[1].startswith("remark: ")
 
 
 @pytest.mark.parametrize("statement", ["self.done[args.Client] += 1", "self.data['tree'] = 'elm'"])
