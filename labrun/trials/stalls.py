@@ -185,9 +185,10 @@ class Stalls:
 
     @contextlib.contextmanager
     def holding(self, server: int, line: str) -> Iterator[None]:
-        """In a `with` block, stall each thread of a server that reaches a line, until `stop` or for 3 s.
+        """In a `with` block, stall each thread of a server that reaches a line without holding a lock.
 
-        `line` is a text such as ``"occurrence 2 of `with self.mu:` in Raft.Start"``.
+        The threads resume on `stop`, or 3 s after the block began. `line` is a text such as ``"occurrence 2 of `with
+        self.mu:` in Raft.Start"``.
         """
         chosen = None if line == NO_LINE else StallLine.from_text(line)
         self.note(f"threads of {server} stall before {line}")

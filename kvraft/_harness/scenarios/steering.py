@@ -79,7 +79,7 @@ class ServiceSteering(Steering):
             super().elect(server)
 
     def wait_for_heartbeats(self, *groups: Collection[int]) -> None:
-        """Wait up to 1 s until each group's leader has received two more replies from each follower."""
+        """Wait for each group's leader, and then up to 1 s until each follower has answered it twice more."""
         # The group has then committed the entries that its leader had.
         answers = []
         for group in groups:
@@ -220,7 +220,7 @@ class ServiceSteering(Steering):
     # --- checks ---
 
     def finish(self) -> None:
-        """End all faults, and check that the pending operations return."""
+        """Call `heal`, let each clerk reach all servers, and check that the pending operations return."""
         self.heal()
         while self._avoided_ends:
             self._cfg.net.Enable(self._avoided_ends.pop(), True)

@@ -154,7 +154,10 @@ class Walk:
         self._pause(g, "replication")
 
     def pause_commits(self, g: int) -> None:
-        """Let new entries reach the followers, but delay their acknowledgements until `resume`."""
+        """Let the leader's entries reach the followers, but keep their acknowledgements from it until `resume`.
+
+        A later leader is not affected.
+        """
         self._pause(g, "commits")
 
     def _pause(self, g: int, what: Pause) -> None:
@@ -259,7 +262,10 @@ class Walk:
     # --- checks ---
 
     def check_sizes(self) -> None:
-        """End the pauses, stalls and hidden commits. Then check the sizes of each group whose leader can commit."""
+        """End the pauses, stalls and hidden commits. Then check the sizes of each group whose leader can commit.
+
+        Do nothing if `maxraftstate` is from 0 to 999.
+        """
         # A leader without an entry of its term cannot commit, so its group need not trim its log yet.
         limit = self._cfg._trial.maxraftstate
         if 0 <= limit < MIN_CHECKED_LIMIT:
@@ -274,7 +280,7 @@ class Walk:
                 self._cfg._check_sizes([group], limit)
 
     def check_majority(self) -> None:
-        """End all faults, except that one server of each group may stay down or cut off.
+        """End the faults as `settle` does, except that one server of each group may stay down or cut off.
 
         Each client must then read each key.
         """
@@ -289,7 +295,7 @@ class Walk:
             self._await_answers()
 
     def settle(self) -> None:
-        """End all faults, and check that the pending operations return."""
+        """End the faults, wait until each `delay_applying` is over, and check that the pending operations return."""
         self._end_faults(keeps_minorities=False)
         self._await_answers()
 
@@ -319,9 +325,10 @@ class Walk:
             self._await_answers()
 
     def echo(self) -> None:
-        """Call `settle`, and send each client's last request to all servers again.
+        """Call `settle`, and send each client's last request again, to all servers of the groups that may get it.
 
-        A reply to a Get joins the history, as a Get that lasted from the original call until now.
+        Earlier writes may be repeated, too. A reply to a Get joins the history, as a Get that lasted from the original
+        call until now.
         """
         self.settle()
         for thread in Echo(self._cfg, [group._numbers for group in self._groups]).send(self.clients.values()):

@@ -33,7 +33,10 @@ class RandomCommands:
         return sum(self._accepted)
 
     def start(self, interval: float) -> None:
-        """Submit commands to each server that claims to be leader, about every `interval` seconds."""
+        """Submit commands to each server that claims to be leader, about every `interval` seconds.
+
+        Stop when the servers have accepted about 120 commands in this test.
+        """
         self.stop()
         self._group._cluster._note(f"submit a command to each leader about every {interval:g} s")
         self._stopped = stopped = threading.Event()

@@ -204,7 +204,7 @@ class Steering:
         self._cluster.sleep(HANDLING_TIME)
 
     def heal(self) -> None:
-        """End all faults: drop the held messages, start the crashed servers, and connect all."""
+        """Stop holding, dropping and delaying messages, drop the held ones, start crashed servers, and connect all."""
         self._delays.stop_holding()
         self._delays.lose()
         for group in self._groups:

@@ -263,7 +263,7 @@ class MovingShard:
         return writer
 
     def other_key_of(self, group: range) -> str:
-        """Return a key from one of this group's shards that does not move."""
+        """After `moving_shard`: return a key from one of this group's shards that does not move."""
         return self._shards.key_of(group, unlike=self.key)
 
     def finish_and_check(self) -> None:

@@ -119,7 +119,10 @@ class ShardSteering(ServiceSteering):
         self._mck.Leave([self._shard_groups[group].gid])
 
     def wait_for_configuration(self, *groups: range, seconds: float = 2) -> None:
-        """Wait up to `seconds` until these groups have committed a configuration since the last `move` or `leave`."""
+        """Wait up to `seconds` until these groups have logged a configuration since the last change.
+
+        Then wait until each group has a leader that gets replies from its followers.
+        """
         # A group may log a configuration only when it can get its new shards. The shards are under way in that design,
         # too, so the scenario has missed nothing.
 
@@ -135,7 +138,10 @@ class ShardSteering(ServiceSteering):
             self.wait_for_replies(followers, leader)
 
     def wait_for_calls(self, callers: range, called: range) -> None:
-        """Wait until the called group's leader has answered, and the callers have reacted, for up to 1 s each."""
+        """Wait until the called group's leader has answered, and the callers have reacted.
+
+        Each step takes up to 1 s once that group has a leader.
+        """
         self.happens(self.watch_replies(self.wait_for_leader(called)[:1], callers), 1)
         self.wait_for_heartbeats(callers)
 

@@ -17,6 +17,7 @@ import shardctrler.config
 import shardkv.config
 from kvraft._harness.client import Client
 from kvraft._harness.scenarios.duties import ServiceDuties
+from kvraft._harness.scenarios.steering import ServiceSteering
 from kvraft._harness.scenarios.walk import Walk
 from labgrade.base.paths import DOCS
 from labrpc import Network
@@ -59,7 +60,7 @@ CLASSES: dict[str, tuple[type, ...]] = {  # of each object in a scenario, in the
     "cfg.walk": (Walk, ShardWalk),
     "client": (Client,),
     "held": (HeldMessage,),
-    "scenario": (RaftSteering, ShardSteering),
+    "scenario": (RaftSteering, ServiceSteering, ShardSteering),
     "shard": (MovingShard,),
 }
 
