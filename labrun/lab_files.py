@@ -34,7 +34,7 @@ SOLUTIONS = {file.reference: file.skeleton for piece in PIECES for file in piece
 
 
 def starter_code(skeleton: bytes) -> bytes:
-    """Return a skeleton as a student's file in a handout has it: without the methods that no student needs."""
+    """Return a skeleton as a handout has it: without the methods that no student needs."""
     return skeleton.partition(b"    # Not in a handout:")[0].rstrip() + b"\n"
 
 

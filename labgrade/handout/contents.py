@@ -243,7 +243,7 @@ class Handout:
         for name, template in ((".gitignore", "gitignore.in"), ("conftest.py", "conftest.py.in")):
             if not (to / name).exists():
                 shutil.copyfile(lab_copy.TEMPLATES / template, to / name)
-        write_editor_settings(to, self.parts[0], is_own_lab=bool(self.syllabus.own_lab))
+        write_editor_settings(to, self.parts, is_own_lab=bool(self.syllabus.own_lab))
         if self.workflow:
             workflow_files.write_programs(to, rules.workflow_python)
             if self.grading:
@@ -269,7 +269,9 @@ class Handout:
         lab_copy.write_pyproject(to, self._omitted, unneeded=GRADERS_DEPENDENCIES)
         for lab in self._labs:
             for file in lab.subject.files:
-                (to / file.reference).write_bytes(starter_code((to / file.skeleton).read_bytes()))
+                code = starter_code((to / file.skeleton).read_bytes())
+                (to / file.skeleton).write_bytes(code)
+                (to / file.reference).write_bytes(code)
         lab_copy.copy_files(self._course_files, to / "tests")
         if self.harness:
             lab_copy.copy_files(TESTS_OF_HARNESS, to / "tests" / "harness")

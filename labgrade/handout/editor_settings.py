@@ -12,12 +12,12 @@ TOOL_FOLDERS = ("labrun", "labsim", "labwatch", "*/_harness")  # patterns for a 
 GENERATED = ("**/__pycache__", "**/*.egg-info", ".pytest_cache", MANIFEST)
 
 
-def write_editor_settings(handout: Path, part: str, *, is_own_lab: bool) -> None:
-    """Write the settings, unless the handout has such a file already. The debugger runs `part`. Raises OSError."""
+def write_editor_settings(handout: Path, parts: Sequence[str], *, is_own_lab: bool) -> None:
+    """Write the settings, unless the handout has such a file already. Raises OSError."""
     tools = (TOOLS,) if is_own_lab else TOOL_FOLDERS
     files = {
         ".vscode/settings.json": _to_json(_vscode_settings(tools)),
-        ".vscode/launch.json": _to_json(_vscode_launch(tools, part)),
+        ".vscode/launch.json": _to_json(_vscode_launch(tools, parts)),
         ".ignore": "# ripgrep skips the lab's tools. To search them too, pass --no-ignore-dot.\n"
         + "".join(f"/{folder}/\n" for folder in tools),
         ".gitattributes": "# GitHub folds the lab's tools in diffs.\n"
@@ -38,7 +38,7 @@ def _vscode_settings(tools: Sequence[str]) -> dict[str, object]:
     }
 
 
-def _vscode_launch(tools: Sequence[str], part: str) -> dict[str, object]:
+def _vscode_launch(tools: Sequence[str], parts: Sequence[str]) -> dict[str, object]:
     shared = {
         "type": "debugpy",
         "request": "launch",
@@ -48,18 +48,16 @@ def _vscode_launch(tools: Sequence[str], part: str) -> dict[str, object]:
         # Stepping passes over the simulated locks and the clock, as it does over Python's own.
         "rules": [{"path": f"**/{folder.removeprefix('*/')}/**", "include": False} for folder in tools],
     }
+    of_parts = [{"name": f"Part {part}", **shared, "args": ["-m", part, "--sim", "--seed", "1"]} for part in parts]
     return {
         "version": "0.2.0",
-        "configurations": [
-            {"name": f"Part {part} in virtual time", **shared, "args": ["-m", part, "--sim", "--seed", "1"]},
-            {"name": "Repeat a failure", **shared, "args": "${input:options}"},
-        ],
+        "configurations": [*of_parts, {"name": "Repeat a failure", **shared, "args": "${input:options}"}],
         "inputs": [
             {
                 "id": "options",
                 "type": "promptString",
                 "description": 'The command under "repeat with", without the word pytest',
-                "default": f"-m {part} --sim --seed 1",
+                "default": f"-m {parts[0]} --sim --seed 1",
             }
         ],
     }

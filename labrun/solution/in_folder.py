@@ -35,7 +35,7 @@ from labrun.lab_files import (
     starter_code,
 )
 from labrun.solution.needed_files import imported_by, with_modules
-from labrun.solution.parsed_file import ParsedFile, outline_of
+from labrun.solution.parsed_file import Outline, ParsedFile, outline_of
 from labrun.toml_text import parse_toml
 
 LAB = frozenset((*PACKAGES, "labgrade", "tests", "conftest"))
@@ -161,7 +161,7 @@ class Folder:
             if own or name in doubtful:
                 distinct.setdefault(self.digest(piece, name), name)
             else:  # a skeleton with the student's name in a comment is still that skeleton
-                distinct.setdefault(tuple(self.parsed(file).outline for file in _entry_files(piece, name)), name)
+                distinct.setdefault(self._given_outlines(piece, name), name)
         candidates = list(distinct.values())
         usual = [name for name in candidates if name in places]
         if usual:  # its modules are no rivals
@@ -172,6 +172,13 @@ class Folder:
         if not is_decided and own and len(usual) == 1:
             is_decided = self._outranks(piece, *candidates)
         return Found(candidates, candidates[0] if is_decided else "", usual, bool(own))
+
+    def _given_outlines(self, piece: Piece, name: str) -> tuple[Outline, ...]:
+        """Return the outlines of an unchanged candidate. A skeleton has the same ones in a clone and in a handout."""
+        skeletons = _read(file.skeleton for file in piece.files) if piece.package else []
+        in_handout = {outline_of(code): outline_of(starter_code(code)) for code in skeletons}
+        outlines = (self.parsed(file).outline for file in _entry_files(piece, name))
+        return tuple(in_handout.get(outline, outline) for outline in outlines)
 
     def _outranks(self, piece: Piece, usual: str, *others: str) -> bool:
         """Whether the instructions prefer the only candidate in a usual place to the others."""

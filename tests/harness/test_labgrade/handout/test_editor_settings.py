@@ -14,8 +14,6 @@ import pytest
 
 from conftest import REPOSITORY
 from labgrade.handout.contents import Handout
-from labrun.catalog.lab2 import RAFT
-from labrun.solution.in_folder import Folder
 
 SETTINGS = ".vscode/settings.json"
 
@@ -52,14 +50,6 @@ def test_update_keeps_the_settings_of_a_student(handout: Path) -> None:
     assert (handout / SETTINGS).read_text() == "{}"
     assert "pytestEnabled" in (handout / f"{SETTINGS}.new").read_text()
     assert (handout / ".ignore").exists()
-
-
-def test_starter_code_with_a_comment_is_still_unchanged(handout: Path) -> None:
-    names = ["raft/raft.py", "raft/skeleton.py"]
-    for name in names:
-        with (handout / name).open("a") as file:
-            file.write("# Ada\n")
-    assert all(Folder(handout, names).is_unchanged(RAFT, name) for name in names)
 
 
 class Editor:

@@ -26,6 +26,7 @@ from labgrade.handout.handout_pages import for_handout, only_parts
 from labgrade.handout.readme import Rules, readme_of_project
 from labrun.catalog import DEFAULT_LAB, PARTS
 from labrun.lab_files import SOLUTIONS
+from labrun.solution.in_folder import Folder
 from labrun.version import RELEASE, lab_version
 from support.fork_server import run_module
 
@@ -46,13 +47,23 @@ def run(tree: Path, *arguments: str) -> str:
 
 def test_handout_contains_the_skeleton_and_no_solution(tree: Path) -> None:
     skeleton, starter = (REPOSITORY / "raft/skeleton.py").read_text(), (tree / "raft/raft.py").read_text()
-    assert (tree / "raft/skeleton.py").read_text() == skeleton
+    assert (tree / "raft/skeleton.py").read_text() == starter
     assert skeleton.startswith(starter)
     assert re.findall(r"def (\w+)", skeleton.removeprefix(starter)) == ["CondInstallSnapshot"]
     names = {str(path.relative_to(tree)) for path in tree.rglob("*")}
     assert not {"labgrade", "tests/harness/broken", "tests/harness/staff/solutions/styles", ".git", ".ci"} & names
     for path in tree.rglob("*.py"):
         assert "becomeLeader" not in path.read_text(), path
+
+
+@pytest.mark.parametrize("is_updated", [False, True])
+def test_grader_finds_the_untouched_raft_of_a_handout(tree: Path, tmp_path: Path, is_updated: bool) -> None:
+    """An update replaces skeleton.py, but keeps the raft.py of an earlier release, which has the whole skeleton."""
+    mine = shutil.copytree(tree, tmp_path / "mine")
+    starter = REPOSITORY / "raft/skeleton.py" if is_updated else tree / "raft/raft.py"
+    (mine / "raft/raft.py").write_text("# Ada\n" + starter.read_text())
+    found = Folder(mine, ["raft/raft.py", "raft/skeleton.py"]).find(DEFAULT_LAB.subject)
+    assert found == (["raft/raft.py"], "raft/raft.py", ["raft/raft.py"], False)
 
 
 def labs_in(tree: Path) -> list[str]:
