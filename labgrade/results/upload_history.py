@@ -3,7 +3,8 @@
 - The upload fills empty grades, and raises a grade that is still the lab's previous score.
 - For each other difference the grader asks, and the upload has no row until the answer.
 - An answer holds until one of the two numbers changes.
-- If new files score less than the last upload, the grader also asks while no gradebook shows that upload.
+- If new files score less than the last upload, the grader also asks while no gradebook shows that upload. Files that
+  the staff has named with `regrade --file` do not count as new.
 
 An empty grade is a difference if the student has had a grade. An earlier gradebook shows that, or else the grades of
 other students, who can have got them only from an upload that also had a row for this one.
