@@ -14,7 +14,7 @@ from labrun.hunt.activity import Activity
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.plan import Outcome
 from labrun.hunt.search import Hunt
-from labrun.hunt.steps import Scenario
+from labrun.hunt.steps import LEADER, Scenario, Step
 from labrun.solution.solutions import FoundExtras
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_run import failure_of, no_output
@@ -254,13 +254,13 @@ def test_walks_leave_the_graded_scenarios_as_they_are():
         return [(outcome.scenario, outcome.seed) for outcome in outcomes if outcome.is_graded], hunt.walks
 
     target = target_for("3A", PLAIN_SERVICE)
-    of_student, walks = graded_scenarios(target, 31)
-    assert walks == 27
+    of_student, walks = graded_scenarios(target, 11)
+    assert walks == 9
     assert graded_scenarios(Target(target.solutions, "3A", is_graded=True), 2) == (of_student, 0)
 
 
 def test_each_source_of_scenarios_is_inspected():
-    hunt = Hunt(target_for("3A", PLAIN_SERVICE), 1, Amount(scenarios=160), inspect=lambda outcome, number: None)
+    hunt = Hunt(target_for("4B", HOME / "shardkv"), 1, Amount(scenarios=160), inspect=lambda outcome, number: None)
     depths = []
 
     def run(scenario, seed, depth, **options):
@@ -338,3 +338,12 @@ def test_walk_of_a_student_runs_in_each_way(way, lab):
 def test_printed_walk_explains_the_numbers_that_are_no_servers(lines, comment):
     test = target_for("3A", PLAIN_SERVICE).plan.as_test(walk_of("3A"), lines, "seed=1")
     assert [line.removeprefix("    # ") for line in test.splitlines() if "#" in line] == comment
+
+
+def test_stored_scenario_that_holds_the_requests_of_clerks_still_runs():
+    """Version 1.10 generated such steps, whose place the walks have taken."""
+    steps = Step("hold_requests", roles=384, receivers=LEADER, pause=100), Step("stop_holding"), Step("release")
+    with no_output():
+        outcome = execute(target_for("3A", HOME / "kvraft"), Scenario("3A", 3, steps), 1)
+    assert outcome.kind is None
+    assert any(line.startswith("cfg.delays.hold_requests([-1, -2], ") for line in outcome.lines)
