@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import functools
 import importlib.util
+import re
 from pathlib import Path
 
 from labrun.catalog import LABS, PIECES
@@ -35,7 +36,7 @@ SOLUTIONS = {file.reference: file.skeleton for piece in PIECES for file in piece
 
 def starter_code(skeleton: bytes) -> bytes:
     """Return a skeleton as a handout has it: without the methods that no student needs."""
-    return skeleton.partition(b"    # Not in a handout:")[0].rstrip() + b"\n"
+    return re.sub(rb"\r?\n    # Not in a handout:.*\n(?:.*\S.*\n)+", b"", skeleton)  # up to the next empty line
 
 
 def module_of(file: str) -> str:

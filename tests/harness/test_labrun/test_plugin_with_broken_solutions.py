@@ -294,7 +294,7 @@ def test_time_left_for_others():
     result = lab.run_quick("--raft", "mine.py", *xdist, source=source)
     result.assert_outcomes(passed=2, warnings=1)
     result.stdout.fnmatch_lines(
-        ["*LeakWarning: a thread still runs after Kill, in Raft.leak, */mine.py:*. Let every loop*"]
+        ["*LeakWarning: a thread still runs after Kill, in Raft.leak, */mine.py:*. Check killed*"]
     )
 
 

@@ -25,7 +25,7 @@ from labgrade.handout.contents import Handout
 from labgrade.handout.handout_pages import for_handout, only_parts
 from labgrade.handout.readme import Rules, readme_of_project
 from labrun.catalog import DEFAULT_LAB, PARTS
-from labrun.lab_files import SOLUTIONS
+from labrun.lab_files import SOLUTIONS, starter_code
 from labrun.solution.in_folder import Folder
 from labrun.version import RELEASE, lab_version
 from support.fork_server import run_module
@@ -64,6 +64,13 @@ def test_grader_finds_the_untouched_raft_of_a_handout(tree: Path, tmp_path: Path
     (mine / "raft/raft.py").write_text("# Ada\n" + starter.read_text())
     found = Folder(mine, ["raft/raft.py", "raft/skeleton.py"]).find(DEFAULT_LAB.subject)
     assert found == (["raft/raft.py"], "raft/raft.py", ["raft/raft.py"], False)
+
+
+@pytest.mark.parametrize("newline", [b"\n", b"\r\n"])
+def test_starter_code_keeps_a_method_that_a_course_has_appended(newline: bytes) -> None:
+    skeleton, method = (REPOSITORY / "raft/skeleton.py").read_bytes(), b"\n    def applier(self): ...\n"
+    expected = starter_code(skeleton) + method
+    assert starter_code((skeleton + method).replace(b"\n", newline)) == expected.replace(b"\n", newline)
 
 
 def labs_in(tree: Path) -> list[str]:

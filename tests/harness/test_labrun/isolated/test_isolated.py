@@ -693,7 +693,7 @@ def test_threads_running_after_kill_get_one_warning_for_their_line(servers: Serv
         with servers.cluster(2, body):
             pass
     (leak,) = [str(w.message) for w in caught if w.category is LeakWarning]
-    assert re.match(r"a thread still runs after Kill, in Raft.ticker, \S*raft.py:\d+\. Let every loop", leak)
+    assert re.match(r"a thread still runs after Kill, in Raft.ticker, \S*raft.py:\d+\. Check killed", leak)
 
 
 def test_labgob_warnings_name_server_and_line(servers: Servers) -> None:

@@ -515,5 +515,5 @@ def test_only_data_is_taken_from_an_untrusted_page():
     ids=["nothing", "not compressed", "not base64", "markup", "a bomb"],
 )
 def test_untrusted_page_without_a_trial_is_rejected(data):
-    with pytest.raises(ValueError, match="this picture|not a picture|base64|padding|padded"):
+    with pytest.raises(ValueError, match="this picture|picture's data|not a picture|base64|padding|padded"):
         ours(f'<script id="data">{data}</script>', "x")
