@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from labwatch.findings.finding import ORIGIN
 from support.changes import INHERITED, PLAIN, changed, write_raft, write_service
 from support.diagnosis import Diagnosed, diagnose
 from support.paths import SOLUTIONS
@@ -181,7 +182,9 @@ def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mis
     changes, test, said = MISTAKES[mistake]
     # A trial may show too little for this diagnosis, and get a more general one.
     for found in itertools.islice(failures(write_service(tmp_path, "kvraft", changes), test), 4):
-        if found.causes and re.search(said, found.causes[0]) and found.kinds[1:] in ((), ("exception",)):
+        first = 1 if found.kinds[:1] == (ORIGIN,) else 0  # the origin of a value precedes the diagnosis
+        causes, further_kinds = found.causes[first:], found.kinds[first + 1 :]
+        if causes and re.search(said, causes[0]) and further_kinds in ((), ("exception",)):
             return
     pytest.fail(f"none of the first failures has the diagnosis {said!r}")
 

@@ -216,12 +216,12 @@ def test_clocks_do_not_jump_if_voters_protect_their_leader(edits, tmp_path):
 @pytest.mark.parametrize(
     ("part", "service"),
     [
+        ("3A", SOLUTIONS / "service_styles/one_condition.py"),  # its clerk's threads may stall with a reply
         ("3B", UNUSUAL / "clerk_checked_reads"),
         ("3B", UNUSUAL / "check_quorum"),
         ("4A", UNUSUAL / "parked_broadcast"),
         ("4B", UNUSUAL / "expiring_results"),
         ("4B", UNUSUAL / "hidden_noop"),
-        ("3A", SOLUTIONS / "service_styles/one_condition.py"),
         ("4A", SOLUTIONS / "plain_shards/shardctrler"),
         ("4B", SOLUTIONS / "plain_shards/shardkv"),
     ],
