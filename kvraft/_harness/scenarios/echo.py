@@ -44,6 +44,7 @@ class Echo:
             self._originals[call.clerk, call.method, call.args].append(call)
         self._portable = {calls[0].method for calls in self._originals.values() if len(self._groups_of(calls)) > 1}
         self._abandoned = {call.method for call in self._calls if call.sent < call.operation.returned < call.ended}
+        self._last_operations = {call.clerk: call.operation for call in self._calls}
         self._for_missing_keys = list(self._replies_without_result())
 
     def send(self, clients: Iterable[ClerkUser[Any]]) -> list[threading.Thread]:
@@ -52,8 +53,12 @@ class Echo:
         for client in clients:
             for request in client.last_requests:
                 calls = self._originals[_key_of(client, request)]  # none if it was sent between two operations
-                is_last = request is client.last_requests[-1]
-                if not calls or not (is_last or self._may_be_overtaken(calls[-1])):
+                if not calls:
+                    continue
+                # A stalled thread of the clerk may have sent an old request after the last operation.
+                is_current = calls[-1].operation is self._last_operations[calls[-1].clerk]
+                is_last = is_current and request is client.last_requests[-1]
+                if not (is_last or self._may_be_overtaken(calls[-1])):
                     continue
                 self._cfg._note(f"client {client.number}'s request for {calls[-1].operation.as_call} arrives again")
                 for end in self._ends_for(request, client, calls):

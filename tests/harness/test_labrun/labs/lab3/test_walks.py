@@ -347,3 +347,28 @@ def test_stored_scenario_that_holds_the_requests_of_clerks_still_runs():
         outcome = execute(target_for("3A", HOME / "kvraft"), Scenario("3A", 3, steps), 1)
     assert outcome.kind is None
     assert any(line.startswith("cfg.delays.hold_requests([-1, -2], ") for line in outcome.lines)
+
+
+def test_echo_leaves_out_a_get_that_a_stalled_thread_has_sent_after_a_later_operation(lab):
+    source = """
+import pytest
+import kvraft.config
+
+@getattr(pytest.mark, "3A")
+@pytest.mark.hunt(seed=77888)
+def TestHunt3A(make_config):
+    with make_config(3, controls_raft=True) as cfg:
+        cfg.walk.start(4)
+        cfg.stalls.before("Clerk.ask", 'server.Call("Store.Do", args, reply)', 1.2)
+        cfg.walk.begin(3, "Put", "b", "(9)")
+        cfg.walk.begin(2, "Get", "a")
+        cfg.walk.begin(0, "Put", "a", "(19)")
+        cfg.sleep(0.356)
+        cfg.walk.begin(1, "Get", "b")
+        cfg.sleep(1.109)
+        cfg.walk.begin(1, "Append", "a", "(53)")
+        cfg.walk.echo()
+        cfg.walk.finish()
+"""
+    service = SOLUTIONS / "service_styles/one_condition.py"
+    lab.run_as_given(lab.solution(source, "test_echo.py"), f"--service={service}").assert_outcomes(passed=1)
