@@ -129,7 +129,7 @@ class Duties:
         now = self._cluster.seconds()
         if due and now > since + SLOW:
             warning = f"slow in a liveness check: from {since:.2f} s to {now:.2f} s, {due.message}: {due.facts}"
-            self._warn("slow liveness check", warning)
+            self._warn("slow duty", warning)
 
     def _warn(self, kind: str, warning: str) -> None:
         self.warnings.setdefault(kind, warning)

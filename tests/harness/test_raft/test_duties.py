@@ -73,7 +73,7 @@ def test_follower_that_needs_more_than_ten_seconds_gets_a_warning(cluster, secon
     cluster.clock.at(second, cluster.apply, 1, 2)
     cluster.duties.check_applied()
     assert cluster.clock.now == second
-    assert ("slow liveness check" in cluster.duties.warnings) == is_slow
+    assert ("slow duty" in cluster.duties.warnings) == is_slow
     assert any("warning: slow in a liveness check" in line for line in cluster.lines) == is_slow
 
 
@@ -93,7 +93,7 @@ def test_each_step_has_its_own_time_and_its_own_warning(cluster):
         cluster.clock.at(second, cluster.apply, index, 2)
     cluster.duties.check_applied()
     assert cluster.clock.now == 25
-    assert "from 0.00 s to 20.00 s" in cluster.duties.warnings["slow liveness check"]
+    assert "from 0.00 s to 20.00 s" in cluster.duties.warnings["slow duty"]
 
 
 def test_leader_must_commit_a_command_that_it_has_accepted_in_its_term(cluster):

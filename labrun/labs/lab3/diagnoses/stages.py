@@ -322,7 +322,7 @@ def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
     yield Finding(observation, question, places=places, lines=lines_of(facts[:1]), facts=[*facts, *of_clerk])
 
 
-@detects("clerk keeps retrying", STAGE)
+@detects("clerk retries in vain", STAGE)
 def clerk_accepts_the_reply(hang: Hang) -> Iterator[Finding]:
     """The leader's handler calls Start, and then gives a reply that the clerk accepts."""
     answered = [call for call in hang.to_leader if call.reply is not None]

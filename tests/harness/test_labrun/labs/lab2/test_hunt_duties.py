@@ -152,8 +152,8 @@ def test_slow_duty_is_only_a_warning(lab: Lab) -> None:
         scenario("2A", DEPOSED),
         1,
     )
-    assert (outcome.kind, list(outcome.warnings)) == (None, ["slow liveness check"])
-    assert "starts no election" in outcome.warnings["slow liveness check"]
+    assert (outcome.kind, list(outcome.warnings)) == (None, ["slow duty"])
+    assert "starts no election" in outcome.warnings["slow duty"]
 
 
 # --- correct designs ---
