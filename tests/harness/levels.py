@@ -111,8 +111,37 @@ QUICK_RUNS = (
 )
 """These tests are quick although they start pytest or the grader. Of a slow function, only the first case is."""
 
+STORED_SCREENS = "test_labrun/layout/test_sections_stored_screens.py::test_last_screen_is_the_stored_one"
+
+SLOWEST_SCREENS = (
+    "configuration-fetched-but-not-applied",
+    "hang-after-a-shutdown",
+    "harmless-change-and-a-waiting-handler",
+    "install-turned-away",
+    "number-in-a-table-goes-down",
+    "poller-ends",
+    "raft-Start-2",
+    "raft-accepts_leader-2",
+    "raft-next_message",
+    "raft-send_entries",
+    "raft-take_entries-2",
+    "raft-take_entries-4",
+    "reply-taken-for-a-refusal",
+    "sender-misses-the-leader",
+    "service-init",
+    "shard-without-a-source",
+    "shardctrler-move-in-place",
+    "shardkv-call",
+    "shardkv-changeConfig",
+    "shardkv-changeConfig-3",
+    "snapshot-fails-its-guard",
+    "source-of-a-missing-shard",
+    "wrong-number-in-a-transfer",
+)
+"""Each of these screens takes 20 s or more in the level `ci`, and together they take longer than all others."""
+
 EVERY_CASE_IN_CI = (
-    "test_labrun/layout/test_sections_stored_screens.py::test_last_screen_is_the_stored_one",
+    STORED_SCREENS,
     "test_project/test_docs.py",
     # each case is another way to cheat or to disturb the grader
     "test_labrun/guards/test_integrity.py",
@@ -122,7 +151,7 @@ EVERY_CASE_IN_CI = (
     "test_project/test_released.py",
     f"test_project/test_released_folders.py::test_handout_is_updated[{RELEASES[-1]}]",  # the oldest is its first case
 )
-"""Slow cases that must pass before any change lands."""
+"""Slow cases that must pass before any change lands, unless ONLY_IN_RELEASE lists them."""
 
 ONLY_IN_RELEASE = (
     "test_tools",
@@ -130,8 +159,9 @@ ONLY_IN_RELEASE = (
     "test_labrun/labs/test_labs_traps.py::test_each_scenario_finds_a_mistake",
     "test_labrun/labs/test_labs_traps.py::test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes",
     "test_labrun/labs/test_labs_traps.py::test_mistake_inside_a_group_has_the_same_cause_in_each_service",
+    *(f"{STORED_SCREENS}[{name}]" for name in SLOWEST_SCREENS),
 )
-"""The tests of the contributors' tools, and a few tests in which each case runs such a tool for several seconds."""
+"""The tests of the contributors' tools, a few tests that run such a tool for each case, and the slowest screens."""
 
 STRIDE = 13
 """The level `ci` has the first case of a slow function, and each 13th after it.

@@ -9,7 +9,15 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from levels import EVERY_CASE_IN_CI, ONLY_IN_RELEASE, QUICK_FILES, QUICK_RUNS, is_listed
+from levels import (
+    EVERY_CASE_IN_CI,
+    ONLY_IN_RELEASE,
+    QUICK_FILES,
+    QUICK_RUNS,
+    SLOWEST_SCREENS,
+    STORED_SCREENS,
+    is_listed,
+)
 from tools.public_names import RELEASES
 
 KEEP_LEVELS = """
@@ -74,12 +82,16 @@ def test_each_entry_of_the_tables_names_existing_cases(levels):
         assert [entry for entry in entries if not any(is_listed(case, [entry]) for case in cases)] == []
 
 
-def test_screens_names_and_oldest_and_newest_folders_are_not_left_to_the_release(levels):
+def test_only_the_slowest_screens_are_left_to_the_release(levels):
+    left = {case for case, level in levels.items() if level == "release" and function_of(case) == STORED_SCREENS}
+    assert left == {f"{STORED_SCREENS}[{name}]" for name in SLOWEST_SCREENS}
+
+
+def test_names_and_oldest_and_newest_folders_are_not_left_to_the_release(levels):
     left = [case for case, level in levels.items() if level == "release"]
     assert left
-    for words in ("test_last_screen_is_the_stored_one", "test_public_names.py"):
-        assert any(words in case for case in levels)
-        assert [case for case in left if words in case] == []
+    assert any("test_public_names.py" in case for case in levels)
+    assert [case for case in left if "test_public_names.py" in case] == []
     folders = [case for case in left if "test_released_folders.py" in case]
     assert [case for case in folders if RELEASES[0] in case or RELEASES[-1] in case] == []
 
