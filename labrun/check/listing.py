@@ -21,6 +21,7 @@ WAYS = {
     "isolated": "with isolated servers",
     "real": "on real threads",
 }
+NAMES_OF_KINDS = {"slow duty": "slow in a liveness check"}  # scripts read the kind itself, so it cannot change
 
 
 @dataclass(frozen=True)
@@ -82,7 +83,7 @@ def _in_few_words(entry: Entry) -> str:
     if entry.level == "failure" and cause == "died":  # the index has the function already, and needs no thread
         return shown(message.rpartition(" died: ")[2], MAX_SUMMARY)
     if kind != entry.symptom or cause == "paper":
-        return kind
+        return NAMES_OF_KINDS.get(kind, kind)
     lab_words, _, _ = message.partition(": ")
     is_sentence = " " in lab_words  # unlike "Get(1)"
     return shown(lab_words if cause == "lab" and is_sentence else message, MAX_SUMMARY)

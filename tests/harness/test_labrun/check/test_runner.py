@@ -377,6 +377,13 @@ def test_warnings_of_labgob_about_one_line_share_an_entry() -> None:
     assert all(words in text for words in (", at my.py:7", "field a", "also: ", "field b"))
 
 
+def test_list_calls_a_duty_a_liveness_check() -> None:
+    warning = warning_of("slow duty", "server 1 starts no election")
+    text = text_of(Machine(lambda *trial: {"all_findings": (warning,)}).check(30))
+    assert "slow in a liveness check" in text
+    assert "duty" not in text
+
+
 def test_student_begins_with_a_failure_even_if_an_earlier_part_has_a_warning() -> None:
     def verdict(check: str, test: str, seed: int) -> dict[str, Any]:
         return {"cause": "lab"} if test == "TestX2B" else {"all_findings": WARNINGS[-1:]} if test == "TestX2A" else {}
