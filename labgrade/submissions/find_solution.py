@@ -129,9 +129,9 @@ def _why_missing(copy: Copy, piece: Piece) -> str:
         return f"there is no {piece.name}, which is a folder with {files}: hand in the folders {folders}"
     if copy.own_name:
         advice = f": see {piece.package}/api.py of the lab" if piece.package else ""
-        return f"{one_line(copy.own_name)} {folder.problem(piece, copy.only_file) or f'offers no {entry}{advice}'}"
+        return f"{one_line(copy.own_name)} {folder.problem(piece, copy.only_file) or f'defines no {entry}{advice}'}"
     if folder.python:
-        return f"{copy.label} holds no file that offers {entry.name}, only {listed(folder.python)}"
+        return f"{copy.label} holds no file that defines {entry.name}, only {listed(folder.python)}"
     reasons = [*([f"it holds {listed(sorted(copy.files))}"] if copy.files else []), *copy.notes()]
     why = f" ({'; '.join(reasons)})" if reasons else ", as it is empty"
     return f"{copy.label} holds no Python file{why}: hand in {piece.usual_files[0]}"

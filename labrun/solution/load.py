@@ -191,6 +191,6 @@ def check_offers(module: ModuleType, solution: Solution) -> None:
     if missing:
         names = sorted(name for name, value in vars(module).items() if callable(value) and name[:1] != "_")
         raise SolutionError(
-            f"the {solution.piece.module} {solution.what} offers no {' and no '.join(map(str, missing))}; what "
-            f"{module.__file__} defines: {', '.join(names) or 'nothing'}"
+            f"the {solution.piece.module} {solution.what} defines no {' and no '.join(map(str, missing))}; "
+            f"{module.__file__} defines {'only ' + ', '.join(names) if names else 'nothing'}"
         )

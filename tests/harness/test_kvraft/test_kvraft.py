@@ -168,7 +168,7 @@ def load_on_real_threads(test: str, service: str) -> None:
 @pytest.mark.parametrize(
     ("client", "message"),
     [
-        ("def makeClerk(servers): pass", r"the service .* offers no MakeClerk\(servers\); "),
+        ("def makeClerk(servers): pass", r"the service .* defines no MakeClerk\(servers\); "),
         ("import nowhere", r"(?s)at import: No module named 'nowhere'\n.*client.py\", line 1"),
     ],
 )

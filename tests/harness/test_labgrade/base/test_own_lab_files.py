@@ -136,7 +136,7 @@ def test_submission_is_found_by_the_entry_point_of_the_lab(course):
     write(course, {"ann/mine.py": COUNTER, "ann/raft.py": raft, "ben.py": raft, "cy/notes.txt": ""})
     ann, ben, cy = look(["ann", "ben.py", "cy"], piece=read_policy(course).syllabus.piece)
     assert ann.solution == "ann/mine.py"
-    assert ben.reason == "ben.py offers no StartCounter(peers, me, persister)"
+    assert ben.reason == "ben.py defines no StartCounter(peers, me, persister)"
     assert cy.reason.endswith("hand in counter.py")
     fields = {name: value for name, value in as_fields(ann).items() if name not in ("path", "files")}
     assert from_fields(ann.path, ann.files, json.loads(json.dumps(fields))) == ann

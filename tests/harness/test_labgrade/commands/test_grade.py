@@ -338,7 +338,7 @@ SAME_IN_EACH_SANDBOX = {
         "from labsim import importer\n"
         "for (path, _), (_, code) in importer._compiled.items():\n"
         "    if path.endswith('raft/raft.py'):\n        exec(code, globals())\n",
-        "the solution finds_the_shipped_raft_compiled.py offers no Make",
+        "the solution finds_the_shipped_raft_compiled.py defines no Make",
     ),
 }
 

@@ -38,7 +38,7 @@ def work_in(tmp_path):
         ({"raft.py": f"import log\n{MAKE}", "log.py": "", "a.py": OTHER}, [], ("raft.py", "log.py"), ("a.py",), ""),
         ({"raft.py": MAKE, "a.py": OTHER}, ["a.py"], ("a.py",), ("raft.py",), ""),
         ({"a.py": MAKE, "b.py": OTHER}, [], (), ("a.py", "b.py"), "hand in only your own Raft"),
-        ({"a.py": "", "b.py": ""}, [], (), (), "holds no file that offers Make"),
+        ({"a.py": "", "b.py": ""}, [], (), (), "holds no file that defines Make"),
         ({"raft.py": "", "b.txt": ""}, [], (), (), "is empty"),
         ({"raft.py": "def (", "a.py": MAKE}, [], (), ("raft.py", "a.py"), "(left out: a.py)"),
         ({"raft.py": "", "a.py": MAKE}, ["raft.py"], (), (), "is empty"),

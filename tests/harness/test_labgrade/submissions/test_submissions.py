@@ -229,13 +229,13 @@ def test_examining_a_submission_runs_none_of_its_code(tmp_path: Path) -> None:
         ({"a.txt": "x"}, "the folder sub holds no Python file (it holds a.txt): hand in raft.py"),
         (
             {"a.py": "a = 1", "b.py": "b = 1", "c.py": "c = 1"},
-            "the folder sub holds no file that offers Make, only a.py, b.py, c.py",
+            "the folder sub holds no file that defines Make, only a.py, b.py, c.py",
         ),
         (
             {"a.py": MAKE, "b.py": OTHER},
             "the folder sub holds 2 files that offer Make (a.py, b.py): hand in only your own Raft",
         ),
-        ({"raft.py": "x = 1"}, "the folder sub holds no file that offers Make, only raft.py"),
+        ({"raft.py": "x = 1"}, "the folder sub holds no file that defines Make, only raft.py"),
         ({"raft.py": ""}, "raft.py in the folder sub is empty: hand in the file with your Raft"),
         ({"raft.py": "def Make(:"}, "raft.py in the folder sub is not valid in Python 3.*, line 1: *"),
         ({"raft.py": MAKE.encode("utf-16")}, "raft.py in the folder sub is saved as UTF-16: save it as UTF-8"),
@@ -266,7 +266,7 @@ def test_folder_without_raft_is_rejected_with_a_reason(
     ("name", "content", "reason"),
     [
         ("raft.py", b"", "raft.py is empty: hand in the file with your Raft"),
-        ("raft.py", b"x = 1", "raft.py offers no Make(peers, me, persister, applyCh): see raft/api.py of the lab"),
+        ("raft.py", b"x = 1", "raft.py defines no Make(peers, me, persister, applyCh): see raft/api.py of the lab"),
         ("raft.pdf", b"%PDF", "raft.pdf is neither a Python file nor a folder, a zip or a tar: hand in raft.py"),
         ("raft", b"x", "raft is neither a Python file nor a folder, a zip or a tar: hand in raft.py"),
     ],

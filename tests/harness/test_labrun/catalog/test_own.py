@@ -123,7 +123,7 @@ def test_lab_is_found_from_the_folder_above(lab):
     [
         ("--hunt", "*--hunt needs scenarios for the protocol, which Primary and backups does not have"),
         ("--raft=backup.py", "*--raft does not apply to Primary and backups: write --solution"),
-        ("--solution=test_backup.py", "*offers no Make(peers, me, persister)*"),
+        ("--solution=test_backup.py", "*defines no Make(peers, me, persister)*"),
         ("backup.py", "*backup.py is a solution, not a test: write --solution backup.py"),
     ],
 )

@@ -74,7 +74,7 @@ def test_grader_says_that_the_controller_is_missing(tmp_path: Path, files: dict)
 
 def test_grader_says_that_the_raft_is_missing(tmp_path: Path) -> None:
     (ann,) = look([folder(tmp_path / "ann", {**piece("shardctrler", "a"), **piece("shardkv", "b")})])
-    assert ann.reason.startswith("the folder ann holds no file that offers Make, only a/client.py")
+    assert ann.reason.startswith("the folder ann holds no file that defines Make, only a/client.py")
 
 
 def test_option_with_the_folder_of_another_piece_names_the_right_option(tmp_path: Path) -> None:
