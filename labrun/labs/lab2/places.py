@@ -108,6 +108,10 @@ class Places(CallGraph):
         initialisers = [line for line in self.setters("next") if line.location in replacing]
         return [*initialisers, *self.leader_setters("match"), *self.leader_setters("commit")]
 
+    def counting(self) -> list[Line]:
+        """The functions that read matchIndex, or update one of its items."""
+        return self._accesses("match", (ast.Load,))
+
     def saves(self) -> list[Line]:
         """The functions that pass data to the persister, or that have the usual names for this."""
         lines = [line for method in ("Save", "SaveRaftState", "SaveStateAndSnapshot") for line in self.readers(method)]

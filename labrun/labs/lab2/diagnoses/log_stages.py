@@ -250,8 +250,8 @@ def _doubts_about_commit(phase: LastPhase, leader: Owner, followers: list[int]) 
     places, index = phase.trial.places, phase.wanted
     has_committed = phase.has_reached(leader, "commit", index)
     has_noted = has_committed or all(phase.has_reached(leader, "match", index, peer) for peer in followers)
-    committing = places.leader_setters("commit")
     noting = [*places.committing(), *places.after_call("append")]
+    committing = places.leader_setters("commit") or places.counting()  # a draft may never assign commitIndex
     return [
         Doubt("does the leader update matchIndex after a reply", has_noted, noting),
         Doubt("does the leader count its own copy, and advance commitIndex", has_committed, committing),
