@@ -200,9 +200,9 @@ EXPLAINED = [
     ("raft", "followNewerTerm | self.stepDown()", "delete", "TestRejoin2B", "acted as its leader"),
     ("raft", "stillLeading | self.followNewerTerm", "delete", "TestManyElections2A", "after a reply of term"),
     ("raft", "advanceCommitIndex | self.commitIndex", "delete", "TestBasicAgree2B", "LeaderCommit was still 0"),
-    ("raft", "boot | self.go('applier'", "twice", "TestCount2B", "put at once"),
+    ("raft", "boot | self.go('applier'", "twice", "TestCount2B", "put at the same time"),
     ("raft", "Start | self.persist()", "delete", "TestPersist32C", "with no Save since it changed log"),
-    ("raft", "Snapshot | if", "index <= self.lastApplied: <", "TestSnapshotSize3B", "in the Raft"),
+    ("raft", "Snapshot | if", "index <= self.lastApplied: <", "TestSnapshotSize3B", "does Snapshot discard the log"),
     ("kvraft", "client.Put | self.PutAppend", "delete", "TestOnePartition3A", "its clerk had sent no request"),
     (
         "kvraft",
