@@ -103,14 +103,18 @@ class Places(CallGraph):
 
     def committing(self) -> list[Line]:
         """The functions with which a leader replaces the whole of nextIndex, counts replicas, and commits."""
-        stores = (node for node in self.source.nodes(ast.Attribute) if isinstance(node.ctx, ast.Store))
-        replacing = {self.source.lines[node].location for node in stores if self._is_variable(node, "next")}
-        initialisers = [line for line in self.setters("next") if line.location in replacing]
-        return [*initialisers, *self.leader_setters("match"), *self.leader_setters("commit")]
+        return [*self._initialisers(), *self.leader_setters("match"), *self.leader_setters("commit")]
 
     def counting(self) -> list[Line]:
-        """The functions that read matchIndex, or update one of its items."""
-        return self._accesses("match", (ast.Load,))
+        """The functions with which a leader updates matchIndex after its election."""
+        initialisers = {line.function for line in self._initialisers()}
+        return [line for line in self.leader_setters("match") if line.function not in initialisers]
+
+    def _initialisers(self) -> list[Line]:
+        """The functions that replace the whole of nextIndex."""
+        stores = (node for node in self.source.nodes(ast.Attribute) if isinstance(node.ctx, ast.Store))
+        replacing = {self.source.lines[node].location for node in stores if self._is_variable(node, "next")}
+        return [line for line in self.setters("next") if line.location in replacing]
 
     def saves(self) -> list[Line]:
         """The functions that pass data to the persister, or that have the usual names for this."""
