@@ -106,7 +106,7 @@ def _find_piece(copy: Copy, piece: Piece, chosen: Collection[str]) -> Work:
     main = next((name for name in found.candidates if name in chosen), found.chosen)
     others = tuple(name for name in found.candidates if name != main)
     if not main:
-        several = f"{len(others)} files that offer {entry} ({listed(others)})"
+        several = f"{len(others)} files that define {entry} ({listed(others)})"
         return Work(others=others, reason=f"{copy.label} holds {several}: hand in only your own {piece.name}")
     if piece.is_one_file and (problem := folder.problem(piece, main)):
         where = one_line(copy.own_name) or f"{one_line(main)} in {copy.label}"

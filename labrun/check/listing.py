@@ -21,7 +21,7 @@ WAYS = {
     "isolated": "with isolated servers",
     "real": "on real threads",
 }
-NAMES_OF_KINDS = {"slow duty": "slow in a liveness check"}  # scripts read the kind itself, so it cannot change
+NAMES_OF_KINDS = {"slow duty": "slow in a liveness check"}  # scripts read the stored kinds, which cannot change
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,7 @@
 """Find a student's work in a folder, for each piece of each lab. The grader and pytest's options use these rules.
 
 1. Environments, tests and the lab's own packages are set aside, at any depth.
-2. A candidate is a file that offers the piece's first entry point. Equal candidates count once.
+2. A candidate is a file that defines the piece's first entry point. Equal candidates count once.
 3. Unchanged skeletons and reference solutions count only if there is no other candidate.
 4. Of several candidates, the one that a handout's pyproject.toml names counts, or else the only one in a place that
    the instructions name (Piece.usual_files). A barely changed file of the lab does not win in this way.

@@ -192,5 +192,5 @@ def check_offers(module: ModuleType, solution: Solution) -> None:
         names = sorted(name for name, value in vars(module).items() if callable(value) and name[:1] != "_")
         raise SolutionError(
             f"the {solution.piece.module} {solution.what} defines no {' and no '.join(map(str, missing))}; "
-            f"{module.__file__} defines {'only ' + ', '.join(names) if names else 'nothing'}"
+            f"{module.__file__} defines {', '.join(names) or 'nothing'}"
         )

@@ -51,7 +51,7 @@ def test_missing_solution_file_is_a_usage_error(lab: Lab) -> None:
 
 def test_solution_without_make_is_reported(lab: Lab) -> None:
     lab.solution("class Raft: pass\ndef make(): pass\n")
-    fails(lab, "the solution raft.py defines no Make(peers, me, persister, applyCh); */raft.py defines only Raft, make")
+    fails(lab, "the solution raft.py defines no Make(peers, me, persister, applyCh); */raft.py defines Raft, make")
 
 
 def test_syntax_error_is_reported_with_its_line(lab: Lab) -> None:

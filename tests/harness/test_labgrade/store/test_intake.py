@@ -114,7 +114,7 @@ def test_unopened_class_export_is_rejected_with_the_right_path(tmp_path: Path, n
 def test_folder_of_several_submissions_gets_a_warning(tmp_path: Path) -> None:
     source = folder(tmp_path / "in", {"ann/raft.py": MAKE, "bob/raft.py": f"{MAKE}x = 1"})
     (submission,), _ = read_class([str(source)], GradesFolder(tmp_path / "out"))
-    assert submission.reason.startswith("the folder in holds 2 files that offer Make (ann/raft.py, bob/raft.py)")
+    assert submission.reason.startswith("the folder in holds 2 files that define Make (ann/raft.py, bob/raft.py)")
     assert submission.doubts == (f"if this folder holds several submissions, name {source}/*",)
 
 

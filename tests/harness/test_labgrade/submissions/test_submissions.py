@@ -233,7 +233,7 @@ def test_examining_a_submission_runs_none_of_its_code(tmp_path: Path) -> None:
         ),
         (
             {"a.py": MAKE, "b.py": OTHER},
-            "the folder sub holds 2 files that offer Make (a.py, b.py): hand in only your own Raft",
+            "the folder sub holds 2 files that define Make (a.py, b.py): hand in only your own Raft",
         ),
         ({"raft.py": "x = 1"}, "the folder sub holds no file that defines Make, only raft.py"),
         ({"raft.py": ""}, "raft.py in the folder sub is empty: hand in the file with your Raft"),

@@ -74,7 +74,7 @@ def test_unchanged_skeleton_gives_way_to_another_raft(tmp_path: Path) -> None:
     [
         ({"a.py": MAKE, "b.py": f"{MAKE}x = 1"}, "several files define Make; name one of a.py, b.py"),
         ({"a.py": "x = 1"}, "has no Python file that defines Make"),
-        ({"raft.py": "def make(): ..."}, r"defines no Make\(.*defines only make"),
+        ({"raft.py": "def make(): ..."}, r"defines no Make\(.*defines make"),
         ({"ada.py": "def Make(:"}, r"SyntaxError at import.*ada.py, line 1"),
     ],
 )
