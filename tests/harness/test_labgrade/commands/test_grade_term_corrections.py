@@ -71,6 +71,7 @@ class Term:
         self.lost_times = rng.choice([0, 0, MIXED, 1])  # the share of downloads that are copied without their times
         self.penalty = self.penalty_in_file = 0.5
         self.gradebook = {}  # the grades on the platform, by student
+        self.last_scores = {}  # in the last scores.csv that `check` has seen, by name
         self.hand_grades = set()  # the students whose grades the staff has entered
         self.mails = []  # loose files that stay on the command line
         self.printed = ""  # by the last command
@@ -80,6 +81,7 @@ class Term:
         for student in list(STUDENTS)[1:]:
             self.hand_in(student)
         self.download("--policy=policy.toml")
+        self.check()
         staff = [self.grade_old_download, self.grade_sent_file, self.grade_loose_file, self.choose_earlier_attempt]
         staff += [self.repair, self.undo, self.edit_policy, self.enter_grade, self.give_up_grade]
         for _ in range(4):
@@ -105,6 +107,7 @@ class Term:
             STUDENTS[student]: self.score(student) for student in self.active if student not in self.hand_grades
         }
         assert {name: float(score) for name, score in self.course.upload().items()} == expected
+        self.last_scores = expected
         assert ("policy.toml has changed" in self.printed) == (self.penalty != self.penalty_in_file)
         explained = "\n".join(student for student, _, _ in self.course.corrections())
         for student, active in self.active.items():
@@ -119,6 +122,9 @@ class Term:
             other = Path(shlex.split(regrade)[-1])
             text = (other / "raft.py" if other.is_dir() else other).read_text()
             self.printed = self.course.follow(regrade if text == self.counting(student).text else accept)
+        for name in re.findall(r"no row for (\w+ \w+): the new files score less", self.printed):
+            assert self.score(LOGINS[name]) < self.last_scores[name]
+            self.printed = self.course.follow(re.search("lower score count: `(.*)`", self.printed)[1])
         for name in re.findall(r"(?m)^ +(\w+ \w+)(?: has no row in the upload)?: the gradebook has", self.printed):
             self.command("keep" if LOGINS[name] in self.hand_grades else "accept", "out", name)
 
