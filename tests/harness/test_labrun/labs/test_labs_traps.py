@@ -103,7 +103,7 @@ def test_inspection_without_a_wrong_step_ends_with_its_warning():
             r"confirmed Append.* \(\S+\); Fetch came from group 100 to group 101 without it",
         ),
         ("installs-shard-twice", r"confirmed Append.* \(\S+\); server \d removed the value at \S+ s \(\S+\)"),
-        ("new-leader-resumes-no-transfer", r"last, group 101 sent Fetch\(.*\) at .* gave no reply"),
+        ("new-leader-resumes-no-transfer", r"group 101 sent Fetch\(.*\) last at .* gave no reply"),
     ],
     ids=["transfer without the value", "overwritten value", "stopped shard"],
 )
