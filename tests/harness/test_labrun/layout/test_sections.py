@@ -95,3 +95,37 @@ def test_excerpt_grows_from_its_main_line(height, rows):
     record = failure(causes=("a cause",), shown_code=ShownCode((Excerpt("my.py:9 in vote", statements),)))
     sections = fit_failure(record, "it broke", 80, height).sections
     assert sections == [("likely causes", "a cause"), ("my.py:9 in vote", "\n".join(rows))]
+
+
+@pytest.mark.parametrize(
+    ("text", "height", "causes", "titles"),
+    [
+        ("a cause; see send (my.py:20)", 6, "a cause", ["my.py:9 in vote"]),
+        ("a cause; see send (my.py:20)", 7, "a cause\nsee also send (my.py:21)", ["my.py:9 in vote"]),
+        ("a cause; see send (my.py:20)", 8, "a cause", ["my.py:9 in vote", "my.py:21 in send"]),
+        ("a cause; see resend (my.py:30)", 7, "a cause", ["my.py:9 in vote"]),
+    ],
+    ids=["no room", "room for its name", "room for its code", "another function"],
+)
+def test_function_of_a_cause_is_named_if_its_excerpt_does_not_fit(text, height, causes, titles):
+    excerpts = (
+        Excerpt("my.py:9 in vote", (Statement(9, ("grant()",)),), "my.py:9", "vote"),
+        Excerpt("my.py:21 in send", (Statement(21, ("call()",)),), "my.py:21", "send"),
+    )
+    cause = WordedFinding("", "suspected", "", text, found_by="diagnosis", brief="a cause")
+    record = failure(shown_code=ShownCode(excerpts)).with_findings([cause])
+    sections = dict(fit_failure(record, "it broke", 80, height).sections)
+    assert sections.pop("likely causes") == causes
+    assert list(sections) == titles
+
+
+def test_name_of_a_function_leaves_the_room_to_a_later_excerpt():
+    excerpts = (
+        Excerpt("my.py:21 in send", (Statement(21, ("call(", "    args", ")")),), "my.py:21", "send"),
+        Excerpt("my.py:9 in vote", (Statement(9, ("grant()",)),), "my.py:9", "vote"),
+        Excerpt("my.py:40 in shortened_since_the_trial", ()),
+    )
+    cause = WordedFinding("", "suspected", "", "a cause; see send (my.py:20)", found_by="diagnosis", brief="a cause")
+    record = failure(shown_code=ShownCode(excerpts)).with_findings([cause])
+    sections = fit_failure(record, "it broke", 80, 6).sections
+    assert sections == [("likely causes", "a cause"), ("my.py:9 in vote", "    9 | grant()")]

@@ -22,6 +22,6 @@ KNOWN_MISSES = {
     "group-new-number": IN_THE_THREAD,
     "late-reply-gets-current-number": "the cause names the late reply, but the screen may only have room for its installation",
     "old-owner-from-new-configuration": "the screen shows the empty lists of servers, but not the line that has stored them",
-    "late-confirmation-deletes-later-shard": "in the design short-timeout, the groups' table leaves no room for the entry's maker",
+    "late-confirmation-deletes-later-shard": "in the designs clerk-timeout and calls-all, the screen omits the entry's maker",
     "serves-until-push-is-confirmed": "the screen quotes the call of `serves`, but has no room for that function",
 }
