@@ -44,6 +44,10 @@ restart in one walk:
     walk-4B             -m 4B --raft plain.py --shardkv walkshardkv --hunt 3x --seed 1, without the fixed scenarios
     held                -m 2B --raft stalling.py --hunt 150x --seed 1. The fixed scenario has a line as its argument
 
+Version 1.11 has the same caches, and a sweep of the states in which a snapshot finds a follower:
+
+    arrival             -m 2D --raft arriving.py --hunt 5x --seed 1. The follower's own snapshot is newer than the leader's
+
 If seeds ever give other random numbers, replace the numbers after unpacking the Raft.
 """
 
@@ -75,6 +79,7 @@ FAILED_TRIALS = {
     "0e554b85": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "d24cef73": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
     "adf01596": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
+    "15d286b2": {*FIRST_FAILURES, "TestInitialElection2A[trial2]"},
 }
 # The number in the command of --check
 LISTED_SCENARIOS = {
@@ -86,6 +91,7 @@ LISTED_SCENARIOS = {
     "0e554b85": 4,
     "d24cef73": 4,
     "adf01596": 4,
+    "15d286b2": 4,
 }
 STALL_IN_START = 'cfg.stalls.before("Raft.Start", "with self.mu:", {seconds}, nth=2)'
 SERVICES = {
@@ -201,10 +207,11 @@ def test_hunt_of_each_lab_starts_with_the_saved_scenario(tmp_path: Path, release
         *((f"fixed-{part}", part, "myraft.py", [], "ValueError: rare in a fixed") for part in SERVICES),
     ],
 )
-def test_hunt_starts_with_the_saved_scenario_of_version_1_10(
-    tmp_path: Path, cache: str, part: str, raft: str, options: list[str], message: str
+@pytest.mark.parametrize("release", ["15d286b2", "adf01596"])
+def test_hunt_starts_with_the_saved_scenario_since_version_1_10(
+    tmp_path: Path, release: str, cache: str, part: str, raft: str, options: list[str], message: str
 ) -> None:
-    output = failing_run(student_with("adf01596", cache, tmp_path), *options, "--hunt=1x", part=part, raft=raft)
+    output = failing_run(student_with(release, cache, tmp_path), *options, "--hunt=1x", part=part, raft=raft)
     assert "the scenario that failed in the last hunt fails again" in output
     assert message in output
 
@@ -321,7 +328,8 @@ def test_dense_scenario_of_a_service_fails_again(tmp_path: Path, part: str, serv
 
 
 @pytest.mark.parametrize(
-    "release", ["adf01596", *(pytest.param(older, marks=pytest.mark.slow) for older in ("d24cef73", "0e554b85"))]
+    "release",
+    ["15d286b2", *(pytest.param(older, marks=pytest.mark.slow) for older in ("adf01596", "d24cef73", "0e554b85"))],
 )
 def test_scenario_of_the_sweep_disturbs_the_same_message(tmp_path: Path, release: str) -> None:
     output = failing_run(student_with(release, "sweep", tmp_path), "--hunt=1x", part="4B", raft="swept.py")
@@ -330,7 +338,13 @@ def test_scenario_of_the_sweep_disturbs_the_same_message(tmp_path: Path, release
     assert "the new owner's FetchShard follows a snapshot" in output
 
 
-@pytest.mark.parametrize("release", ["adf01596", "d24cef73", "0e554b85", "296c3b12", "51d5a3f0", "c632e59"])
+def test_scenario_of_an_arrival_has_the_same_follower(tmp_path: Path) -> None:
+    output = failing_run(student_with("15d286b2", "arrival", tmp_path), "--hunt=1x", part="2D", raft="arriving.py")
+    assert "the scenario that failed in the last hunt fails again" in output
+    assert "ValueError: rare in an arrival" in output
+
+
+@pytest.mark.parametrize("release", ["15d286b2", "adf01596", "d24cef73", "0e554b85", "296c3b12", "51d5a3f0", "c632e59"])
 def test_each_stored_name_of_a_fixed_scenario_is_known(tmp_path: Path, release: str) -> None:
     unpack(release, tmp_path, "student/fixed-scenarios.json")
     for part, names in json.loads((tmp_path / "student/fixed-scenarios.json").read_text()).items():
@@ -351,6 +365,8 @@ def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: 
 @pytest.mark.parametrize(
     ("release", "cache", "message"),
     [
+        ("15d286b2", "trials", "IndexError: rare in a second seed"),
+        ("15d286b2", "real", "RuntimeError: rare in real time"),
         ("adf01596", "trials", "IndexError: rare in a second seed"),
         ("adf01596", "real", "RuntimeError: rare in real time"),
         ("d24cef73", "trials", "IndexError: rare in a second seed"),

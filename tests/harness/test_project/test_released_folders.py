@@ -41,6 +41,9 @@ grades for Gus and Hal. The staff has answered with `keep` for Hal. `released/d2
 `released/adf01596.tar.xz` has them, too. In `extension/`, the policy states the deadline. Ann and Ben have submitted twelve
 hours after it, and Ann has an extension.
 
+`released/15d286b2.tar.xz` has all four. In `parts/`, Ada has passed 2A. The staff then graded a failing file of hers with a
+further part, so the folder has a backup and an open question. `student/walk-report` has the journal of a walk.
+
 `released/odd-courses.tar.xz` has three courses that versions 1.0 to 1.1 (e33de1a) have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
 them.
@@ -381,7 +384,7 @@ def test_cache_of_check_gives_only_the_failure_to_repeat(of_3e1d70c: Path) -> No
 
 @pytest.mark.parametrize(
     "released",
-    ["f1393c3", "25cf341", "c632e59", "51d5a3f0", "296c3b12", "0e554b85", "d24cef73", "adf01596"],
+    ["f1393c3", "25cf341", "c632e59", "51d5a3f0", "296c3b12", "0e554b85", "d24cef73", "adf01596", "15d286b2"],
     indirect=True,
 )
 def test_journal_of_an_exception_gives_a_picture(released: Path) -> None:
@@ -389,6 +392,15 @@ def test_journal_of_an_exception_gives_a_picture(released: Path) -> None:
     records = map(from_line, (report / "records.jsonl").read_bytes().splitlines())
     failure = next(record for record in records if not record.passed)
     assert f"<title>{failure.test}" in page((report / failure.journal).read_text().splitlines())
+
+
+@pytest.mark.parametrize("released", ["15d286b2"], indirect=True)
+def test_journal_of_a_walk_gives_a_picture(released: Path) -> None:
+    report = released / "student/walk-report"
+    failure = from_line((report / "records.jsonl").read_bytes())
+    journal = (report / failure.journal).read_text().splitlines()
+    assert json.loads(journal[0])["walk"]
+    assert "<title>TestHunt3B" in page(journal)
 
 
 of_4856d3b = pytest.mark.parametrize("released", ["4856d3b"], indirect=True)
@@ -428,7 +440,7 @@ def test_cache_of_check_keeps_its_failure(released: Path) -> None:
     assert "TestInitialElection2A" in failed_in_check(released / "student")
 
 
-@pytest.fixture(params=["51d5a3f0", "296c3b12", "0e554b85", "d24cef73", "adf01596"])
+@pytest.fixture(params=["51d5a3f0", "296c3b12", "0e554b85", "d24cef73", "adf01596", "15d286b2"])
 def canvas_term(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> SmallCourse:
@@ -486,7 +498,7 @@ def test_edits_of_the_stored_sources_are_noticed(canvas_term: SmallCourse) -> No
     assert "class.csv has changed" in printed
 
 
-@pytest.fixture(params=["296c3b12", "0e554b85", "d24cef73", "adf01596"])
+@pytest.fixture(params=["296c3b12", "0e554b85", "d24cef73", "adf01596", "15d286b2"])
 def answered_term(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> SmallCourse:
@@ -529,7 +541,7 @@ def test_kept_grade_of_a_member_of_a_group_is_undone(answered_term: SmallCourse)
     assert answered_term.upload() == dict.fromkeys(["Cox, Ivy", "Day, Jo", "Elm, Kit"], "80")
 
 
-@pytest.mark.parametrize("release", ["0e554b85", "d24cef73", "adf01596"])
+@pytest.mark.parametrize("release", ["0e554b85", "d24cef73", "adf01596", "15d286b2"])
 def test_cleared_grades_stay_out_of_the_upload_until_they_are_accepted(
     release: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -543,12 +555,26 @@ def test_cleared_grades_stay_out_of_the_upload_until_they_are_accepted(
     assert course.upload().keys() == {"Ash, Gus", "Cox, Ivy", "Day, Jo", "Elm, Kit"}
 
 
+@pytest.mark.parametrize("release", ["adf01596", "15d286b2"])
 def test_stored_extension_outlasts_a_class_list_without_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    release: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     course = SmallCourse(tmp_path, monkeypatch, capsys)
-    unpack("adf01596", tmp_path, "extension")
+    unpack(release, tmp_path, "extension")
     monkeypatch.chdir("extension")
     course.write("class.csv", "Name,ID,Submitted\nAnn,1,2026-12-05 12:00\nBen,2,2026-12-05 12:00\n")
     course.run("return", "out", "--roster", "class.csv")
     assert course.scores() == {"Ann": 30, "Ben": 24}
+
+
+def test_stored_backup_is_restored(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    course = SmallCourse(tmp_path, monkeypatch, capsys)
+    monkeypatch.setattr(batch, "collect", lambda grading: PARTS_OF_TESTS)
+    unpack("15d286b2", tmp_path, "parts")
+    monkeypatch.chdir("parts")
+    assert "Is this a new assignment?" in course.run("return", "out")
+    assert course.scores() == {"bosada_101": 0}
+    assert "questions" not in course.follow("grade one/* --out out -m 2A")
+    assert course.upload() == {"Bos, Ada": "100"}

@@ -50,6 +50,7 @@ RELEASES = [
     "0e554b85",
     "d24cef73",
     "adf01596",
+    "15d286b2",
 ]
 LISTS = Path(__file__).parents[1] / "test_project" / "released" / "names"
 PACKAGES = ("labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade")
