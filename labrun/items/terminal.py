@@ -38,13 +38,14 @@ from labrun.items.seen_failures import SeenFailures
 from labrun.items.selected_trials import SelectedTrials, list_seeds
 from labrun.items.shared_folder import InterruptedTrial, load_interrupted
 from labrun.items.substitute_record import add_substitute_record
+from labrun.items.terminal_details import details_of
 from labrun.items.tested_version import note_for_edits, pin_solutions
 from labrun.items.unexplained import unexplained_reports
 from labrun.layout.code_rows import colour_code
 from labrun.layout.sections import Screen, Section, explanation_of, fit_failure, is_explanation, own_run, with_next_step
 from labrun.layout.wrapping import count_rows, wrap, wrap_traceback
 from labrun.mistakes import failures_by_mistake
-from labrun.record import Kind, Record, from_line
+from labrun.record import Kind, Record
 
 if TYPE_CHECKING:
     from labrun.report import Report
@@ -225,8 +226,8 @@ class Terminal:
         elif self.report:
             record = self.report.add(self._about_own_run(report, record), record)
         self._selected.add(record)
-        if hasattr(report, "lab_notes"):
-            self._last_notes[record.test] = report.lab_notes
+        if notes := details_of(report).notes:
+            self._last_notes[record.test] = list(notes)
         if self._seen_failures and (trial := self._selected.by_nodeid.get(report.nodeid)):
             if note := self._seen_failures.note_on_pass(trial, record):
                 self._last_notes.setdefault(record.test, []).append(note)
@@ -251,8 +252,9 @@ class Terminal:
         if hasattr(report, "node"):  # from a worker of xdist
             for line in record.lines:
                 self.show(line, report.nodeid)
-        if hasattr(report, "lab_watched") and not (report.failed and self._prints_sections):
-            self._show_sections(report.lab_watched, report.nodeid)
+        watched = details_of(report).watched
+        if watched and not (report.failed and self._prints_sections):
+            self._show_sections(list(watched), report.nodeid)
         if not report.failed:
             return
         no_summary = self.config.getoption("no_summary", False)
@@ -323,7 +325,7 @@ class Terminal:
         has_passed = s is not None and exitstatus == pytest.ExitCode.OK and not reporter.no_summary
         warned = self._first_with_warning(reporter) if has_passed else None
         last_lines = self._last_lines(s, first or warned, interrupted) if s else []
-        screen = self._fit(first.lab, getattr(first, "lab_message", first.lab.message), last_lines) if first else None
+        screen = self._fit(first.lab, details_of(first).whole_message, last_lines) if first else None
         with contextlib.ExitStack() as changed_reports:
             if self.config.option.showcapture == "all":  # otherwise pytest prints only the text of a failure
                 changed_reports.enter_context(self._failure_texts.advice_in_sections())
@@ -371,8 +373,8 @@ class Terminal:
     ) -> list[str]:
         """Return the rows below the last report, which is that of `reported`."""
         notes = list(dict.fromkeys(note for of_test in self._last_notes.values() for note in of_test))
-        if hasattr(reported, "lab_note_on_output") and self._prints_sections:
-            notes.append(reported.lab_note_on_output)  # type: ignore[union-attr]
+        if reported and self._prints_sections and (note_on_output := details_of(reported).note_on_output):
+            notes.append(note_on_output)
         lines = [f"lab: {note}" for note in notes]
         if note := note_for_edits():
             lines.append(note)
@@ -391,7 +393,7 @@ class Terminal:
         reports = [report for report in reporter.stats.get("passed", []) if hasattr(report, "lab")]
         reports.sort(key=lambda report: self._selected.place_of(report.lab))
         candidates = [report for report in reports if report.lab.findings]
-        candidates += [report for report in reports if hasattr(report, "lab_broken_rule")]
+        candidates += [report for report in reports if details_of(report).broken_rule]
         if get_settings(self.config).trials == 1:  # a table has its own list of warnings
             candidates += [report for report in reports if report.lab.printed_findings]
         return candidates[0] if candidates else None
@@ -405,8 +407,7 @@ class Terminal:
         self, reporter: pytest.TerminalReporter, report: pytest.TestReport, lines_below: list[str]
     ) -> None:
         title = f"lab: first warning, {report.lab.test}"
-        if hasattr(report, "lab_broken_rule"):
-            as_failure = from_line(report.lab_broken_rule.encode())
+        if as_failure := details_of(report).broken_rule:
             self._show_screen(reporter, title, self._fit(as_failure, as_failure.message, lines_below), yellow=True)
         else:
             reporter.write_sep("=", title)
@@ -435,11 +436,11 @@ class Terminal:
             default=None,
         )
 
-    def _fit(self, record: Record, message: str, lines_below: list[str]) -> Screen:
+    def _fit(self, record: Record, whole_message: str, lines_below: list[str]) -> Screen:
         width = terminal_width(self.config)
         height = shutil.get_terminal_size().lines - ROWS_BELOW - count_rows(lines_below, width)
         height -= ROWS_OF_STOP if self.config.option.maxfail else 0
-        screen = fit_failure(record, message, width, height)
+        screen = fit_failure(record, whole_message or record.message, width, height)
         return screen if get_settings(self.config).picture else with_next_step(screen, record)
 
     def _format_reports(self, reporter: pytest.TerminalReporter, shown: list[pytest.TestReport]) -> None:

@@ -1,7 +1,7 @@
 """Report a finished trial: write its journal and picture, and complete pytest's report.
 
-This happens in the process that ran the trial. With xdist, only pytest's report and the record in it reach the
-controlling process.
+This happens in the process that ran the trial. With xdist, only pytest's report reaches the controlling process,
+with the record and the terminal's details in it.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from labrun.command_line import shell
 from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
 from labrun.items.debugging.captured_output import CAPTURED, prepare_output
 from labrun.items.shared_folder import InterruptedTrial
+from labrun.items.terminal_details import TerminalDetails
 from labrun.lab_files import has_references
 from labrun.layout.sections import Section, code_of, explanation_of, is_explanation, own_run
 from labrun.layout.shortening import split_message
@@ -81,19 +82,20 @@ class TrialReport:
         self._journal_error = run.journal_error  # why the journal or its file is missing
         self._picture_error = ""  # why the picture is missing
 
-    def complete(self, report: pytest.TestReport, problem: Record | None) -> None:
+    def complete(self, report: pytest.TestReport, problem: Record | None) -> TerminalDetails:
         """Write the trial's files, and add its record to pytest's report, with sections that explain a failure.
 
         `problem` is about the failure, or about the wrong step, broken rule or warning that the terminal may show.
+        Return what the terminal needs beyond the record.
         """
+        note_on_output = ""
         if problem is None:
             report.sections = prepare_output(report.sections, None, None)
         else:
             is_own_run = (problem.similar or problem).mode == self._record.mode
             moment = self._moment_of(problem.first_excerpt if is_own_run else None, self._error_of_trial)
             report.sections = prepare_output(report.sections, self._journal, moment)
-            if note := self._note_on_output(report.sections, is_own_run=is_own_run):
-                report.lab_note_on_output = note  # type: ignore[attr-defined]
+            note_on_output = self._note_on_output(report.sections, is_own_run=is_own_run)
         if self._journal is not None and (report.failed or self._settings.picture):
             self._write_files(self._journal)
         if report.failed:
@@ -102,10 +104,12 @@ class TrialReport:
             elif ONLY_HARNESS in report.longreprtext and self._error and not self._error.__cause__:
                 report.longrepr = f"{type(self._error).__name__}: {self._error}"
             report.sections = [(title, text) for title, text in self._sections(report.sections) if text]
-            report.lab_message = self._whole_message()  # type: ignore[attr-defined]
-        if self._settings.watch:
-            report.lab_watched = self._watched_sections(failed=report.failed)  # type: ignore[attr-defined]
         report.lab = self._record  # type: ignore[attr-defined]
+        return TerminalDetails(
+            whole_message=self._whole_message() if report.failed else "",
+            note_on_output=note_on_output,
+            watched=tuple(self._watched_sections(failed=report.failed)) if self._settings.watch else (),
+        )
 
     def _whole_message(self) -> str:
         if self._error_of_trial is None:

@@ -19,6 +19,7 @@ from labrun.items import RUNNER, WORKER
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
 from labrun.items.lifecycle.claims import claims_of
 from labrun.items.substitute_record import substitute_record
+from labrun.items.terminal_details import details_of
 from labrun.known_failures.store import SavedScenario
 from labrun.record import Record, to_line
 from labrun.trial_id import Key
@@ -190,7 +191,7 @@ class _WorkerPlugin:
             reason = str(call.excinfo.value) if call.excinfo else report.longreprtext
             self._ending = self._ending or Skip(key, f"is skipped: {shown(reason)}")
         elif hasattr(report, "lab"):
-            self._ending = _outcome_of(report.lab.changed(test=key.test), getattr(report, "lab_message", ""), item)
+            self._ending = _outcome_of(report.lab.changed(test=key.test), details_of(report).whole_message, item)
         return report
 
 

@@ -1,0 +1,28 @@
+"""The details of a trial that the terminal shows, and that its record does not store.
+
+They travel in pytest's report, as `report.lab_details`. The record is a separate attribute, `report.lab`, because the
+hooks of courses read it there. labrun.plugin encodes both for xdist.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import pytest
+
+from labrun.layout.sections import Section
+from labrun.record import Record
+
+
+@dataclass(frozen=True, kw_only=True)
+class TerminalDetails:
+    whole_message: str = ""  # of a failure; the record has only its first line
+    notes: tuple[str, ...] = ()  # sentences for the end of the output
+    note_on_output: str = ""  # says where the user's prints are, if the last screen is about this trial
+    watched: tuple[Section, ...] = ()  # the fields that --watch names
+    broken_rule: Record | None = None  # after a pass: the failure that --paper would have reported
+
+
+def details_of(report: pytest.TestReport) -> TerminalDetails:
+    """Return a report's details. They are empty if the trial did not end normally, as when its process crashed."""
+    return getattr(report, "lab_details", TerminalDetails())
