@@ -13,47 +13,13 @@ bytes. The functions are those of the lab's own `labgob`:
     rf.log = d.Decode(list[LogEntry])
     d.Decode(reply)                            # or pass a dataclass instance, which is filled in place
 
-What callers may rely on:
-
-- Dataclasses are matched by field name. A field that the receiver's class does not have is ignored. A field that was
-  not sent keeps its default, or its current value if an instance is filled in place. A new instance has all its
-  fields in `vars()`, like one that its constructor has made.
-- As in gob, a field is not sent if it holds the zero value of its type (`0`, `False`, `""`, `b""`, `None`, an empty
-  container) and its declared default is that same value. So a reply object that is used for two calls keeps the True
-  of the first call when the second reply says False. Elements of containers are always sent, and so is a value that is
-  encoded on its own.
-- Fields may be `bool`, `int`, `float`, `str`, `bytes`, `list`, `dict`, `set` and `tuple` (with or without element
-  types), `Optional`, `Enum` and other dataclasses. Log entries and arguments may also be a `NamedTuple`, a `TypedDict`,
-  a class of attrs or a `msgspec.Struct`. Replies must be dataclasses, and only their classes may have an `InitVar`. A
-  field typed `int` holds at most 64 bits.
-- A value in a field typed `Any` arrives equal and with its type: None, bool, int of any size, float, str, bytes, list,
-  tuple, dict, set, and dataclasses that were passed to `Register`. So does a list, dict or tuple that is encoded on its
-  own, such as a log of tuples, if it has only these types and is decoded as `list`, `dict`, `tuple` or `Any`.
-- If `Decode` returns registered dataclasses in such a container, it adds `keys`, `get` and `__getitem__` to their
-  classes, unless these names are taken. So code that expects dicts, such as `LogEntry(**e)`, works too.
-- Any other class, such as an Enum, must be named: `Decode(list[Status])`. With a bare `list`, the elements arrive as
-  plain values, and a `LabgobWarning` names the type to write, if one type fits all elements. Only `Decode` can warn of
-  this, not `decode`, and only for a value of less than 1 MB. `Decode` also warns if a dataclass has none of the fields
-  that were encoded, as when values are decoded in the wrong order.
-- A value arrives as the type that its field names. If it is not equal then, a `LabgobWarning` names the field: for an
-  Enum in a field typed `str`, a tuple in a field typed `list`, or a dataclass in the place of another. An equal value
-  gets no warning, such as a `Counter` that arrives as a dict, or a `StrEnum` as a str. Warnings about changed values do
-  not increment `errorCount`.
-- Three changes that the receiver's type asks for get no warning. `Sequence`, `Collection` and `Decode(list)` give a
-  list for a tuple or a set. `Decode` with a TypedDict drops other keys. A generic dataclass without its type argument,
-  `Box` for `Box[Entry]`, gives plain values for classes that are not registered.
-- A value that cannot be encoded or decoded raises `LabgobError`, which names the type and the field. Reading
-  past the end of the data raises it, too.
-- Decoding never runs code that the data chooses.
-
 Two mistakes break a Raft quietly, in Go and here. Each causes a `LabgobWarning` and increments `errorCount`:
 
 - A field is never sent, because its name begins with `_` or because the class does not declare it.
 - A value is decoded into an instance that already holds data, such as a reply object that is used for two calls. The
-  old data remains in all fields that were not sent. Each such decoding is counted, but only the first for each class
-  causes a warning.
+  old data remains in each field that was not sent, and as in gob, a field with its zero value is not sent.
 
-Not promised: the encoding itself, which may change between releases, and the order of a set's elements.
+The section "Encoding" of docs/api.md lists the types that can be sent, and says how each arrives.
 """
 
 from __future__ import annotations
@@ -66,11 +32,10 @@ import msgspec
 
 from labgob.annotations import check_field_names, dataclass_in, field_types, name_of
 from labgob.decode_check import check_decoded
+from labgob.dict_access import allow_dict_access
 from labgob.error_messages import describe_undecodable, describe_unencodable
 from labgob.errors import LabgobError, LabgobWarning
 from labgob.headers import read_header, write_header, written_type
-from labgob.old_releases import *  # noqa: F403
-from labgob.old_releases import allow_dict_access, plain
 from labgob.packing import ZERO_TYPES, encoder, pack_alone, pack_saved, register, registered, struct_packer
 from labgob.unpacking import (
     UNDECODABLE,
@@ -84,24 +49,9 @@ from labgob.unpacking import (
 )
 
 __all__ = [
-    "LabDecoder",
-    "LabEncoder",
-    "LabgobError",
-    "LabgobWarning",
-    "NewDecoder",
-    "NewEncoder",
-    "Register",
-    "RegisterName",
-    "dataclass_in",
-    "decode",
-    "decode_plain",
-    "encode",
-    "field_types",
-    "fill",
-    "plain",
-    "plain_decoder",
-    "zero",
-]
+    "LabDecoder", "LabEncoder", "LabgobError", "LabgobWarning", "NewDecoder", "NewEncoder", "Register", "RegisterName",
+    "dataclass_in", "decode", "decode_plain", "encode", "field_types", "fill", "plain_decoder", "zero",
+]  # fmt: skip
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
@@ -109,13 +59,6 @@ _UNENCODABLE = (KeyError, TypeError, ValueError, OverflowError, RecursionError) 
 
 errorCount = 0
 """How many mistakes were noticed in this process so far, including those without a warning."""
-
-before_encode: Callable[[], None] | None = None
-"""Called before `encode` reads its value. Simulators use it to stall a thread."""
-on_encode: Callable[[Any, int], None] | None = None
-"""Called after a value was encoded, with the value and its size in bytes. Simulators use it to charge time."""
-on_decode: Callable[[Any, int], None] | None = None
-"""Called before data is decoded, with the instance that will be filled, or None, and the size in bytes."""
 
 
 # --- the lab's functions -------------------------------------------------------------------------------------------
@@ -160,6 +103,8 @@ class LabDecoder:
 
         `target` is a type, such as `int`, `list[LogEntry]` or a dataclass, or a dataclass instance, which is filled in
         place. Raises LabgobError if there is no more data, or if the next value has another type.
+
+        Registered dataclasses in a bare `list`, `dict` or `tuple` can also be read like dicts, as in `e["Term"]`.
         """
         if type(target) in ZERO_TYPES and target is not None:
             example = "list[LogEntry]" if type(target) is list else type(target).__name__
@@ -208,6 +153,13 @@ def RegisterName(name: str, T: type) -> None:
 
 # --- one value at a time -------------------------------------------------------------------------------------------
 
+before_encode: Callable[[], None] | None = None
+"""Called before `encode` reads its value. Simulators use it to stall a thread."""
+on_encode: Callable[[Any, int], None] | None = None
+"""Called after a value was encoded, with the value and its size in bytes. Simulators use it to charge time."""
+on_decode: Callable[[Any, int], None] | None = None
+"""Called before data is decoded, with the instance that will be filled, or None, and the size in bytes."""
+
 
 def encode(value: Any) -> bytes:
     """Encode one value, without the length that LabEncoder writes before it. Raises LabgobError."""
@@ -244,7 +196,7 @@ def fill(data: bytes, instance: Any) -> Any:
     """Decode one value into a dataclass instance, and return the instance. Raises LabgobError.
 
     As in Go, a field that was not sent keeps its value. If a field that may be left out does not hold its default,
-    data of an earlier use may remain, so that causes a warning.
+    data of an earlier use may remain. Each such decoding increments `errorCount`, and the first for each class warns.
     """
     if on_decode is not None:
         on_decode(instance, len(data))
@@ -261,3 +213,17 @@ def fill(data: bytes, instance: Any) -> Any:
         path = "$" if name == "$" else f"$.{name}"
         raise LabgobError(describe_undecodable(cls, e, path)) from None
     return instance
+
+
+# --- names that only programs of earlier releases use --------------------------------------------------------------
+
+# ruff: noqa: E402
+from labgob.annotations import is_foreign as is_foreign
+from labgob.annotations import is_named_tuple as is_named_tuple
+from labgob.annotations import kind_of as kind_of
+from labgob.annotations import without_names as without_names
+from labgob.annotations import without_none as without_none
+
+plain = decode_plain
+plain_but = plain_decoder
+__all__ += ["plain"]

@@ -38,21 +38,16 @@ import labrpc
 from labrpc.harness import config as shared
 from labrpc.harness.check_events import Check
 from labrpc.harness.cluster import KILL_PATIENCE, LEAK_LIMIT, LEAK_PATIENCE, LONG_PAUSE, TIME_LIMIT
-from labrpc.harness.cluster import Cluster as Cluster
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
 from labrpc.harness.observer import Observer
 from labrpc.harness.persister import Persister
 from labrpc.harness.stacks.leaks import LeakWarning
-from labrpc.harness.trial import BaseTrial as BaseTrial
 from labrpc.harness.trial import Figures, Host, Makers, maker_attribute
 from labrpc.harness.without_kill import Crasher, has_kill
 from labrpc.harness.wording import counted, short_repr
 from raft._harness.differences import describe_command, describe_commands
 from raft._harness.observed_raft import check_methods
-from raft._harness.old_releases import MAX_NOTE as MAX_NOTE
-from raft._harness.old_releases import OldTrialMethods
-from raft._harness.old_releases import serves_killed_raft as serves_killed_raft
 from raft._harness.raft_group import CALLERS, RaftGroup
 from raft._harness.scenarios.crashes import Crashes
 from raft._harness.scenarios.delays import Delays
@@ -268,8 +263,7 @@ class Config(shared.Config, RaftGroup):
         self._services.own_intervals = self.delays.snapshot_intervals
         self._services.own_indices = self.delays.snapshot_indices
         self._channels: list[ApplyCh] = []
-        self._duties = Duties(self, self._services, self.one)
-        self._random_commands = RandomCommands(self, self._trial.seed)
+        self._random_commands: RandomCommands | None = None  # until a scenario uses them
 
     def _time_limit(self) -> float:
         return TIME_LIMIT  # of this module, where a course may change it
@@ -304,7 +298,8 @@ class Config(shared.Config, RaftGroup):
     def _release_threads(self) -> None:
         super()._release_threads()
         self.delays.close()
-        self._random_commands.stop()
+        if self._random_commands:
+            self._random_commands.stop()
         for channel in self._channels:
             channel.close()
 
@@ -319,15 +314,17 @@ class Config(shared.Config, RaftGroup):
         return self.maxIndex
 
     # --- for the scenarios of hunts; the lab's tests do not use these ---
+    # They are properties, so that a course's subclass keeps its own method or attribute with one of these names.
 
     @functools.cached_property
     def duties(self) -> Duties:
         """The liveness checks that end some scenarios."""
-        return self._duties
+        return Duties(self, self._services, self.one)
 
     @functools.cached_property
     def random_commands(self) -> RandomCommands:
         """A background stream of commands."""
+        self._random_commands = RandomCommands(self, self._trial.seed)
         return self._random_commands
 
     @functools.cached_property
@@ -338,7 +335,7 @@ class Config(shared.Config, RaftGroup):
     @functools.cached_property
     def scenario(self) -> RaftSteering:
         """The waits that steer the servers into the situation of a fixed scenario."""
-        return RaftSteering(self, self.delays, self._services, self._duties)
+        return RaftSteering(self, self.delays, self._services, self.duties)
 
     def snapshot_arrival(
         self, has: str, snapshot: int, committed: int, last: int, service: str = "idle"
@@ -347,7 +344,7 @@ class Config(shared.Config, RaftGroup):
         return SnapshotArrival(self, self.scenario, self.delays, FollowerState(has, snapshot, committed, last, service))
 
 
-class Trial(OldTrialMethods, shared.Trial):
+class Trial(shared.Trial):
     """One run of one lab test. `make` is the solution's Make, which has the role "raft"."""
 
     make: MakeRaft = maker_attribute("raft")
@@ -381,3 +378,20 @@ class Trial(OldTrialMethods, shared.Trial):
     def make_config(self, n: int, *, unreliable: bool = False, snapshot: bool = False) -> Config:
         """Return a cluster of n connected servers. With `snapshot`, their services make snapshots (part 2D)."""
         return Config(self, n, unreliable, snapshot)
+
+    # --- for programs of earlier releases, in which the parameter `made` was called `rf` ---
+
+    def service(self, rf: Raft) -> labrpc.Service:
+        return super().service(rf)
+
+    def crash(self, rf: Raft) -> bool:
+        return super().crash(rf)
+
+
+# --- names that only programs of earlier releases import from this module ---
+
+# ruff: noqa: E402
+from labrpc.harness.cluster import Cluster as Cluster
+from labrpc.harness.trial import BaseTrial as BaseTrial
+from raft._harness.old_releases import MAX_NOTE as MAX_NOTE
+from raft._harness.old_releases import serves_killed_raft as serves_killed_raft

@@ -8,7 +8,7 @@ import pytest
 
 from raft.config import RaftElectionTimeout
 
-pytestmark = getattr(pytest.mark, "2A")
+pytestmark = getattr(pytest.mark, "2A")  # for `pytest -m 2A`; `pytest.mark.2A` would be a syntax error
 
 
 def TestInitialElection2A(make_config):

@@ -4,25 +4,12 @@ from __future__ import annotations
 
 from types import FrameType
 
-import labrpc
-from labrpc.harness.trial import BaseTrial
 from labrpc.harness.wording import MAX_TEXT
 from raft._harness.services import Services
-from raft.api import Raft
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
 MAX_NOTE = MAX_TEXT
-
-
-class OldTrialMethods(BaseTrial):
-    """Two methods of Trial whose parameter was released as `rf`. BaseTrial calls it `made`."""
-
-    def service(self, rf: Raft) -> labrpc.Service:
-        return super().service(rf)
-
-    def crash(self, rf: Raft) -> bool:
-        return super().crash(rf)
 
 
 def serves_killed_raft(frame: FrameType) -> bool:

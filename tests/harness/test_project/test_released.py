@@ -51,6 +51,7 @@ def test_trial_lets_its_caller_make_the_network_and_wrap_each_raft() -> None:
 @pytest.mark.parametrize("module", [raft.config, kvraft.config])
 def test_subclass_of_config_may_use_the_names_that_later_releases_have_added(module) -> None:
     names = ["duties", "groups", "name", "numbers", "servers", "make_client", "leader_numbers", "wait_for_client"]
+    names += ["random_commands", "crashes", "scenario"]
     mine = type("Mine", (module.Config,), dict.fromkeys(names, "mine"))
     with mine(module.Trial.of(MAKERS, "1", print), 3, False, False) as cfg:
         cfg.start1(2)

@@ -1,4 +1,4 @@
-"""The names and the behaviour that only programs for earlier releases need."""
+"""Let decoded dataclasses be read like dicts, as solutions for earlier releases expect."""
 
 from __future__ import annotations
 
@@ -7,16 +7,10 @@ from collections.abc import Iterator
 from itertools import chain
 from typing import Any
 
-from labgob.annotations import dataclass_in, is_foreign, is_named_tuple, kind_of, without_names, without_none
+from labgob.annotations import dataclass_in
 from labgob.packing import registered, struct_packer
-from labgob.unpacking import decode_plain, plain_decoder
-
-__all__ = ["is_foreign", "is_named_tuple", "kind_of", "plain", "plain_but", "without_names", "without_none"]
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
-
-plain = decode_plain
-plain_but = plain_decoder
 
 
 def allow_dict_access(value: Any, target: Any) -> None:
