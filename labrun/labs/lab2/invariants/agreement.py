@@ -211,7 +211,7 @@ def counts_like_acknowledgements(instance: Instance, track: Track[Any]) -> Itera
 def _values_after_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[tuple[int, Value]]:
     """Yield each index that was a peer's highest for a while, with the peer's item once the leader has reacted."""
     for (peer, term), calls in instance.sent_to.items():
-        rises = _rising_acknowledgements(calls)
+        rises = _rising_acknowledgements(call for call in calls if not _may_have_a_placeholder(call, instance))
         for position, rise in enumerate(rises):
             # Read the field as late as SETTLING_TIME allows, but not after a higher acknowledgement has arrived.
             moment = min(rise.time + SETTLING_TIME, instance.end)
@@ -221,6 +221,17 @@ def _values_after_acknowledgements(instance: Instance, track: Track[Any]) -> Ite
             has_had_time_to_react = moment >= rise.time + MIN_REST and not instance.is_stalled(rise.time, moment)
             if has_had_time_to_react and instance.term.at_time(moment) == term:
                 yield rise.last_index, by_key(track.at_time(moment)).get(peer)
+
+
+def _may_have_a_placeholder(call: RaftCall, instance: Instance) -> bool:
+    """Whether a request has one entry, which Start had not accepted in the request's term when the reply arrived.
+
+    A heartbeat with a placeholder entry seems to reach one index further, so a length would pass for an index.
+    """
+    if len(call.entries) != 1 or call.delivered is None:
+        return False
+    took = instance.history.started.get((call.sent.server, call.last))
+    return took is None or took.term != call.term or took.number > call.delivered.number
 
 
 def _rising_acknowledgements(calls: Iterable[RaftCall]) -> list[Acknowledgement]:

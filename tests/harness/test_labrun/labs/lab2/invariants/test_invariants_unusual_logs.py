@@ -32,12 +32,19 @@ def test_correct_design_gets_only_a_remedy(design, scenario, remedy, tmp_path):
     assert note.endswith(remedy)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("design", "scenario"), [("heartbeat-placeholder", "late_rival"), ("heartbeat-rpc", "election_after_snapshot")]
 )
 def test_unreadable_messages_are_not_blamed_on_the_log(design, scenario, tmp_path):
     symptoms = symptoms_of(tmp_path, named([design, "own-words-in-messages"]), scenario)
     assert not any("does not agree" in symptom for symptom in symptoms)
+
+
+@pytest.mark.parametrize("scenario", ["late_entry", "reply_of_an_earlier_term"])
+def test_placeholders_in_heartbeats_do_not_make_a_length_look_like_an_index(scenario, tmp_path):
+    symptoms = symptoms_of(tmp_path, named(["heartbeat-placeholder", "matched-is-a-length"]), scenario)
+    assert [symptom for symptom in symptoms if not symptom.startswith("not checked")] == []
 
 
 def vote_falls_after_one_entry(make_config):
@@ -110,6 +117,7 @@ def test_entries_with_their_own_index_are_checked_after_a_snapshot(tmp_path):
     assert any("proved: removes an entry" in symptom for symptom in symptoms)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     "names",
     [
