@@ -1,4 +1,4 @@
-# The supported Pythons after 3.11, for .ci/run and .ci/pythons. These scripts set `work` to a temporary folder.
+# The supported Pythons after 3.11, for .ci/readme.sh and .ci/pythons. These scripts set `work` to a temporary folder.
 newer_pythons=(3.12 3.13 3.14 3.15)
 newest_python=${newer_pythons[-1]}
 

@@ -1,8 +1,12 @@
 # The frame of .ci/run and .ci/release: a copy of the commit in a temporary folder, timed steps, and a summary.
+. "$(dirname "$0")/choose_steps.sh"
 cd "$(dirname "$0")/.."
 unset PYTHONDONTWRITEBYTECODE # some containers set it, and then each of the many short runs compiles all modules
 
 checkout=$PWD
+has_uncommitted_changes=false
+[ -z "$(git status --porcelain)" ] || has_uncommitted_changes=true
+
 work=$(mktemp -d)
 # The steps write so many files that some disks need minutes to delete them. So keep them in memory, if we may mount.
 mount -t tmpfs raft-lab-ci "$work" 2>/dev/null || echo "The temporary files are on the disk."
@@ -17,16 +21,35 @@ copy_commit() { mkdir "$1" && git -C "$checkout" archive HEAD | tar -x -C "$1"; 
 copy_commit "$work/tree"
 cd "$work/tree"
 
-# step NAME COMMAND...: run a command, and keep its output, its time and its result for the summary.
+# step NAME COMMAND...: if the step is chosen, run a command, and keep its output, its time and its result.
 # The script goes on after a failure, so that one run shows all failures.
+# A command that passes `cache_options` to pytest repeats only its failed tests with --failed.
 step() {
-    local name=$1 began=$SECONDS result=""
+    local name=$1 began=$SECONDS result="" cache=$work/caches/$1
+    local failed_tests=$cache/v/cache/lastfailed cache_options=(-o "cache_dir=$cache")
     shift
+    is_chosen "$name" || return 0
     echo "=== $name"
+
+    mkdir -p "$(dirname "$failed_tests")"
+    if $only_failed && [ -s "$failures/$name" ]; then
+        cp "$failures/$name" "$failed_tests"
+        cache_options+=(--last-failed)
+    else
+        : >"$failures/$name" # it stays if the step is interrupted
+    fi
+    chmod -R a+rwX "$cache" # pytest may run as another user
+
     set +e # and not `|| ...`, with which bash would ignore the failures inside a function
     (set -e && "$@") </dev/null 2>&1 | tee "$work/$name.log"
     [ "${PIPESTATUS[0]}" = 0 ] || result=": FAILED"
     set -e
+
+    if [ -z "$result" ]; then
+        rm "$failures/$name"
+    elif [ -e "$failed_tests" ]; then
+        cp "$failed_tests" "$failures/$name"
+    fi
     printf '%5d s  %s%s\n' $((SECONDS - began)) "$name" "$result" | tee -a "$work/times"
 }
 
@@ -43,20 +66,32 @@ finish_beside() {
 
 # summarise WHAT...: print the steps' times, and what was not tested. Exit with 1 if a step has failed.
 summarise() {
+    local name left_out=()
+    for name in "${all_steps[@]}"; do
+        [ -e "$work/$name.log" ] || left_out+=("$name")
+    done
+
     echo "=== Summary after $SECONDS s"
     cat "$work/times"
     sed -n -e '/^NOT TESTED/p' -e 's/^SKIPPED/NOT TESTED:/p' "$work"/*.log
-    printf 'NOT TESTED: %s\n' "$@"
+    for name in "$@"; do echo "NOT TESTED: $name"; done
+    if $has_uncommitted_changes; then echo "NOT TESTED: your uncommitted changes"; fi
+    if $only_failed; then echo "NOT TESTED: the tests that passed last time"; fi
+    if [ ${#left_out[@]} != 0 ]; then echo "NOT TESTED: these steps: ${left_out[*]}"; fi
+
     if has_failed; then
-        echo "FAILED"
+        echo "FAILED. Commit a fix, and repeat what has failed with: .ci/$(basename "$0") --failed"
         exit 1
+    elif $only_failed || [ ${#left_out[@]} != 0 ]; then
+        echo "PASSED, but this run was partial"
+    else
+        echo "PASSED"
     fi
-    echo "PASSED"
 }
 
 has_failed() { grep -q FAILED "$work/times"; }
 
-stop_after_failure() { if has_failed; then summarise "the later steps"; fi; }
+stop_after_failure() { if has_failed; then summarise; fi; }
 
 apt_install() { { apt-get -qq update && apt-get -qq install -y --no-install-recommends "$1"; } >/dev/null || true; }
 
@@ -82,4 +117,6 @@ install_environment() {
 }
 
 # run_level LEVEL: run the project's tests of one level. Many of them wait, so there are more workers than cores.
-run_level() { "$work/env/bin/pytest" -q -n 4 --dist worksteal tests/harness -m "$1" -rfEs --durations 10; }
+run_level() {
+    "$work/env/bin/pytest" -q -n 4 --dist worksteal tests/harness -m "$1" -rfEs --durations 10 "${cache_options[@]}"
+}
