@@ -4,7 +4,7 @@ Each case gets exactly one of three markers, so `pytest tests/harness -m LEVEL` 
 
     quick      the unit tests in QUICK_FILES, and the whole runs in QUICK_RUNS
     ci         all other cases, except most cases of a function with the marker `slow`
-    release    the remaining cases of slow functions, and the tests in ONLY_IN_RELEASE
+    release    the remaining cases of slow functions, the tests that have this marker, and those in ONLY_IN_RELEASE
 
 An entry of the tables is a folder, a file, a function or a case, written as a node id of pytest, relative to tests/harness.
 """
@@ -113,32 +113,95 @@ QUICK_RUNS = (
 
 STORED_SCREENS = "test_labrun/layout/test_sections_stored_screens.py::test_last_screen_is_the_stored_one"
 
+GALLERY = "test_labgrade/commands/test_gallery.py::test_broken_solution_is_caught_and_explained_as_its_docstring_says"
+
 SLOWEST_SCREENS = (
     "configuration-fetched-but-not-applied",
+    "exception-after-a-wrong-step",
+    "fact-calls-itself",
+    "fact-change-outside-the-log",
+    "fact-loop-takes-the-lock-twice",
+    "fact-slow-service",
+    "fact-snapshot-does-not-return",
     "hang-after-a-shutdown",
     "harmless-change-and-a-waiting-handler",
+    "harmless-shared-dict",
+    "harmless-undeclared-field",
+    "helper-hides-the-missing-notify",
+    "index-that-decreases",
+    "index-too-large",
     "install-turned-away",
+    "log-not-trimmed",
+    "no-heartbeats",
+    "none-after-kill",
+    "none-in-a-command",
     "number-in-a-table-goes-down",
     "poller-ends",
     "raft-Start-2",
     "raft-accepts_leader-2",
+    "raft-consider",
+    "raft-consider-3",
+    "raft-is_majority",
     "raft-next_message",
+    "raft-observe",
+    "raft-observe-keeps-vote",
     "raft-send_entries",
+    "raft-take_entries",
     "raft-take_entries-2",
     "raft-take_entries-4",
+    "raft-tick",
+    "raft-time_out",
+    "remedy-any",
     "reply-taken-for-a-refusal",
     "sender-misses-the-leader",
+    "sends-without-pause",
+    "service-Append",
+    "service-do",
+    "service-do-2",
+    "service-do-3",
+    "service-execute",
+    "service-execute-2",
+    "service-forgets-writes",
     "service-init",
+    "service-init-2",
+    "service-run",
+    "service-run-2",
     "shard-without-a-source",
+    "shardctrler-applier",
+    "shardctrler-applier-2",
+    "shardctrler-call",
+    "shardctrler-fills-in-later",
     "shardctrler-move-in-place",
+    "shardctrler-old-query",
+    "shardctrler-rebalance",
+    "shardctrler-submit",
+    "shardctrler-wrong-move",
+    "shardkv-applier",
     "shardkv-call",
     "shardkv-changeConfig",
     "shardkv-changeConfig-3",
+    "shardkv-executeClientOp",
+    "shardkv-numbers-per-shard",
+    "shardkv-submit",
+    "slip-called-target",
+    "slip-late-binding",
+    "slip-unrelated",
+    "slip-unstarted-thread",
+    "slip-unused-local",
+    "slip-without-effect",
     "snapshot-fails-its-guard",
+    "snapshot-taken-for-a-command",
+    "source-of-a-message",
     "source-of-a-missing-shard",
+    "source-of-a-snapshot-term",
+    "stall-between-two-sections",
+    "stall-without-a-suspect",
+    "unsaved-snapshot-without-a-restart",
+    "vote-with-a-local-variable",
+    "wrong-number-in-a-request",
     "wrong-number-in-a-transfer",
 )
-"""Each of these screens takes 20 s or more in the level `ci`, and together they take longer than all others."""
+"""These screens each take about a second of CPU time or more. The level `ci` has all others."""
 
 EVERY_CASE_IN_CI = (
     STORED_SCREENS,
@@ -155,13 +218,11 @@ EVERY_CASE_IN_CI = (
 
 ONLY_IN_RELEASE = (
     "test_tools",
-    "test_labrun/labs/test_labs_correct_rafts.py::test_generated_raft_gets_all_points",
-    "test_labrun/labs/test_labs_traps.py::test_each_scenario_finds_a_mistake",
-    "test_labrun/labs/test_labs_traps.py::test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes",
-    "test_labrun/labs/test_labs_traps.py::test_mistake_inside_a_group_has_the_same_cause_in_each_service",
+    "test_lab/test_documented_calls.py::test_calls_work[4B-]",  # on real threads
+    f"{GALLERY}[answers_whatever_is_at_the_index]",
     *(f"{STORED_SCREENS}[{name}]" for name in SLOWEST_SCREENS),
 )
-"""The tests of the contributors' tools, a few tests that run such a tool for each case, and the slowest screens."""
+"""The tests of the contributors' tools, and single slow cases. A whole function gets the marker `release` instead."""
 
 STRIDE = 13
 """The level `ci` has the first case of a slow function, and each 13th after it.
@@ -175,7 +236,7 @@ def level_of(case: pytest.Function, position: int) -> str:
     name = f"{case.path.relative_to(HARNESS).as_posix()}::{case.nodeid.partition('::')[2]}"
     is_slow = case.get_closest_marker("slow") is not None
     starts_pytest = "pytester" in case.fixturenames
-    if is_listed(name, ONLY_IN_RELEASE):
+    if case.get_closest_marker("release") or is_listed(name, ONLY_IN_RELEASE):
         return "release"
     if is_listed(name, QUICK_RUNS) and (not is_slow or position == 0):
         return "quick"

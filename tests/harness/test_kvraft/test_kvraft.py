@@ -81,6 +81,7 @@ def test_services_in_other_styles_pass(service: Path, test: str) -> None:
     run(test, service=str(service))
 
 
+@pytest.mark.release
 def test_history_of_a_finished_trial_is_drawn(lab: Lab) -> None:
     """Its operations overlap so much that the search for an order takes long. By then, the simulated world is closed."""
     result = lab.run("-m", "3A", "-k", "TestUnreliableOneKey3A", "--sim", "--seed", 1, "--picture")
@@ -187,6 +188,7 @@ def test_hanging_operation_of_the_speed_test_is_named(tmp_path: Path) -> None:
         run("TestSpeed3A", service=str(tmp_path / "hangs.py"))
 
 
+@pytest.mark.release
 def test_hanging_operation_shows_where_its_handler_waits(lab: Lab) -> None:
     service = SERVICES / "waits_for_ever.py"
     result = lab.run("-m", "3A", "-k", "TestManyPartitionsOneClient3A", "--sim", "--seed", 1, "--service", service)

@@ -125,7 +125,7 @@ def generated_walks(count):
     return [(TARGET.plan.walks.generate(Random(seed), Activity()), seed) for seed in range(count)]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_generated_walks_keep_the_contract():
     for scenario, seed in generated_walks(30):
         check_contract(scenario, seed)

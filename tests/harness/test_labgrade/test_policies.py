@@ -48,6 +48,7 @@ def test_built_in_policy_is_as_documented_and_fits_a_slow_container(part: str) -
     assert total < autograder.SECONDS * (1 - autograder.RESERVE) * processors * margin
 
 
+@pytest.mark.release
 def test_handout_with_a_built_in_policy_ends_with_its_part(tmp_path: Path) -> None:
     assert main(["handout", str(tmp_path), "--policy", "2B", "--without-harness-tests"]) == 0
     assert sorted(file.name for file in (tmp_path / "tests").iterdir()) == ["test_2a.py", "test_2b.py"]
@@ -56,6 +57,7 @@ def test_handout_with_a_built_in_policy_ends_with_its_part(tmp_path: Path) -> No
     assert "Each test of part 3A has 1 trial in virtual time" in (tmp_path / "README.md").read_text()
 
 
+@pytest.mark.release
 def test_handout_with_the_policy_for_all_of_lab_2_has_and_grades_its_four_parts(tmp_path: Path) -> None:
     assert main(["handout", str(tmp_path), "--policy", "Lab2", "--without-harness-tests"]) == 0
     assert max(file.name for file in (tmp_path / "tests").iterdir()) == "test_2d.py"
@@ -64,7 +66,7 @@ def test_handout_with_the_policy_for_all_of_lab_2_has_and_grades_its_four_parts(
     assert "begin with part" not in readme
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("options", "limits"),
     [

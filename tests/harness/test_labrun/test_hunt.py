@@ -79,6 +79,7 @@ def test_hunt_finds_hidden_bug_and_writes_a_failing_test(lab: Lab) -> None:
     assert (pasted["cause"], pasted["message"]) == ("paper", record["message"])
 
 
+@pytest.mark.release
 def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
     raft = lab.solution((BROKEN / "half_the_votes_are_enough.py").read_text(), "my.py")
     lab.solution("from labrun.labs.lab2.hunt.parts import PLANS\nPLANS['2A'].fixed.clear()\n", "only_generated.py")
@@ -121,6 +122,7 @@ def test_found_scenario_is_shown_and_tried_first_next_time(lab: Lab) -> None:
     )
 
 
+@pytest.mark.release
 def test_scenario_that_a_release_stored_is_tried_with_any_options(lab: Lab) -> None:
     raft = lab.solution(changed(INHERITED, methods="    pass\n"))
     stored = lab.pytester.path / f".pytest_cache/v/lab/hunt/2A-{zlib.crc32(str(raft).encode()):08x}"
@@ -132,6 +134,7 @@ def test_scenario_that_a_release_stored_is_tried_with_any_options(lab: Lab) -> N
     run_pytest(lab, *command).stdout.no_fnmatch_line("*the last hunt*")
 
 
+@pytest.mark.release
 def test_scenario_of_lab_3_is_not_tried_with_another_raft(lab: Lab) -> None:
     lab.solution("def Make(*args):\n    raise ValueError\n", "broken.py")
     lab.solution(changed(INHERITED, methods="    pass\n"))
@@ -157,6 +160,7 @@ def test_hunt_shows_where_the_solution_raised(lab: Lab, method: str) -> None:
     result.stdout.re_match_lines([r"  in look_up, .*raft\.py:12$", rf"  in {method}, .*raft\.py:10$"], consecutive=True)
 
 
+@pytest.mark.release
 def test_each_xdist_worker_hunts_with_its_own_seed(lab: Lab) -> None:
     result = run_pytest(lab, "-m", "2A", "--hunt", "2x", "--seed", "5", "-n", "2", "--report", "out")
     result.assert_outcomes(passed=2)
@@ -167,6 +171,7 @@ def test_each_xdist_worker_hunts_with_its_own_seed(lab: Lab) -> None:
     ]
 
 
+@pytest.mark.release
 def test_worker_that_finds_nothing_keeps_the_scenario_that_another_one_found(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -183,6 +188,7 @@ def test_worker_that_finds_nothing_keeps_the_scenario_that_another_one_found(
     run_pytest(lab, *command, "1x").stdout.fnmatch_lines(["  the scenario that failed in the last hunt passes now"])
 
 
+@pytest.mark.release
 def test_hunt_finds_a_race_and_writes_a_failing_test(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, self.role == LEADER\n")
@@ -290,7 +296,7 @@ def test_same_seed_gives_same_scenarios_and_result(monkeypatch: pytest.MonkeyPat
 # --- correct Rafts ---
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("part", PLANS)
 def test_correct_raft_passes_generated_scenarios(part: str) -> None:
     hunt = Hunt(target(part), 1, Amount(scenarios=10))
@@ -323,6 +329,7 @@ WAITS = """
 """
 
 
+@pytest.mark.release
 def test_correct_raft_passes_although_its_calls_hang(tmp_path: Path) -> None:
     """This Raft starts no election before all Calls of the last one have ended, which can take 7 s."""
     (tmp_path / "raft.py").write_text(changed(PLAIN, methods=WAITS))
@@ -373,6 +380,7 @@ def test_first_round_contains_each_pattern_unchanged() -> None:
     assert sorted(rounds.draw().steps[2:] for _ in patterns) == [(Step("wait", pause=ms),) for ms in range(20)]
 
 
+@pytest.mark.release
 def test_scenario_of_an_earlier_hunt_does_not_change_the_next_ones() -> None:
     """Otherwise the printed command would not repeat a failure."""
     fresh, continued = (Hunt(target("2B"), 1, Amount(scenarios=8)) for _ in range(2))
@@ -469,6 +477,7 @@ def test_cache_keeps_the_released_words_for_steps(part: str, stored: str, kind: 
 # --- the hunt's time ---
 
 
+@pytest.mark.release
 def test_hunt_that_skips_fixed_scenarios_says_so_at_the_end(lab: Lab) -> None:
     lab.solution(
         "from labrun.hunt.search import Hunt\nHunt.left = property(lambda hunt: 2 - hunt.fixed_scenarios)", "two.py"
@@ -478,6 +487,7 @@ def test_hunt_that_skips_fixed_scenarios_says_so_at_the_end(lab: Lab) -> None:
     assert "had time for only" not in run_pytest(lab, "-m2A", "--hunt=1x").stdout.str()
 
 
+@pytest.mark.release
 def test_failure_after_the_hunts_time_is_explained_by_its_command(lab: Lab) -> None:
     lab.solution(
         "from labrun.hunt.search import Hunt\nHunt.seconds = property(lambda hunt: 1000 * hunt.failures)", "late.py"

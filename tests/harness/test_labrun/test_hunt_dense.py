@@ -116,6 +116,7 @@ def test_reference_passes_dense_scenarios(part):
     assert findings_of(reference(part), seed=1, scenarios=3) == []
 
 
+@pytest.mark.release
 @pytest.mark.filterwarnings("ignore:a thread still runs after Kill")
 @pytest.mark.parametrize(
     ("name", "message"),

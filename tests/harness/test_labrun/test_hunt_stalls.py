@@ -122,6 +122,7 @@ def test_seldom_lines_are_chosen_more_often():
     assert chosen["seldom"] > 3 * chosen["often"] > 0
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("race_share", [None, 0.02])
 def test_recording_and_counting_repeat_the_same_stalls(tmp_path, race_share):
     raft = Target(solutions(write_raft(tmp_path, PLAIN)), "2C", race_share=race_share)
@@ -180,6 +181,7 @@ def test_stalls_do_not_add_up_to_a_call_that_hangs(tmp_path):
 # --- reports ---
 
 
+@pytest.mark.release
 def test_saved_test_explains_its_stall_and_follows_the_line(tmp_path):
     raft = target(tmp_path, changed(PLAIN, TWO_SECTIONS))
     write_failing_test(tmp_path, raft)
@@ -238,6 +240,7 @@ def TestHunt2B(make_config):
 """
 
 
+@pytest.mark.release
 def test_cause_names_the_stall_during_which_its_server_went_wrong(tmp_path):
     file = write_raft(tmp_path, changed(PLAIN, methods=PUTS_IN_TWO_THREADS))
     (tmp_path / "test_scenario.py").write_text(TWO_STALLS)
@@ -264,6 +267,7 @@ def TestHunt2A(make_config):
 """
 
 
+@pytest.mark.release
 def test_stall_at_the_first_line_of_a_handler_is_listed_and_not_blamed(tmp_path):
     """The handler's thread has run other handlers before, and these have read the fields that change."""
     write_raft(tmp_path, PLAIN)
@@ -298,6 +302,7 @@ def test_hunt_finds_a_second_section(tmp_path):
     assert any('cfg.stalls.before("Raft.Start", ' in line and "nth=2" in line for line in hunt.found.first.lines)
 
 
+@pytest.mark.release
 def test_shrinking_removes_a_stall_that_the_failure_does_not_need(tmp_path):
     raft = target(
         tmp_path,

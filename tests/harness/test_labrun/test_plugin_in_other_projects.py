@@ -155,6 +155,7 @@ def test_former_name_of_the_plugin_is_accepted(project: pytest.Pytester) -> None
 # -- lab tests outside of the repository ----------------------------------------------------------------------------
 
 
+@pytest.mark.release
 def test_labs_tests_run_from_an_empty_folder(pytester: pytest.Pytester) -> None:
     pytester.path.joinpath("my.py").write_text((REPOSITORY / "raft/raft.py").read_text())
     pytester.makeconftest("import raft.config\n\nCONFIG = raft.config.Config\n")

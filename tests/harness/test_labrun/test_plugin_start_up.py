@@ -42,6 +42,7 @@ def run(program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.release
 def test_virtual_run_works_without_posix_modules() -> None:
     """This imitates Windows. `--isolate` and grading need POSIX, and say so."""
     done = run(HIDE, "-m", "2A", "--sim", "-q", "-p", "no:cacheprovider", "-p", "no:faulthandler", "tests/test_2a.py")

@@ -244,7 +244,7 @@ def test_getstate_that_calls_exit_fails_the_test(lab: Lab, xdist: list[str]) -> 
     fails(lab, "SystemExit: 0", args=xdist)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @XDIST
 def test_excessive_output_is_shortened(lab: Lab, xdist: list[str]) -> None:
     lab.solution(
@@ -298,6 +298,7 @@ def test_time_left_for_others():
     )
 
 
+@pytest.mark.release
 def test_coverage_is_saved_although_threads_never_end(lab: Lab) -> None:
     start = "threading.Thread(target=threading.Event().wait).start()"
     lab.solution(

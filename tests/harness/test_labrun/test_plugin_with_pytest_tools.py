@@ -105,7 +105,7 @@ def TestPasses2A(make_config):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("mode", ["load", "loadfile", "loadscope", "loadgroup", "worksteal", "each"])
 def test_each_mode_of_xdist_counts_each_trial_once(lab: Lab, mode: str) -> None:
     result = lab.run_quick("-n2", f"--dist={mode}", "--trials=3", "--seed=1", "--report=out", source=CRASHES_ONCE)
@@ -129,7 +129,7 @@ def pytest_collection():
 """
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("crashing", [(1,), (0, 1)])
 def test_dist_each_goes_on_when_new_workers_overlap_or_crash(lab: Lab, crashing: tuple[int, ...]) -> None:
     lab.pytester.makepyfile(slow_new_workers=SLOW_NEW_WORKERS)
@@ -140,12 +140,14 @@ def test_dist_each_goes_on_when_new_workers_overlap_or_crash(lab: Lab, crashing:
     assert records_of(lab) == [*crashes, *(("TestPasses2A", seed, "") for seed in (1, 2, 3))]
 
 
+@pytest.mark.release
 def test_failure_in_one_worker_outweighs_a_pass_in_another(lab: Lab) -> None:
     source = f"{MARKED}import time\ndef TestDiffers2A(make_config, worker_id):\n    if worker_id == 'gw1':\n        time.sleep(0.5)\n        with make_config(1) as cfg: cfg.fail('only here')"
     lab.run_quick("-n2", "--dist=each", "--seed=1", "--report=out", source=source)
     assert records_of(lab) == [("TestDiffers2A", 1, "lab")]
 
 
+@pytest.mark.release
 def test_table_names_the_trials_that_xdist_has_given_up(lab: Lab) -> None:
     result = lab.run_quick("-n1", "--max-worker-restart=0", "--trials=3", "--seed=1", source=CRASHES_ONCE)
     result.stdout.fnmatch_lines(["did not run: seeds 2 to 3 of TestPasses2A", "did not run: seed 3 of TestCrashes2A"])
@@ -166,6 +168,7 @@ def test_trials_run_in_rounds(lab: Lab, workers: str) -> None:
     assert order == [("Quick", "0"), ("Other", "0"), ("Quick", "1"), ("Other", "1")]
 
 
+@pytest.mark.release
 def test_each_worker_begins_with_an_early_round(lab: Lab) -> None:
     source = QUICK_TEST.replace("cfg.end()", "cfg.fail('no')")
     output = lab.run_quick("-v", "--sim", "--trials=200", "-n2", "--maxfail=1", source=source).stdout.str()

@@ -14,6 +14,7 @@ from support.sample_tests import FAILS_WITH_SEED, METHOD, TERM_TEST, check_table
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.release
 def test_trials_of_all_workers_are_in_one_table(lab: Lab) -> None:
     check_table_of_trials(lab, "-n2")
 
@@ -26,6 +27,7 @@ def test_worker_draws_the_random_numbers_of_the_runs_seed(lab: Lab) -> None:
     assert drawn == again
 
 
+@pytest.mark.release
 def test_breakpoint_in_an_xdist_worker_fails_the_test(lab: Lab) -> None:
     lab.solution(changed(INHERITED, methods="    def GetState(self):\n        breakpoint()\n"))
     result = lab.run_quick("--sim", "--raft=raft.py", "-n1", source=TERM_TEST)
@@ -33,6 +35,7 @@ def test_breakpoint_in_an_xdist_worker_fails_the_test(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["    breakpoint() at raft.py, line *: the debugger needs a run without -n*"])
 
 
+@pytest.mark.release
 def test_later_workers_get_the_seed_of_the_run(lab: Lab) -> None:
     """Another run in the same folder has saved its seed when xdist replaces a worker that was killed."""
     lab.solution("5", ".pytest_cache/v/lab/seed")
@@ -42,6 +45,7 @@ def test_later_workers_get_the_seed_of_the_run(lab: Lab) -> None:
     assert {record["test"]: record["seed"] for record in records} == {"TestQuick2A": 5, "TestOther2A": 5}
 
 
+@pytest.mark.release
 def test_seed_of_a_method_is_saved_with_xdist(lab: Lab) -> None:
     lab.run_quick("-n1", "-k", "TestThreeServers2A", source=METHOD).assert_outcomes(passed=1)
     lab.run_quick("--seed=last", "-k", "TestThreeServers2A", source=METHOD).assert_outcomes(passed=1, deselected=1)

@@ -105,6 +105,7 @@ def test_killed_worker_fails_its_trial(lab: Lab) -> None:
     )
 
 
+@pytest.mark.release
 def test_logs_are_bounded_in_size_and_number(lab: Lab) -> None:
     lab.solution(
         changed(

@@ -127,6 +127,7 @@ def test_limits_match_the_code() -> None:
         assert statement in text
 
 
+@pytest.mark.release
 def test_handout_describes_only_its_parts_also_after_an_update(tmp_path: Path) -> None:
     def check(*arguments: str, last: str) -> None:
         assert main(["handout", str(tmp_path), "--without-harness-tests", *arguments]) == 0

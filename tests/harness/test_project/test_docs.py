@@ -100,6 +100,7 @@ def assert_output_matches(page: str, output: str, printed: str) -> None:
         rest = rest.partition(part)[2]
 
 
+@pytest.mark.release
 @pytest.mark.skipif(sys.platform != "linux", reason="the tutorial needs Linux")
 def test_grading_tutorial_prints_the_documented_output(tmp_path: Path) -> None:
     commands = run_tutorial(tmp_path)
@@ -220,6 +221,7 @@ def test_example_tests_of_an_own_lab_pass(lab) -> None:
     result.assert_outcomes(passed=len(EXAMPLE_TEST.findall(PAGES["own-lab.md"])), warnings=0)
 
 
+@pytest.mark.release
 def test_documented_hunt_scenario_fails(pytester: pytest.Pytester) -> None:
     (example,) = blocks("hunting.md", "python")
     pytester.makepyfile(test_scenario=example)
@@ -253,7 +255,7 @@ def test_mistakes_compared_with_go_are_in_the_gallery() -> None:
     assert set(named) <= {bug.name for bug in bugs()}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("options", [[], pytest.param(["--isolate"], marks=needs_fork)], ids=str)
 def test_service_gets_the_documented_field_of_an_own_apply_msg(tmp_path: Path, options: list[str]) -> None:
     subclass = blocks("from-go.md", "python")[-1]

@@ -61,9 +61,13 @@ def function_of(case):
     return case.partition("[")[0]
 
 
-def test_each_unlisted_function_has_a_case_that_runs_before_a_change_lands(levels):
-    before_landing = {function_of(case) for case, level in levels.items() if level != "release"}
-    assert before_landing == {function_of(case) for case in levels if not is_listed(case, ONLY_IN_RELEASE)}
+def file_of(case):
+    return case.partition("::")[0]
+
+
+def test_each_unlisted_file_has_a_case_that_runs_before_a_change_lands(levels):
+    before_landing = {file_of(case) for case, level in levels.items() if level != "release"}
+    assert before_landing == {file_of(case) for case in levels if not is_listed(case, ONLY_IN_RELEASE)}
 
 
 def test_run_that_is_killed_has_named_its_failed_tests(tmp_path):
@@ -76,6 +80,7 @@ def test_run_that_is_killed_has_named_its_failed_tests(tmp_path):
     assert f"\nfailed: {tests}::test_" in killed.stdout
 
 
+@pytest.mark.release
 def test_each_entry_of_the_tables_names_existing_cases(levels):
     quick = [case for case, level in levels.items() if level == "quick"]
     for entries, cases in ((QUICK_FILES + QUICK_RUNS, quick), (EVERY_CASE_IN_CI + ONLY_IN_RELEASE, levels)):
@@ -96,11 +101,13 @@ def test_names_and_oldest_and_newest_folders_are_not_left_to_the_release(levels)
     assert [case for case in folders if RELEASES[0] in case or RELEASES[-1] in case] == []
 
 
+@pytest.mark.release
 def test_quick_run_leaves_out_no_file_with_a_quick_case(levels, tmp_path):
     quick = {case: level for case, level in levels.items() if level == "quick"}
     assert collect(tmp_path, "tests/harness", "-m", "quick") == quick
 
 
+@pytest.mark.release
 def test_case_keeps_its_level_if_it_is_selected_alone(levels, tmp_path):
     case = next(case for case, level in levels.items() if level == "release")
     assert collect(tmp_path, f"tests/harness/{case}") == {case: "release"}

@@ -42,6 +42,7 @@ def test_reference_raft_passes(port):
     assert "= 4 passed," in output, output
 
 
+@pytest.mark.release
 def test_skeleton_fails_with_the_message_of_go(port):
     shutil.copy(port / "raft/skeleton.py", port / "raft/raft.py")
     output = python_output(port, "-m", "pytest", "-k", "TestInitialElection2A")

@@ -346,7 +346,7 @@ def test_grade_command_accepts_released_options(policy: str) -> None:
     assert json.loads(Path("grades/grades.json").read_text())["submissions"][0]["score"] == 35
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("options", ["-m 2A --sim --trials 4 -n 1 --seed 1", "--hunt --trials 1 -m 2A"])
 def test_gallery_command_accepts_released_options(options: str) -> None:
     assert main(["gallery", "--only", "half_the_votes_are_enough", *options.split()]) == 0

@@ -186,7 +186,7 @@ def test_hunt_starts_with_the_saved_scenario(tmp_path: Path, release: str) -> No
     assert "ValueError: rare in hunts" in failing_run(student_with(release, "hunt", tmp_path), "--hunt=1x")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @each_release_with_all_hunts
 @pytest.mark.parametrize("part", ["2D", "3B", "4A", "4B"])
 @pytest.mark.parametrize("kind", ["fixed", "generated"])
@@ -216,7 +216,7 @@ def test_hunt_starts_with_the_saved_scenario_since_version_1_10(
     assert message in output
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @each_release_with_all_hunts
 @pytest.mark.parametrize(("part", "number"), [("2D", 2), ("3B", 1), ("4A", 1), ("4B", 1)])
 def test_command_from_a_hunt_runs_the_scenario_before_shrinking(
@@ -229,7 +229,7 @@ def test_command_from_a_hunt_runs_the_scenario_before_shrinking(
     assert "ValueError: rare in a generated scenario" in output
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("release", "stall", "interval"),
     [("d24cef73", 0.41, 0.2), ("0e554b85", 0.41, 0.2), ("296c3b12", 0.41, 0.2), ("51d5a3f0", 1.22, 0.4)],
@@ -243,6 +243,7 @@ def test_dense_scenario_stalls_the_same_line(tmp_path: Path, release: str, stall
     assert re.search(r"waited [\d.]+ s before stalling.py:103", output)
 
 
+@pytest.mark.release
 def test_stored_scenario_does_not_pass_if_its_stall_matches_no_line(tmp_path: Path) -> None:
     student = student_with("51d5a3f0", "stalled", tmp_path)
     raft = student / "stalling.py"
@@ -254,6 +255,7 @@ def test_stored_scenario_does_not_pass_if_its_stall_matches_no_line(tmp_path: Pa
     assert "passes now" not in output
 
 
+@pytest.mark.release
 def test_command_from_a_hunt_runs_the_dense_scenario_before_shrinking(tmp_path: Path) -> None:
     student = student_with("51d5a3f0", "stalled", tmp_path)
     delete_shrunk_scenario(student)
@@ -262,6 +264,7 @@ def test_command_from_a_hunt_runs_the_dense_scenario_before_shrinking(tmp_path: 
     assert STALL_IN_START.format(seconds=1.22) in output
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("part", "lines"),
     [
@@ -278,7 +281,7 @@ def test_dense_scenario_crashes_the_same_servers(tmp_path: Path, release: str, p
     assert [line for line in lines if f"cfg.{line}" not in output] == []
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(("part", "number"), [("2D", 3), ("4B", 2)])
 @each_release_with_dense_crashes
 def test_whole_dense_scenario_passes_with_a_correct_raft(tmp_path: Path, release: str, part: str, number: int) -> None:
@@ -292,6 +295,7 @@ def test_whole_dense_scenario_passes_with_a_correct_raft(tmp_path: Path, release
     assert "passes now" in done.stdout
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("part", "service", "lines"),
     [
@@ -352,7 +356,7 @@ def test_each_stored_name_of_a_fixed_scenario_is_known(tmp_path: Path, release: 
         assert [name for name in names if not plan.fixed_of(Scenario.of_fixed(part, name))] == [], part
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @each_release
 def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: str) -> None:
     student = student_with(release, "check", tmp_path)
@@ -361,7 +365,7 @@ def test_command_from_a_check_runs_the_listed_scenario(tmp_path: Path, release: 
     assert "ValueError: rare in hunts" in output
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("release", "cache", "message"),
     [
@@ -389,6 +393,7 @@ def test_check_repeats_the_failed_trials(tmp_path: Path, release: str, cache: st
     assert check_shows(student_with(release, cache, tmp_path), message)
 
 
+@pytest.mark.release
 @pytest.mark.usefixtures("short_checks")
 def test_check_repeats_an_older_seed_after_a_fix_for_the_newest(tmp_path: Path) -> None:
     student = student_with("25cf341", "trials", tmp_path)
@@ -398,7 +403,7 @@ def test_check_repeats_an_older_seed_after_a_fix_for_the_newest(tmp_path: Path) 
     assert check_shows(student, "KeyError: 'rare in tests'")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @each_release
 @pytest.mark.parametrize("cache", ["check", "check-after-edit"])
 @pytest.mark.usefixtures("short_checks")

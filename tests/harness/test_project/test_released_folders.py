@@ -314,6 +314,7 @@ def test_stored_failures_of_the_papers_rules_still_count_as_warnings(of_e33de1a:
     }
 
 
+@pytest.mark.release
 def test_update_moves_the_rules_of_grading_from_the_readme_into_the_manifest(of_e33de1a: Path) -> None:
     tree = of_e33de1a / "handout"
     for _ in range(2):  # the second update reads the manifest
@@ -359,6 +360,7 @@ def test_record_finds_its_journal_and_the_journal_gives_a_picture(of_3e1d70c: Pa
     assert "<title>TestMethod2A" in page(Path("report", failure.journal).read_text().splitlines())
 
 
+@pytest.mark.release
 def test_cache_of_failed_seeds_selects_the_same_trials(of_3e1d70c: Path) -> None:
     shutil.copy("test_course.py", "student")
     done = run_module("pytest", "--raft=../subs/ann.py", "--sim", "--seed=failed", "-v", cwd=of_3e1d70c / "student")

@@ -100,7 +100,7 @@ def test_isolated_servers_pass(test: str) -> None:
     assert run(test, kind=IsolatedRun)[-1] == "  ... Passed"
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @needs_fork
 def test_hang_lists_the_same_threads_with_isolated_servers(tmp_path: Path) -> None:
     file = tmp_path / "test_hang.py"

@@ -161,7 +161,7 @@ def test_nothing_for_students_has_the_solutions_or_their_paths(labgrade, tmp_pat
     assert not [(file, sign) for file in files for sign in signs if sign.encode() in file.read_bytes()]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("command", "file", "put"),
     [
@@ -206,6 +206,7 @@ def test_sandbox_hides_a_file_that_a_symbolic_link_names(kind, shown, hidden):
     assert SECRET not in Path("output").read_text()
 
 
+@pytest.mark.release
 @needs_sandbox
 def test_submission_cannot_read_solutions_in_a_folder_that_the_sandbox_shows(labgrade, tmp_path, monkeypatch):
     """A sandbox shows Python's folders. They contain the whole course after `python -m venv .`."""
@@ -230,6 +231,7 @@ def test_copies_of_each_piece_are_noticed():
     assert alike(found, Syllabus(), ours, ["2A"]) == copies  # a clone of the project has the reference service
 
 
+@pytest.mark.release
 @needs_sandbox
 def test_grades_folder_goes_on_after_the_solution_has_moved(labgrade):
     write(RAFT_COURSE | {"ann.py": GOOD + "import random\n", "ben.py": (STYLES / "timers.py").read_text()})
@@ -253,6 +255,7 @@ def test_grades_folder_goes_on_after_the_solution_has_moved(labgrade):
     assert note in labgrade("regrade out ann -n 1")
 
 
+@pytest.mark.release
 @needs_sandbox
 def test_which_half_runs_the_solutions_of_the_course(labgrade):
     """Only the course's Raft has what this student's service needs."""
@@ -295,7 +298,7 @@ def test_verify_fails_if_one_of_them_is_wrong(labgrade, files, message):
     assert re.search(message, labgrade("verify --policy policy.toml -n 1", status=1), re.DOTALL)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @needs_sandbox
 @pytest.mark.parametrize("whose", ["the course's", "the lab's"])
 def test_verify_grades_a_solution_of_two_pieces(labgrade, whose):
@@ -306,6 +309,7 @@ def test_verify_grades_a_solution_of_two_pieces(labgrade, whose):
     assert re.search(rf"(?s){whose} Raft: .*{whose} service: .*gets all 40 points.*gets 0 of 40", output)
 
 
+@pytest.mark.release
 def test_gallery_runs_the_broken_solutions_of_an_own_lab(labgrade):
     write(OWN_COURSE | {"staff_bugs/fine/backup.py": f'"""Part: A"""\n{OWN_LAB["backup.py"]}', "messages.py": ""})
     edit("test_backup.py", "def test_lost", "import messages\ndef test_lost")
@@ -314,6 +318,7 @@ def test_gallery_runs_the_broken_solutions_of_an_own_lab(labgrade):
     assert not list(Path("staff_bugs").rglob("messages.py"))
 
 
+@pytest.mark.release
 def test_gallery_runs_own_tests_and_puts_a_broken_service_on_the_raft_of_the_course(labgrade):
     write(RAFT_COURSE | {"staff_raft.py": f"{GOOD}\nRaft.OURS = 1\n"})
     output = labgrade("gallery --policy policy.toml -n 1")
@@ -339,6 +344,7 @@ WITH_HELPER = {
 }
 
 
+@pytest.mark.release
 def test_helpers_and_data_are_shipped_and_survive_an_update(labgrade):
     write(WITH_HELPER)
     assert "tests/helper.py, tests/servers.txt" in labgrade("handout lab --with test_mine.py --part 2A")
@@ -355,6 +361,7 @@ def test_changed_data_outdates_results():
     assert changed_own_tests(before, describe_own_tests(read_policy())) == "servers.txt has changed"
 
 
+@pytest.mark.release
 @needs_sandbox
 def test_verify_tries_only_the_files_that_are_shipped(labgrade):
     write(WITH_HELPER)

@@ -188,6 +188,7 @@ def test_changed_helper_of_the_tests_grades_again(course, capsys):
     assert re.search(r"(?s)graded again, because checks\.py has changed.*ann +0/10", capsys.readouterr().out)
 
 
+@pytest.mark.release
 @needs_sandbox
 def test_worker_of_a_cluster_needs_only_its_job(course):
     grading = read_policy(course)
@@ -219,6 +220,7 @@ def test_autograder_grades_without_the_solution(course):
     assert json.loads((course / "root/results/results.json").read_text())["score"] == 15
 
 
+@pytest.mark.release
 def test_handout_has_the_skeleton_and_its_own_readme(course, monkeypatch):
     assert main(["handout", "lab", "--policy", "policy.toml", "--part", "one"]) == 0
     lab = course / "lab"
@@ -253,6 +255,7 @@ def test_skeleton_in_a_folder_of_its_own_brings_its_modules(course):
     assert not (course / "lab/start").exists()
 
 
+@pytest.mark.release
 def test_template_for_github_runs_the_tests_of_the_lab(course):
     assert main(["classroom", "template", "--policy", "policy.toml"]) == 0
     written = json.loads((course / "template/.github/policy.json").read_text())

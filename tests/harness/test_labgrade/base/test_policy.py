@@ -174,7 +174,7 @@ def test_course_can_grade_a_lab_3_of_its_own_that_reads_a_field(tmp_path: Path) 
     assert [(test["test"], test["score"]) for test in grades_of(course.out)["ann"]["tests"]] == [("TestTerm3A", 10)]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @needs_sandbox
 def test_feedback_names_a_failed_assert_and_the_file_as_students_have_it(tmp_path: Path) -> None:
     (tmp_path / "test_mine.py").write_text(

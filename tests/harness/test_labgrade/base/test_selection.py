@@ -70,7 +70,7 @@ def records_of(*arguments: str) -> list[Record]:
 def verdicts_of_check(suite: Suite, records: list[Record]) -> dict[str, bool]:
     """Checks add up their results, so short ones reach all tests on a busy machine, too."""
     names = {record.nodeid: record.test for record in records}
-    for seconds in (3, 10, 60):
+    for seconds in (3, 5, 5, 10, 60):
         run_module("pytest", *suite.files, RAFT, f"--check={seconds}", "-n1")
         saved = json.loads(next(Path(".pytest_cache/v/lab/check").iterdir()).read_text())
         assert list(saved["addresses"].values()) == list(names)
@@ -104,7 +104,7 @@ def test_pytest_check_and_grader_agree_on_a_random_suite(lab: Lab, seed: int) ->
     assert verdicts_of_grader(suite) == verdicts
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("workers", ["-n0", "-n2"])
 def test_failed_trials_are_repeated_alone(lab: Lab, workers: str) -> None:
     suite = write_random_suite(random.Random(1))

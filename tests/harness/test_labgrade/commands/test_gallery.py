@@ -130,6 +130,7 @@ def test_gallery_command_rejects_unknown_selections(
     assert complaint in capsys.readouterr().err
 
 
+@pytest.mark.release
 def test_gallery_hunts_the_mistakes_of_later_labs(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["gallery", "--hunt", "--only", "repeats_changes", "--trials", "1"]) == 0
     assert capsys.readouterr().out.splitlines()[-1].split()[:5] == ["repeats_changes", "4A", "1", "of", "1"]

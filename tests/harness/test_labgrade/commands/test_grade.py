@@ -399,7 +399,7 @@ def test_remaining_time_is_estimated_for_each_stage(
     assert said(80, "hunt", 610, 610, 660).endswith(", 0.5 per second, 1:40 left; now ann\n")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_feedback_shows_the_line_of_a_crash_in_an_ascii_locale(tmp_path: Path) -> None:
     (tmp_path / "class.csv").write_text("Name,ID\nBjörn Ö,1\nBen 王,2\n", encoding="utf-8")
     crashes = {"Björn Ö.py": "def GetState(self", "Ben 王.py": "def RequestVote(self"}

@@ -61,6 +61,7 @@ def test_pytest_names_the_half_that_fails(lab: Lab, raft: str, clerk: str, verdi
     result.stdout.no_fnmatch_line("add --which-half*")
 
 
+@pytest.mark.release
 def test_failure_of_own_halves_mentions_the_option(lab: Lab) -> None:
     write_solution(lab.pytester.path / "mine", GOOD_RAFT, BAD_CLERK)
     lab.run_quick("--service=mine", "--sim", source=ONE_APPEND).stdout.fnmatch_lines(["add --which-half to learn *"])
@@ -71,7 +72,7 @@ def test_verdict_names_no_half_if_both_end_alike(seed: int | None, verdict: str)
     assert compare_pieces(lab3.LAB, lambda piece: seed).startswith(verdict)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @CASES
 def test_grader_names_the_half_that_fails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, raft: str, clerk: str, verdict: str

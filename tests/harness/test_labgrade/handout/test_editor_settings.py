@@ -86,6 +86,7 @@ class Editor:
         return thread, self.ask("stackTrace", threadId=thread)["stackFrames"][0]
 
 
+@pytest.mark.release
 def test_debugger_stops_and_steps_in_the_raft(handout: Path) -> None:
     raft = handout / "raft/raft.py"
     shutil.copyfile(REPOSITORY / "raft/raft.py", raft)

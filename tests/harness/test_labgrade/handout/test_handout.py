@@ -96,6 +96,7 @@ def test_handout_has_lab_3_if_the_course_may_need_it(tmp_path: Path, own_test: s
     assert labs_in(tmp_path / "tree") == ["kvraft/_harness", "labrun/labs/lab3"]
 
 
+@pytest.mark.release
 def test_update_adds_lab_3_around_the_files_of_the_student(tree: Path, tmp_path: Path) -> None:
     mine = shutil.copytree(tree, tmp_path / "mine")
     (mine / "kvraft").mkdir()
@@ -111,6 +112,7 @@ def test_update_adds_lab_3_around_the_files_of_the_student(tree: Path, tmp_path:
     assert (mine / "kvraft/workload.py.new").read_text() == "# half merged"
 
 
+@pytest.mark.release
 def test_handout_explains_the_current_name_of_a_part_without_lab_3(tree: Path) -> None:
     assert "run: pytest -m 2A" in " ".join(run(tree, "-m", "3A").split())
 
@@ -140,6 +142,7 @@ def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
     assert "also in TestReElection2A, TestManyElections2A" in output
 
 
+@pytest.mark.release
 def test_readme_has_a_command_that_works_if_python_skips_the_pth_files(tree: Path) -> None:
     assert re.search("(?s)No module named 'labrun'.*`python -m pytest`", (tree / "README.md").read_text())
     command = [sys.executable, "-S", "-m", "pytest", "-p", "no:cacheprovider", "-m", "2A", "--sim"]
@@ -293,6 +296,7 @@ def test_handout_says_how_to_leave_out_parts_that_are_not_graded(tmp_path, capsy
     assert "the policy grades nothing after 2A; --part 2A leaves out" in capsys.readouterr().out
 
 
+@pytest.mark.release
 def test_handout_for_one_part_omits_later_parts(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "test_mine.py").write_text("# mine\n")
     (tmp_path / "policy.toml").write_text('[tool.labgrade]\nmode = "sim"\npoints = {TestReElection2A = 25}\n')
@@ -408,6 +412,7 @@ def test_update_keeps_a_lab_3_of_the_course(tmp_path: Path) -> None:
     assert Handout("2A").update(tmp_path / "tree")[1:] == ["nothing has changed"]
 
 
+@pytest.mark.release
 def test_handout_update_keeps_the_choice_of_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     tree, own = tmp_path / "tree", tmp_path / "test_mine.py"
     own.write_text("# mine\n")
@@ -453,6 +458,7 @@ def test_update_replaces_a_test_with_windows_line_ends_from_an_earlier_release(t
     assert Handout(tests=[own], harness=False).update(student)[1:] == ["updated: tests/test_own.py"]
 
 
+@pytest.mark.release
 def test_updates_keep_the_helper_of_a_course_test_that_the_student_has_changed(tmp_path: Path) -> None:
     source, tree = "import helper\ndef TestMine2A(make_config): pass\n", tmp_path / "lab"
     (tmp_path / "test_mine.py").write_text(source)

@@ -191,7 +191,7 @@ def assert_anonymous_pages_contain_no_names(out: Path) -> None:
     assert {f"{page.name}" for page in pages} - {"index.html"} == index.links()
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
 def test_class_page_can_be_sorted_and_searched(tmp_path: Path, policy: Path) -> None:
     (tmp_path / "ann.py").write_text(GOOD)

@@ -55,7 +55,7 @@ def contents(tree: Path) -> dict[str, bytes]:
 # --- handouts ---
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_update_adds_lab_4_to_a_handout_that_had_nothing_of_it(tmp_path: Path) -> None:
     mine, new = tmp_path / "mine", tmp_path / "new"
     Handout("3B", harness=False).make(mine)
@@ -73,7 +73,7 @@ def test_update_adds_lab_4_to_a_handout_that_had_nothing_of_it(tmp_path: Path) -
     assert not {file.read_bytes() for file in staff} & set(contents(new).values()) - {b""}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_skeleton_of_the_controller_fails_in_its_handout(tmp_path: Path) -> None:
     Handout("4A", harness=False).make(tmp_path)
     (tmp_path / "raft/raft.py").write_text(RAFT)
@@ -83,7 +83,7 @@ def test_skeleton_of_the_controller_fails_in_its_handout(tmp_path: Path) -> None
     assert lab_version() in run_python(tmp_path, "-c", "import labrun.version as v; print(v.lab_version())")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_own_lab_4_stays_in_an_updated_handout(tmp_path: Path) -> None:
     tree = tmp_path / "tree"
     Handout(tests=[folder(tmp_path, {"test_4a.py": OWN_LAB_4}) / "test_4a.py"], harness=False).make(tree)

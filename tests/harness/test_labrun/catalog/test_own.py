@@ -85,6 +85,7 @@ def test_deadlock_is_explained_with_its_line(lab, folder, how):
     result.stdout.fnmatch_lines(["*mine.py:27*"])
 
 
+@pytest.mark.release
 def test_exception_in_an_isolated_server_is_recorded_with_its_line(lab, folder):
     lab.solution(
         changed(FILES["backup.py"], {"if args.Version > self.version": "if args.Version > self.vresion"}), "mine.py"

@@ -344,6 +344,7 @@ def test_quick_test_gets_further_seeds_because_an_edit_changes_the_schedule(tmp_
     assert {("tests", "TestX2A", seed) for seed in range(1000, 1020)} <= set(machine.trials())
 
 
+@pytest.mark.release
 @pytest.mark.usefixtures("short_checks")
 def test_failure_is_repeated_without_the_plugin_that_is_gone(lab):
     source = "import warnings\ndef test_warns(make_config):\n    warnings.warn('a mistake')\n"

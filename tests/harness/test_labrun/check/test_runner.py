@@ -78,6 +78,7 @@ def test_no_core_is_idle() -> None:
     assert set(busy[: 4 * 118]) == {2}
 
 
+@pytest.mark.release
 def test_checks_share_the_remaining_time_by_their_weights_and_tests_share_it_equally() -> None:
     machine = Machine(lambda check, test, seed: {"elapsed": 2} if "Z" in test else {})
     machine.check(1000)

@@ -62,6 +62,7 @@ def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
     )
 
 
+@pytest.mark.release
 def test_failed_first_does_not_change_the_first_test_of_a_part(lab: Lab) -> None:
     lab.run("--raft=raft.skeleton", "-kTestManyElections2A", "--sim").assert_outcomes(failed=1)
     result = lab.run("--raft=raft.skeleton", "--ff", "--check", "-n2")
@@ -170,6 +171,7 @@ def test_second_job_finds_a_case_whose_id_is_escaped(workers: Workers) -> None:
             assert [outcome.record.passed for outcome in running.new_outcomes()] == [True]
 
 
+@pytest.mark.release
 def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: Lab, workers: Workers) -> None:
     lab.solution(
         changed(REFERENCE, *(MISTAKES[name].edits["reference"] for name in ("old vote", "old entry"))), "my.py"
@@ -196,6 +198,7 @@ def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: La
     assert found[-1].record.repeat in result.outlines
 
 
+@pytest.mark.release
 def test_listed_rule_ends_no_further_scenario(lab: Lab, workers: Workers) -> None:
     methods = """
     def persist(self, *args, **kwargs):
@@ -320,6 +323,7 @@ def TestReal2A(make_config, request):
     result.stdout.fnmatch_lines(["*failure in TestReal2A on real threads*", "ValueError: only here*"])
 
 
+@pytest.mark.release
 def test_handout_checks_the_graded_parts_and_estimates_the_points(tmp_path: Path) -> None:
     (tmp_path / "policy.toml").write_text('[tool.labgrade]\nmode = "sim"\npoints = {TestInitialElection2A = 25}\n')
     tree = tmp_path / "lab"

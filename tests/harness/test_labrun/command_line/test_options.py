@@ -51,6 +51,7 @@ def test_verbose_run_prints_pytests_lines(lab: Lab) -> None:
     lab.run_quick("-v").stdout.fnmatch_lines(["*test_quick.py::TestQuick2A*", "*PASSED*"])
 
 
+@pytest.mark.release
 def test_trials_option_prints_a_table_and_groups_failures(lab: Lab) -> None:
     check_table_of_trials(lab)
 
@@ -64,6 +65,7 @@ def test_quiet_run_prints_the_repeat_command(lab: Lab) -> None:
 # --- --seed ---
 
 
+@pytest.mark.release
 def test_seed_repeats_random_numbers_of_harness_and_solution(lab: Lab) -> None:
     def drawn(*args: str) -> str:
         found = re.search(r"drew \S+ and \S+", lab.run_quick(*args, source=FAILS_WITH_SEED).stdout.str())
@@ -73,6 +75,7 @@ def test_seed_repeats_random_numbers_of_harness_and_solution(lab: Lab) -> None:
     assert drawn("--seed", "8") != drawn("--seed", "7") == drawn("--seed", "7")
 
 
+@pytest.mark.release
 def test_seed_last_repeats_the_previous_run(lab: Lab) -> None:
     refused = lab.run_quick("--seed", "last")
     assert refused.ret == pytest.ExitCode.USAGE_ERROR
@@ -193,7 +196,7 @@ RAISES = """
 """
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("isolate", [[], pytest.param(["--isolate"], marks=needs_fork)], ids=["", "isolated"])
 def test_same_exception_in_two_tests_is_shown_once(lab: Lab, isolate: list[str]) -> None:
     lab.solution(changed(INHERITED, methods=RAISES.replace("GetState(self)", "RequestVote(self, args, reply)")))
@@ -270,6 +273,7 @@ def test_invalid_ini_value_is_rejected(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["*trials takes a whole number of at least 1, not 'none'*"])
 
 
+@pytest.mark.release
 def test_command_line_overrides_ini_settings(lab: Lab) -> None:
     result = lab.run_quick(ini="trials = 2")
     result.assert_outcomes(passed=4)
@@ -419,7 +423,7 @@ def test_raft_option_accepts_file_folder_package_and_module(lab: Lab) -> None:
     assert not list(lab.pytester.path.rglob("pkg/__pycache__"))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("how", ["--trials=1", "--sim", ISOLATE])
 def test_solution_can_import_modules_as_in_the_handout(lab: Lab, how: str) -> None:
     """A solution may import `raft.x`, `.x` and modules beside the folder `raft`. All names of `x` give one module."""
@@ -445,7 +449,7 @@ def test_solution_can_import_modules_as_in_the_handout(lab: Lab, how: str) -> No
     assert terms(lab, "handed_in", how) == ["321", "321"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("how", ["--trials=1", "--sim"])
 def test_solution_can_configure_logging(lab: Lab, how: str) -> None:
     body = """
@@ -679,7 +683,7 @@ def test_time_limit_of_the_project_does_not_end_a_test_in_virtual_time(lab: Lab)
     lab.run_quick("--sim", "--timeout=0.1", source=LONG_TEST).assert_outcomes(failed=1)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("how", ["--trials=1", "--sim", "--sim-check", ISOLATE])
 def test_lab_test_can_be_a_method(lab: Lab, how: str) -> None:
     result = lab.run_quick(how, source=METHOD)

@@ -60,7 +60,7 @@ def test_paths_on_windows(word: str, written: str) -> None:
     assert shell.join([word], windows=True) == written
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(("option", "test"), [("--sim", "TestReElection2A"), ("--hunt", "TestHunt2A")])
 def test_lab_finds_its_tests_below_a_folder_with_brackets(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, option: str, test: str

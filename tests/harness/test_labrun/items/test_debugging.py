@@ -197,14 +197,14 @@ def with_picture(student):
 TOOLS = [with_print, with_print_and_s, with_logging, with_log_file, with_breakpoint, with_pdb, with_watch, with_picture]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("tool", TOOLS, ids=lambda tool: tool.__name__)
 @pytest.mark.parametrize("kind", PROBLEMS)
 def test_printed_command_works_with_the_tool(student_with, kind, tool):
     tool(student_with(kind))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("kind", "note"),
     [("generated", "the earlier failure seems to be fixed"), ("test", "has failed with this seed before, and passes")],
@@ -234,7 +234,7 @@ def test_impossible_combination_names_the_command_that_works(command, advice):
     assert advice in " ".join(run_in_terminal(*command.split(), "--raft", "myraft.py").text.split())
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_last_screen_says_that_one_of_two_failures_has_gone(student_with):
     student = student_with("fixed")
     Path("myraft.py").write_text(changed(RAFT, HALF_IS_ENOUGH))
@@ -245,7 +245,7 @@ def test_last_screen_says_that_one_of_two_failures_has_gone(student_with):
     assert "the scenario of your command passes now" in student.paste().screen
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_real_threads_point_to_virtual_time_for_prints_and_pdb(student_with):
     student_with("test").add('print("seen")')
     session = run_in_terminal("-m", "2A", "-k", "Initial", "--raft", "myraft.py", "--pdb", typed="continue\n")
@@ -253,7 +253,7 @@ def test_real_threads_point_to_virtual_time_for_prints_and_pdb(student_with):
     assert "your prints above are from real threads" in session.screen
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_quitting_the_debugger_gives_no_all_clear(student_with):
     student = student_with("fixed")
     student.add("breakpoint()")
@@ -262,14 +262,14 @@ def test_quitting_the_debugger_gives_no_all_clear(student_with):
     assert "lab: the run ended before the lab had explained the failure" in screen
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_breakpoint_in_a_hunt_with_xdist_gets_a_note(student_with):
     student = student_with("generated")
     student.add("breakpoint()")
     assert "lab: breakpoint() has no effect with -n" in student.paste("-n", "1").screen
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_breakpoint_in_an_isolated_server_gets_no_likely_cause(student_with):
     student = student_with("test")
     student.add("breakpoint()")
@@ -278,7 +278,7 @@ def test_breakpoint_in_an_isolated_server_gets_no_likely_cause(student_with):
     assert "likely causes" not in screen
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_command_continues_shrinking_that_was_cut_short(student_with):
     student_with("generated").add('print("seen", 6 * 7)')
     shutil.rmtree(".pytest_cache")
@@ -293,7 +293,7 @@ def test_command_continues_shrinking_that_was_cut_short(student_with):
     assert third.text.count("        cfg.") == second.text.count("        cfg.")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_terminal_shows_the_progress_and_a_pipe_does_not(lab, student_with):
     student = student_with("generated")
     Path("eager.py").write_text("import labrun.items.debugging.progress as p\np.DELAY, p.INTERVAL = 0, 0.001\n")
@@ -327,6 +327,7 @@ def {name}(make_config):
 SAVED = ("test_saved.py", "--shardctrler", "mine", "--raft", f"{REPOSITORY}/raft/raft.py", "-s")
 
 
+@pytest.mark.release
 def test_saved_walk_runs_once_and_alike_under_any_name(lab):
     copy_sources(SOLUTIONS / "plain_shards/shardctrler", "mine")
     draws = []
@@ -339,7 +340,7 @@ def test_saved_walk_runs_once_and_alike_under_any_name(lab):
     assert draws == [draws[0]] * 2
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(("code", "leaves_stand_in"), [("print(self.rf.commitIndex)", True), ("breakpoint()", False)])
 def test_only_the_code_can_take_a_saved_walk_off_the_stand_in(code, leaves_stand_in):
     copy_sources(SOLUTIONS / "plain_shards/shardctrler", "mine")
@@ -352,6 +353,7 @@ def test_only_the_code_can_take_a_saved_walk_off_the_stand_in(code, leaves_stand
     assert ("stand-in for your Raft, which has no `currentTerm`" in session.text) != leaves_stand_in
 
 
+@pytest.mark.release
 def test_character_that_the_output_cannot_hold_is_escaped(monkeypatch):
     monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
     line = "        self.votedFor = self.me\n"
@@ -366,7 +368,7 @@ def test_character_that_the_output_cannot_hold_is_escaped(monkeypatch):
     assert "\\n" not in session.text
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_steps_of_the_test_end_at_the_broken_rule(student_with):
     student = student_with("broken rule")
     failed = run_in_terminal(*student.command, "--paper")

@@ -41,6 +41,7 @@ def records_of(lab):
     return json.loads((lab.pytester.path / "out/results.json").read_text())["trials"]
 
 
+@pytest.mark.release
 def test_first_failure_on_real_threads_gets_the_facts_of_virtual_time(lab):
     end = run(lab, RAISES, "--report=out").partition("first failure, TestFirst2A")[2]
     assert "11 |     self.log[wanted]" in end
@@ -62,11 +63,13 @@ def test_ending_that_only_virtual_time_reaches_leaves_the_failure_alone(lab, end
     lab.run_quick(source=TESTS.replace("cfg.checkOneLeader()", body)).assert_outcomes(failed=2)
 
 
+@pytest.mark.release
 @needs_fork
 def test_isolated_solution_stays_out_of_the_judges_process(lab):
     assert OTHER_RUN not in run(lab, RAISES, "--isolate")
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(("options", "recordings"), [([], 1), (["--report=out"], 2)])
 def test_mistake_is_recorded_once_unless_each_failure_has_a_report(lab, options, recordings):
     output = run(lab, SILENT + COUNTS_KILLS, "--sim", "-s", *options)
@@ -133,12 +136,14 @@ def test_explanation_is_printed_once_without_a_summary(lab):
     assert run(lab, RAISES, "--sim", "--no-summary").count("-k TestFirst2A") == 1
 
 
+@pytest.mark.release
 def test_output_says_how_to_see_what_it_leaves_out(lab):
     source = TESTS.replace("cfg.checkOneLeader()", "print('line\\n' * 5000); cfg.fail('a mistake')")
     assert "-s shows all prints" in lab.run_quick("--sim", "-x", source=source).stdout.str()
     assert "--columns shows only failed tests" in lab.run_quick("--sim", "--columns").stdout.str()
 
 
+@pytest.mark.release
 def test_thread_without_a_tuple_is_named_with_the_line_that_started_it(lab):
     starts = "    def ticker(self):\n        threading.Thread(target=self.ask, args=(1)).start()\n"
     output = run(lab, f"{starts}    def ask(self, peer):\n        pass\n", "--sim")

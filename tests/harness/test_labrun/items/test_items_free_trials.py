@@ -75,6 +75,7 @@ def test_passed_trials_are_freed(lab, survivors, options):
     survivors()
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("options", ["", "--sim", "--race", "--sim --report=out"])
 def test_failed_trials_are_freed(lab, survivors, options):
     result = lab.run_as_given(write_test(lab, passes=False), f"--trials={TRIALS}", *options.split())
@@ -95,6 +96,7 @@ def test_annotations_of_a_solution_keep_no_world(lab, survivors):
     survivors()
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(
     "options", ["", "--inspect", f"--raft={BROKEN / 'forgets_vote.py'}"], ids=["", "inspect", "fails"]
 )
@@ -118,12 +120,14 @@ def job(lab, name, trials, *options):
     return [str(write_test(lab, passes=False)), *worker_arguments(folder), f"--trials={trials}", "--sim", *options]
 
 
+@pytest.mark.release
 @needs_fork
 def test_worker_of_the_grader_frees_its_trials(lab, survivors):
     lab.run_as_given(*job(lab, "box", TRIALS, "--isolate", "--report=out")).assert_outcomes(failed=TRIALS)
     survivors()
 
 
+@pytest.mark.release
 def test_worker_of_a_check_frees_the_trials_of_earlier_jobs(lab, survivors):
     seeds = range(FIRST_SEED, FIRST_SEED + TRIALS)
     jobs = [json.dumps([f"status{seed}", *job(lab, f"job{seed}", 1, f"--seed={seed}")]) for seed in seeds]

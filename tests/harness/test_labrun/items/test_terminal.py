@@ -84,7 +84,7 @@ def test_trials_without_a_diagnosis_join_those_of_their_kind() -> None:
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("options", [[], ["--trials=2"], ["--trials=2", "-n2"]], ids=" ".join)
 def test_one_mistake_gets_one_report_but_scripts_get_all(lab: Lab, options: list[str]) -> None:
     raft = lab.solution(changed(INHERITED, methods=NEVER_APPLIES))

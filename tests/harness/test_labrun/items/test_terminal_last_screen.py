@@ -37,7 +37,7 @@ def _small_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LINES", "24")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     "options",
     [
@@ -65,11 +65,13 @@ def test_last_screen_has_the_failure_of_a_hunt(lab: Lab) -> None:
     assert "shrunk from" not in screen.partition("first failure")[2]
 
 
+@pytest.mark.release
 def test_no_last_screen_after_a_pass_or_without_tracebacks(lab: Lab) -> None:
     assert "first failure" not in lab.run_quick("--sim").stdout.str()
     assert "first failure" not in lab.run_quick("--sim", "--tb=no", source=FAILING_TESTS).stdout.str()
 
 
+@pytest.mark.release
 @needs_fork
 def test_only_a_terminal_gets_wrapped_sentences(lab: Lab) -> None:
     options = ["--sim", "--seed", "5", "-k", "First", "--color=no", "--junitxml=junit.xml"]
@@ -100,7 +102,7 @@ BRANCHES = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("keyword", BRANCHES)
 def test_last_screen_has_the_branch_that_kept_something_from_happening(lab, keyword):
     edits, excerpt = BRANCHES[keyword]
@@ -108,6 +110,7 @@ def test_last_screen_has_the_branch_that_kept_something_from_happening(lab, keyw
     assert re.search(rf"\d \| +{excerpt}", screen, re.DOTALL), screen
 
 
+@pytest.mark.release
 def test_failure_on_real_threads_is_told_by_the_run_that_its_command_repeats(lab):
     edits = {"self.votes > len": "self.votes > 2 * len"}
     real = last_screen(lab, edits, "-m2A", "-kInitial", "--report=out")
@@ -122,6 +125,7 @@ def test_failure_on_real_threads_is_told_by_the_run_that_its_command_repeats(lab
     assert "^ false" not in log.read_text()
 
 
+@pytest.mark.release
 def test_code_and_values_have_colours_in_a_terminal(lab):
     raft = lab.solution(changed(without([]), BRANCHES["if"][0]))
     output = lab.run("--raft", raft.name, "--sim", "--seed=1", "-m2B", "-kBasicAgree", "--color=yes").stdout.str()

@@ -41,7 +41,7 @@ TRAPS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("name", TRAPS)
 def test_screen_leads_to_a_planted_trap(lab, last_screen, name):
     planted = PLANTED[name]

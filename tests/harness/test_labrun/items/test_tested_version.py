@@ -45,6 +45,7 @@ def test_hunt_uses_the_source_from_the_start(edited):
     result.stdout.fnmatch_lines(["*2 | *return rf.no_such_field", NOTE])
 
 
+@pytest.mark.release
 def test_worker_that_starts_after_an_edit_gets_the_earlier_version(lab):
     lab.solution(INHERITED, "mine.py")
     source = """

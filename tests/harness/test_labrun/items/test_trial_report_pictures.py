@@ -42,7 +42,7 @@ def browser(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
     return notes
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("how", [["--sim"], ["--sim", "-n", "1"]], ids=" ".join)
 def test_picture_of_failed_test_is_opened_and_its_path_printed(lab: Lab, browser: Path, how: list[str]) -> None:
     result = lab.run(*FAILS, *how, "--picture")
@@ -53,6 +53,7 @@ def test_picture_of_failed_test_is_opened_and_its_path_printed(lab: Lab, browser
     result.stdout.fnmatch_lines(["*- picture -*", str(picture), "*- repeat with -*", f"picture: {picture}"])
 
 
+@pytest.mark.release
 def test_picture_of_first_test_is_opened_if_all_pass(lab: Lab, browser: Path) -> None:
     result = lab.run(*PASSES, "--sim", "--picture", "-p", "no:cacheprovider")
     (opened,) = browser.read_text().splitlines()
@@ -70,6 +71,7 @@ def test_pycharm_shows_trials_and_picture(lab: Lab, browser: Path, how: list[str
     assert sum(expected in line for line in result.outlines) == 1
 
 
+@pytest.mark.release
 def test_path_of_picture_is_printed_without_a_display(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER"):
         monkeypatch.delenv(name, raising=False)
@@ -100,11 +102,13 @@ def test_report_contains_pictures_of_failures(lab: Lab, how: list[str]) -> None:
     result.stdout.fnmatch_lines([str(picture)])
 
 
+@pytest.mark.release
 def test_report_limits_pictures_of_equal_failures(lab: Lab) -> None:
     lab.run(*FAILS, "--sim", "--trials", "5", "--report", "out")
     assert len(list((lab.pytester.path / "out/pictures").iterdir())) == 3
 
 
+@pytest.mark.release
 def test_run_continues_if_the_picture_cannot_be_written(lab: Lab) -> None:
     (lab.pytester.path / "out").mkdir()
     (lab.pytester.path / "out/pictures").write_text("in the way")
@@ -113,6 +117,7 @@ def test_run_continues_if_the_picture_cannot_be_written(lab: Lab) -> None:
     assert len((lab.pytester.path / "out/records.jsonl").read_bytes().splitlines()) == 2
 
 
+@pytest.mark.release
 def test_feedback_contains_a_picture_of_each_failure(lab: Lab) -> None:
     raft = lab.solution(NOBODY_LEADS, "alice.py")
     args = ("grade", raft, "--out", "grades", "-m", "2A", "--sim", "--trials", 2, "--confirm", 0, "--sandbox", "none")

@@ -18,6 +18,7 @@ def test_generated_raft_has_no_fault(mode, seed):
     assert faults == [], f"shrink it: python -m tests.harness.tools.correct_rafts --first {seed} --seeds 1"
 
 
+@pytest.mark.release
 @needs_sandbox
 def test_generated_raft_gets_all_points():
     assert Run("sandbox", 6).faults(draw(6)) == []

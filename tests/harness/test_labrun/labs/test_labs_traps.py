@@ -49,14 +49,14 @@ def test_screen_is_judged(screen, fault, tmp_path):
     assert reports.fault_of(screen.format(changed=changed), planted, "queues", solution) == fault
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.timeout(1200)  # late_in_later_move records many cases, which takes about six minutes on a shared core
 @pytest.mark.parametrize("name", [planted.name for planted in SAMPLE.values()])
 def test_each_scenario_finds_a_mistake(name):
     screen_of(name, list(PLANTED[name].designs)[:2][-1])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("names", "cause"),
     [
@@ -81,20 +81,23 @@ def test_mistake_inside_a_group_has_the_same_cause_in_each_service(names, cause)
         assert re.search(cause, screen_of(name)), name
 
 
+@pytest.mark.release
 def test_winner_that_does_not_lead_differs_from_a_leader_that_does_not_send():
     assert "had 2 of 3 votes" in screen_of("waits-for-all-votes")
     assert "has led, and sent servers" in screen_of("leads-only-once")
 
 
+@pytest.mark.release
 def test_exception_after_a_broken_rule_does_not_hide_its_lines():
     assert "votedFor: -1 ->" in screen_of("empty-log-votes-for-all")
 
 
+@pytest.mark.release
 def test_inspection_without_a_wrong_step_ends_with_its_warning():
     assert "first warning" in screen_of("draws-once")
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("name", "cause"),
     [
@@ -125,6 +128,7 @@ def test_scenario_with_several_situations_finds_a_further_mistake(name, design):
     screen_of(name, design)
 
 
+@pytest.mark.release
 def test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes(tmp_path):
     target = finding.target_for("4B", CORRECT["4B"]["queues+fetched+offered"](tmp_path))
     results = {name: finding.run(target, name, seed=1) for name in finding.scenarios_of(target)}
@@ -132,7 +136,7 @@ def test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes(
     assert {name: result for name, result in results.items() if result != ("", True)} == {}
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("part", ["2D", "3B", "4A", "4B"])
 @pytest.mark.parametrize("design", [0, 1])
 def test_correct_solution_reaches_each_situation_and_passes(part, design, tmp_path):

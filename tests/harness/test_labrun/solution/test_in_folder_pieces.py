@@ -83,7 +83,7 @@ def test_option_with_the_folder_of_another_piece_names_the_right_option(tmp_path
         find("mine", tmp_path, SHARDED_SERVICE)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("how", ["--sim", "--trials=1", "--isolate --sim"])
 def test_one_folder_has_all_pieces_and_they_import_each_other(lab: Lab, how: str) -> None:
     folder(lab.pytester.path / "mine", with_package_imports(all_pieces("a", "b"), "a", "b"))
@@ -100,6 +100,7 @@ def test_import_from_lab_3_is_refused(lab: Lab, how: str) -> None:
     result.stdout.fnmatch_lines(["*client.py imports kvraft.common, but a sharded service runs without kvraft: copy *"])
 
 
+@pytest.mark.release
 def test_pytest_compares_only_the_own_pieces(lab: Lab) -> None:
     folder(lab.pytester.path / "mine", {**piece("shardctrler", "a"), **piece("shardkv", "b", client=BAD_CLERK)})
     result = lab.run_quick("--shardkv=mine", "--sim", "--seed=3", "--which-half", source=ONE_JOIN)
@@ -121,7 +122,7 @@ def test_verdict_about_three_pieces(failing: tuple, verdict: str) -> None:
     assert compare_pieces(SHARDED_LAB, lambda piece: 7 if piece in failing else None).startswith(verdict)
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_class_is_graded_and_explained(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(batch, "collect", lambda grading: {"TestMinimalAgain": "4A", "TestOneJoin": "4B"})

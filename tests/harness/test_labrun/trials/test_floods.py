@@ -135,6 +135,7 @@ def test_leader_may_repeat_a_call_whose_reply_is_lost(lab):
     lab.run_as_given("-m2A", f"--raft={raft}", "--hunt=1x", "--seed=1").assert_outcomes(passed=1)
 
 
+@pytest.mark.release
 def test_flood_of_refusals_is_not_blamed_on_the_elections_of_its_scenario(lab):
     backs_up = "self.nextIndex[peer] = max(self.matchIndex[peer] + 1, min(reply.Next, args.PrevLogIndex))"
     repeats = "threading.Thread(target=self.sendEntries, args=(peer, args), daemon=True).start()"

@@ -213,7 +213,7 @@ def Make(peers, me, persister, applyCh):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("how", [["--sim"], [], ["--isolate"]], ids=["virtual", "real threads", "isolated"])
 def test_journal_contains_output_dead_threads_and_failure(lab: Lab, how: list[str]) -> None:
     lab.solution(TALKS)
@@ -241,6 +241,7 @@ def journal_in(lab: Lab, name: str) -> list[dict[str, Any]]:
     return list(map(json.loads, (lab.pytester.path / name).read_text().splitlines()))
 
 
+@pytest.mark.release
 def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", "1", "--trials", "5", "--report", "out")
@@ -283,6 +284,7 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     assert [text.partition(":")[0] for text in failed] == [header["message"]]
 
 
+@pytest.mark.release
 def test_report_contains_journals_of_failed_tests_only(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     lab.run("-m", "2A", "-k", "Initial or ReElect", "--raft", raft, "--sim", "--seed", "1", "--report", "out")
@@ -300,6 +302,7 @@ def test_journal_header_contains_races_with_their_times(lab: Lab) -> None:
     assert 0 < header["races"][0]["t"] < events[-1]["t"]
 
 
+@pytest.mark.release
 def test_repetition_for_the_journal_prints_nothing(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def GetState(self):\n        print('who', 'asks?')\n        raise ValueError\n")
@@ -331,7 +334,7 @@ def test_repetition_for_the_journal_skips_breakpoints(monkeypatch: pytest.Monkey
     assert len(stops) == before
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("how", [["--sim"], []], ids=["virtual", "real threads"])
 def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) -> None:
     lab.solution(
@@ -353,13 +356,14 @@ def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) 
     assert record.warnings[0].startswith("the paper forbids this: servers ")
 
 
+@pytest.mark.release
 def test_unexplained_broken_rule_has_its_own_section(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
     result = lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", "1", "--trials", "2")
     result.stdout.fnmatch_lines(["*- the paper's rules -*", "broken: servers * both acted as leader of term *"])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     "how",
     [["--sim"], ["--sim", "--trials", "2", "-n", "1"], []],
@@ -387,6 +391,7 @@ def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -
     assert any("PAPER: server" in line for line in lines)
 
 
+@pytest.mark.release
 def test_columns_are_coloured_only_on_a_terminal(lab: Lab) -> None:
     args = ("-m", "2A", "-k", "ReElect", "--sim", "--raft", BROKEN / "half_the_votes_are_enough.py", "--seed", "1")
     shown = lab.run(*args, "--columns", "--color=yes", "--report", "out").stdout.str()
@@ -395,6 +400,7 @@ def test_columns_are_coloured_only_on_a_terminal(lab: Lab) -> None:
     assert "what happened" not in lab.run(*args).stdout.str()
 
 
+@pytest.mark.release
 def test_run_continues_if_the_journal_cannot_be_written(lab: Lab) -> None:
     lab.pytester.makeconftest(
         "import labrun.items.trial_report as module, labwatch.views.text_timeline as timeline\n"

@@ -363,6 +363,7 @@ def test_race_and_lab_failure_are_both_shown(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["E * expected one leader, got none*", "DATA RACE on Raft.currentTerm of server *"])
 
 
+@pytest.mark.release
 def test_same_race_in_several_trials_is_grouped(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, super().GetState()[1]\n")
@@ -429,6 +430,7 @@ def test_reports_name_servers_with_slots() -> None:
     assert server_of(raft) == "server 2"
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("how", ["-kInitial --trials=2", "--hunt=1x"])
 def test_last_screen_of_a_race_shows_both_lines_with_their_locks(lab: Lab, how: str) -> None:
     """Several trials keep no journal at first, and a hunt records its failure."""

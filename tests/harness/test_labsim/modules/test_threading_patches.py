@@ -31,7 +31,7 @@ def test_condition_checks_its_plain_lock_without_a_scheduling_point():
         assert world.events == before
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_subclass_of_thread_may_shadow_each_private_name_with_the_same_result():
     real = subprocess.run([sys.executable, FILE], capture_output=True, text=True, check=True).stdout
     with World("subclasses", fresh=[]) as world:

@@ -188,6 +188,7 @@ def test_line_explains_nothing_unless_it_has_run(tmp_path, seen, causes):
     assert explain(pitfall, finds("b", SYMPTOM), source=source).causes == causes
 
 
+@pytest.mark.release
 def test_question_is_shown_beside_facts(lab):
     raft = SOLUTIONS / "broken/keeps_conflicting_entries.py"
     result = lab.run("-m", "2B", "-k", "Rejoin", "--raft", raft, "--sim", "--seed", "1")

@@ -76,14 +76,14 @@ MISTAKES = {  # a text of the reference Raft, its replacement, and a test
 STUDENTS = sorted((SOLUTIONS / "student_mistakes").glob("*.py"))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_decoys_do_not_change_the_explanation(tmp_path, mistake):
     old, new, test = MISTAKES[mistake]
     check_decoys(tmp_path, changed(REFERENCE, {old: new}), test, [1, 2, 3])
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     "raft", [raft for raft in STUDENTS if "\nTest: " in raft.read_text()], ids=lambda raft: raft.stem
 )
@@ -104,6 +104,7 @@ def test_sleep_in_which_no_thread_stood_is_not_blamed(tmp_path):
     assert any("no line calls or starts ticker" in line for line in unrecorded)
 
 
+@pytest.mark.release
 def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
     """The Raft has the same file name, and a condition on every line."""
     service = copy_sources(REPOSITORY / "kvraft", tmp_path / "kv")

@@ -352,6 +352,7 @@ def test_exception_in_a_helper_names_the_handler(raft: Path) -> None:
     assert re.search(rf"raised the exception.* in term .* from has .* from AppendEntries \(myraft.py:{number}\)", facts)
 
 
+@pytest.mark.release
 def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Path) -> None:
     decorator = "def locked(method):\n    def wrapper(self):\n        with self.mu:\n            return method(self)\n"
     edit(raft, "class Raft:", f"{decorator}    return wrapper\n\n\nclass Raft:")
@@ -444,17 +445,20 @@ def test_facts_follow_the_operation_of_a_service(tmp_path: Path, old: str, new: 
     assert "without passing it to Start" not in output
 
 
+@pytest.mark.release
 def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
     result = lab.run("-m", "2A", "-k", "Many", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "2", "--sim")
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["*= lab: first warning, *", "the paper forbids this: *", "*^ votedFor: ? -> None"])
 
 
+@pytest.mark.release
 def test_facts_follow_the_message_of_a_hunt(lab: Lab) -> None:
     result = lab.run("-m", "2A", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "1", "--hunt", "50x")
     result.stdout.fnmatch_lines(["--- FAIL: TestHunt2A*", "* in RequestVote, on *", "*^ votedFor: ? -> None*"])
 
 
+@pytest.mark.release
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="--isolate needs fork")
 def test_trial_without_a_recording_says_how_to_get_one(lab: Lab) -> None:
     lab.solution(changed(INHERITED, methods="    def ticker(self):\n        pass\n"))

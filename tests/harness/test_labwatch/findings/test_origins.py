@@ -28,7 +28,7 @@ def recorded_model(path, test):
     return Examination(trial).model
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("solution", "test"),
     [("styles/ticker.py", "TestPersist22C"), ("plain_shards/shardkv", "TestMissChange")],

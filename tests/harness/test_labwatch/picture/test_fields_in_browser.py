@@ -297,6 +297,7 @@ def test_too_many_changes_keep_their_end_and_the_values_before_it(chromium, tmp_
     assert "--watch prints them" in panel(shown)
 
 
+@pytest.mark.release
 def test_names_and_values_are_shown_as_text(chromium, tmp_path):
     name = "".join([*HOSTILE, "\udc80"])
     shown = open_changes(

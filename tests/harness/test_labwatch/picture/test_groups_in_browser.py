@@ -158,6 +158,7 @@ def test_track_has_the_colour_of_its_group_and_lists_its_changes(show):
     assert panel(shown).endswith("shard 1\ngroup 2")
 
 
+@pytest.mark.release
 def test_groups_of_any_protocol_fold_and_their_names_are_only_text(show):
     names = [HOSTILE[0], "", HOSTILE[1]]
     groups = [{"name": name, "first": 3 * i, "servers": 3} for i, name in enumerate(names)]

@@ -453,6 +453,7 @@ def test_too_large_trial_loses_its_earliest_events(monkeypatch):
     assert data["begin"] > 0
 
 
+@pytest.mark.release
 def test_page_of_the_longest_lab_test_is_below_2_mb():
     w = observe_trial(RAFT, "TestReliableChurn2C", 1)
     made = page(w.journal.lines(test="TestReliableChurn2C"))

@@ -140,6 +140,7 @@ def test_broken_rule_that_is_a_likely_cause_is_shown_once(chromium, tmp_path, ve
     ] == [1] * 4
 
 
+@pytest.mark.release
 def test_page_with_ten_thousand_messages_can_be_moved(chromium, tmp_path):
     write(tmp_path / "many.html", page(many_messages(10_000)))
     shown = chromium.open(tmp_path / "many.html")
@@ -451,6 +452,7 @@ def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
 # --- lab 3 ---
 
 
+@pytest.mark.release
 def test_page_marks_where_a_history_is_not_linearizable(chromium, tmp_path):
     fake = PictureTrial(servers=3, test="TestKeys3A", message="history is not linearizable")
     fake.now = 0.5

@@ -51,7 +51,7 @@ def test_rare_syntax_compiles(statement):
     compile_in_all_ways("from __future__ import annotations\ndef method(self):\n" + indent(statement, "    "))
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_sample_of_the_standard_library_compiles():
     for name in ("contextlib", "dataclasses", "traceback"):
         compile_in_all_ways(inspect.getsource(import_module(name)))

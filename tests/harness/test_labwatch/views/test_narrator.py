@@ -71,7 +71,7 @@ def test_narrow_columns_name_the_client(trial):
     assert "| | *  client 0: Put(Key='a') -> 1: (Ok=False), 60" in [line[10:] for line in lines]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
 def test_picture_of_the_journal_file_shows_the_protocol_and_says_nothing_of_raft(trial, tmp_path):
     lines = [line.replace("Raft.", "Store.") for line in trial.journal.lines(protocol="", message="missed a write")]

@@ -91,6 +91,7 @@ def test_fields_of_a_service_and_unknown_names(lab: Lab) -> None:
     )
 
 
+@pytest.mark.release
 def test_hunt_shows_the_changes_of_its_shrunk_scenario(lab: Lab) -> None:
     lab.solution(changed(INHERITED, methods="    def GetState(self):\n        self.asked = 7\n        return 1, True"))
     result = lab.run("-m", "2A", "--hunt", "20x", "--seed", "1", "--raft", "raft.py", "--watch", "asked")

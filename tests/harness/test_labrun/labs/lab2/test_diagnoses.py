@@ -50,7 +50,7 @@ def _quiet(monkeypatch: pytest.MonkeyPatch) -> None:
 SAVED = '        self.readPersist()\n        self.go("ticker", self.ticker)\n'
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("old", "new", "test", "said"),
     [
@@ -87,7 +87,7 @@ def test_diagnosis_matches_what_happened_in_the_run(tmp_path: Path, old: str, ne
 # --- student mistakes -------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("test", ["TestManyElections2A", "TestFailAgree2B", "TestRejoin2B", "TestPersist12C"])
 def test_delayed_heartbeats_are_not_diagnosed_as_wrong_timeouts(test: str) -> None:
     """While all workers of its pool wait, a leader sends heartbeats as rarely as with wrong timeouts."""
@@ -247,7 +247,7 @@ VARIANTS = {
 }  # fmt: skip
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_variant_of_reference_raft_gets_its_diagnosis(tmp_path: Path, variant: str) -> None:
@@ -505,6 +505,7 @@ def test_passed_trial_has_no_likely_causes(lab: Lab) -> None:
     assert record["causes"] == []
 
 
+@pytest.mark.release
 def test_term_change_warning_is_explained_and_counted(lab: Lab) -> None:
     raft = SOLUTIONS / "student_mistakes/leader_keeps_its_timer.py"
     arguments = ("-m", "2A", "-k", "Initial", "--raft", raft, "--sim")

@@ -26,6 +26,7 @@ def test_mistake_in_a_raft_is_the_first_cause(tmp_path, kind):
     assert "NoneType" not in failure.causes[0]
 
 
+@pytest.mark.release
 def test_no_cause_points_away_from_an_endless_loop(tmp_path):
     storing = "            if args.PrevLogIndex < len(self.log) and"
     loop = "            while args.PrevLogIndex >= len(self.log):\n                pass\n"

@@ -94,7 +94,7 @@ def test_only_a_duty_shows_the_mistake(name: str) -> None:
     assert execute(target, replace(failed.scenario, checks_duties=False), failed.seed).kind is None
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("name", "cause", "word"),
     [
@@ -232,7 +232,7 @@ def test_former_leader_serves_and_clerks_find_the_majority() -> None:
     assert [line.partition("(")[0] for line in duties_in(outcome.lines)] == ["check_leader", "check_clerks"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.filterwarnings("ignore:a thread still runs after Kill")
 @pytest.mark.parametrize(
     ("name", "kind", "place"),

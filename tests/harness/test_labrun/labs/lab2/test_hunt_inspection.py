@@ -76,7 +76,7 @@ def test_correct_raft_has_no_symptom(tmp_path, style, extend):
     assert [found for _, *hunt in CASES.values() for found in symptoms(raft, *hunt, extend, seeds=1)] == []
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("pattern", [patterns.old_leader, patterns.forgotten_term])
 def test_event_loop_that_polls_and_slices_its_log_has_no_symptom(tmp_path, pattern):
     """Without a lock, a restart or a snapshot seems to be one step with the requests that follow it."""
@@ -102,6 +102,7 @@ def test_policy_keeps_its_scenarios_unless_it_counts_all_rules(monkeypatch, exte
     assert bool(extended) == is_extended
 
 
+@pytest.mark.release
 def test_hunt_lists_a_wrong_step_and_passes(lab):
     lab.solution(changed(REFERENCE, MISTAKES["candidate stays"].edits["reference"]), "my.py")
     result = lab.run("-m2A", "--hunt=8x", "--inspect", "--raft=my.py", "--seed=1")

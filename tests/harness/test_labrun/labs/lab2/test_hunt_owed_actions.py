@@ -69,11 +69,13 @@ def test_crash_that_never_came_does_not_block_the_liveness_check():
     assert finding.run(target, "crash_in_a_new_term", 1) == ("", False)
 
 
+@pytest.mark.release
 def test_one_sender_for_each_peer_may_retry_at_once(tmp_path):
     target = finding.target_for("2A", write_raft(tmp_path, [ONE_RETRYING_SENDER]))
     assert finding.run(target, "long_outage", 1) == ("", True)
 
 
+@pytest.mark.release
 def test_warning_of_idle_traffic_quotes_the_call(lab):
     PLANTED["retries-pile-up"].designs["at-once"](lab.pytester.path)
     result = lab.run_as_given("-m2A", "--raft=myraft.py", "--hunt=1x", "--seed=1")

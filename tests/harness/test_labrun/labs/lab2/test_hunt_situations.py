@@ -139,6 +139,7 @@ def test_first_round_begins_with_the_patterns_that_are_new_in_its_part() -> None
     assert (is_late["late_votes"], is_late["older_snapshot"]) == (True, False)
 
 
+@pytest.mark.release
 def test_hunt_names_the_situations_that_it_never_reached(lab: Lab) -> None:
     """This Raft ignores Snapshot, which only the lab's tests notice."""
     lab.solution(changed(INHERITED, methods="    def Snapshot(self, index, snapshot):\n        pass\n"))
@@ -169,6 +170,7 @@ def test_probe_shows_the_traits(tmp_path: Path, design: str, changes: dict[str, 
     assert redesigned(tmp_path, design, changes).profile.lacks == lacks
 
 
+@pytest.mark.release
 def test_situation_that_the_design_rules_out_is_not_missed(lab: Lab) -> None:
     raft = SOLUTIONS / "right/prevote_by_flag.py"
     done = run_module("pytest", "-m", "2A", "--hunt", "1x", "--raft", raft, "--seed", 1, cwd=lab.pytester.path)
@@ -177,7 +179,7 @@ def test_situation_that_the_design_rules_out_is_not_missed(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("design", "changes"),
     [("snapshot-after-refusal", {}), ("one-call", NEVER_GIVES_UP), ("styles/events", {}), ("styles/pool", {})],
@@ -283,6 +285,7 @@ def test_shrinking_ends_by_the_clock_only_in_a_hunt_for_a_time(
     assert (len(runs), found.is_out_of_time) == (end, amount.seconds is not None)
 
 
+@pytest.mark.release
 def test_printed_waits_repeat_the_failure_exactly(lab: Lab) -> None:
     target = target_with(lab.pytester.path, {"if index > self.lastIndex() or": "if index > self.lastIndex() + 1 or"})
     failed = next(run for run in runs_of(target, pattern_for(Boundary("log end", -1)), 20) if run.kind)

@@ -45,6 +45,7 @@ def test_table_has_each_order_of_the_indices():
     assert {order(row[1:4]) for row in ARRIVALS} == possible
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("design", [[], named(["pipelining"]), [lab2.ONLY_WITH_HEARTBEATS]], ids=str)
 def test_snapshot_finds_the_follower_in_the_state_of_its_row(design, tmp_path):
     target = finding.target_for("2D", write_raft(tmp_path, [*design, REPORTS_ITS_STATE]))
@@ -76,13 +77,14 @@ def test_mistake_is_found_with_each_seed(name, tmp_path):
         assert finding.run(target, planted.found_by, seed).finding
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("raft", sorted((SOLUTIONS / "unusual_logs").glob("*.py"), reverse=True), ids=lambda f: f.stem)
 def test_unusual_log_passes_the_sweeps(raft):
     target = finding.target_for("2D", raft)
     assert [finding.run(target, sweep, 1).finding for sweep in SWEEPS] == [""] * len(SWEEPS)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("name", ["snapshot-put-under-lock", "start-in-two-sections"])
 def test_printed_case_fails_like_its_scenario(name, lab, tmp_path):
     planted = PLANTED[name]
@@ -95,6 +97,7 @@ def test_printed_case_fails_like_its_scenario(name, lab, tmp_path):
     assert sighting.result.finding in result.stdout.str()
 
 
+@pytest.mark.release
 def test_stored_name_of_a_replaced_scenario_runs_the_sweep(tmp_path):
     target = finding.target_for("2D", PLANTED["snapshot-rolls-back"].designs["at-once"](tmp_path))
     assert any(execute(target, case, 1).kind for case in target.cases_of(Scenario.of_fixed("2D", "late_snapshot")))

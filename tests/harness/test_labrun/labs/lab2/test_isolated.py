@@ -41,6 +41,7 @@ def test_correct_raft_passes_with_isolate_option(lab: Lab, clock: str) -> None:
     )
 
 
+@pytest.mark.release
 def test_call_with_the_lock_held_is_named_with_isolated_servers(lab: Lab) -> None:
     broken = SOLUTIONS / "broken/calls_while_holding_the_lock.py"
     result = lab.run("-m", "2A", "-k", "TestReElection2A", "--raft", broken, "--sim", "--isolate", "--seed", 1)

@@ -61,6 +61,7 @@ def test_skeleton_is_asked_for_elections():
         assert STEPS_2A["elections"] in first_cause(HOME / "raft/skeleton.py", TESTS_2A, seed)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("state", STATES)
 def test_report_names_the_next_step(tmp_path, state):
     unwritten = state.split()
@@ -77,5 +78,6 @@ def test_report_names_the_next_step(tmp_path, state):
         assert re.search(words, cause or ""), f"seed {seed}: {cause}"
 
 
+@pytest.mark.release
 def test_finished_raft_passes(tmp_path):
     assert first_cause(write_raft(tmp_path, without([])), TESTS_2A + TESTS_2B, seed=1) is None

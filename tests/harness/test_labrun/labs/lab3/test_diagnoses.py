@@ -189,6 +189,7 @@ def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mis
     pytest.fail(f"none of the first failures has the diagnosis {said!r}")
 
 
+@pytest.mark.release
 def test_new_clerk_with_the_id_of_the_clients_last_one_is_named(tmp_path):
     """In this test, one client gets a new clerk for each round."""
     failure = first_failure(write_service(tmp_path, "kvraft", {"random.getrandbits(62)": "1"}), "TestBasic3A")
@@ -196,6 +197,7 @@ def test_new_clerk_with_the_id_of_the_clients_last_one_is_named(tmp_path):
     assert "the test had given this client a new clerk" in failure.causes[0]
 
 
+@pytest.mark.release
 def test_clerks_with_different_ids_of_bytes_are_not_called_equal(tmp_path):
     changes = {
         "random.getrandbits(62)": "random.randbytes(8)",
@@ -213,6 +215,7 @@ def test_handler_that_is_never_woken_is_named_without_a_recording(tmp_path: Path
     assert re.search(r"has waited at server.py:\d+ for .* although Raft has delivered the entries up to \d+", cause)
 
 
+@pytest.mark.release
 def test_service_that_does_not_kill_its_raft_is_no_reason_to_blame_the_raft(tmp_path: Path) -> None:
     """The old Raft goes on, and reaches terms that it can no longer save."""
     service = write_service(tmp_path, "kvraft", {"        self.rf.Kill()\n": ""})
@@ -237,12 +240,14 @@ def test_faulty_raft_is_blamed_and_not_the_service(raft: str, test: str) -> None
     assert cause.startswith("in the Raft: ")
 
 
+@pytest.mark.release
 def test_start_that_waits_for_the_next_heartbeat_is_named(tmp_path: Path) -> None:
     write_raft(tmp_path, changed(PLAIN, {"self.broadcast()\n            return len": "return len"}))
     (cause,) = first_failure(tmp_path / "myraft.py", "TestSpeed3A").causes
     assert re.search(r"does Start wait for the next heartbeat.* See Start \(myraft.py:\d+\)", cause)
 
 
+@pytest.mark.release
 def test_raft_that_ignores_snapshots_is_named_for_a_long_log(tmp_path: Path) -> None:
     (tmp_path / "myraft.py").write_text(changed(INHERITED, methods="    def Snapshot(self, *args):\n        pass\n"))
     (cause,) = first_failure(tmp_path / "myraft.py", "TestSnapshotSize3B").causes

@@ -275,6 +275,7 @@ def test_each_source_of_scenarios_is_inspected():
     assert set(inspected) == {True, False}
 
 
+@pytest.mark.release
 def test_each_smaller_walk_can_run():
     target = target_for("3B", PLAIN_SERVICE)
     walk = execute(target, target.plan.walks.generate(Random(1), Activity()), 1).scenario
@@ -305,6 +306,7 @@ def test_failing_walk_is_shrunk_printed_stored_and_explained(lab):
     assert "the scenario that failed in the last hunt fails again" in lab.run_as_given(*hunt).stdout.str()
 
 
+@pytest.mark.release
 def test_hunt_says_in_one_line_that_it_needs_the_own_raft(lab):
     edited("3A", lab.pytester.path / "mykv", {"self.rf.Start(op)": "self.rf.Start(op)\n        self.rf.commitIndex"}, raft=PLAIN)  # fmt: skip
     lab.solution(ONLY_WALKS, "conftest.py")

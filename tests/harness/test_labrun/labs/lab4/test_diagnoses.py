@@ -218,11 +218,13 @@ def test_hang_names_the_owner_its_answer_and_the_refused_transfer(tmp_path):
     assert failure.threads.count("Raft.ticker") == 1
 
 
+@pytest.mark.release
 def test_refused_transfer_has_not_arrived(tmp_path):
     (cause,) = failure_of(trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, REFUSING + SENDING_ONCE))).causes
     assert "(Err='ErrNotReady') without logging the shard, and group 100 has stopped sending it" in cause
 
 
+@pytest.mark.release
 def test_hang_behind_a_lock_names_its_holder_and_does_not_blame_the_raft(tmp_path):
     failure = failure_of(trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, LOCKED_QUERY)))
     assert failure.kinds == ("wait with a lock held",)
@@ -234,6 +236,7 @@ def test_hang_behind_a_lock_names_its_holder_and_does_not_blame_the_raft(tmp_pat
     )
 
 
+@pytest.mark.release
 def test_wait_inside_the_reference_clerk_is_shown_at_the_line_that_calls_it(tmp_path):
     mine = service(tmp_path, LOCKED_QUERY.replace("self.dead.wait(0.5)", "pass") + NEEDS_THE_LOCK)
     failure = failure_of(trial_of(tmp_path, "TestWithoutController", shardkv=mine))
@@ -241,6 +244,7 @@ def test_wait_inside_the_reference_clerk_is_shown_at_the_line_that_calls_it(tmp_
     assert "shardctrler/client.py" not in " ".join([*failure.causes, failure.facts])
 
 
+@pytest.mark.release
 def test_long_hang_is_recorded_from_before_its_operation_began(tmp_path, monkeypatch):
     monkeypatch.setattr(virtual_time, "MAX_RECORDED_EVENTS", 20_000)
     trial = trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, REFUSING))
@@ -281,6 +285,7 @@ def test_object_has_the_number_of_the_server_whose_persister_it_holds():
         assert number_of(server) == 7
 
 
+@pytest.mark.release
 def test_exception_names_its_server_and_blames_no_raft_for_what_follows(tmp_path):
     failure = failure_of(trial_of(tmp_path, "TestJoinLeave", shardkv=service(tmp_path, DYING)))
     assert "thread 'poller 1' died: KeyError: 3: at server 7 of group 101, in poll" in failure.message
@@ -291,6 +296,7 @@ def test_exception_names_its_server_and_blames_no_raft_for_what_follows(tmp_path
 # --- wrong results ---
 
 
+@pytest.mark.release
 def test_value_that_is_executed_twice_is_followed_through_both_groups(tmp_path):
     broken = BROKEN / "shard_travels_without_its_table.py"
     trials = (trial_of(tmp_path, "TestUnreliable2", seed, shardkv=broken) for seed in range(1, 10))
@@ -370,7 +376,7 @@ STEPS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize("case", STEPS)
 def test_cause_asks_only_about_a_step_that_the_trial_does_not_show(tmp_path, case):
     test, edits, expected = STEPS[case]
@@ -381,6 +387,7 @@ def test_cause_asks_only_about_a_step_that_the_trial_does_not_show(tmp_path, cas
 # --- inspections ---
 
 
+@pytest.mark.release
 def test_inspection_names_the_line_that_changes_a_command_in_the_log(tmp_path):
     findings = findings_of(trial_of(tmp_path, "TestMove", shardkv=BROKEN / "state_shares_dicts_with_the_log.py"))
     assert {finding.kind for finding in findings} == {"changes a command"}
@@ -389,18 +396,21 @@ def test_inspection_names_the_line_that_changes_a_command_in_the_log(tmp_path):
     assert "does that line run" not in findings[0].text.lower()
 
 
+@pytest.mark.release
 def test_inspection_warns_of_a_call_with_a_lock_that_handlers_need(tmp_path):
     mine = service(tmp_path, LOCKED_TRANSFER.format("mu"))
     (finding,) = findings_of(trial_of(tmp_path, "TestMove", shardkv=mine))
     assert (finding.kind, finding.place) == ("Call with a lock held", line_with("# the Call", mine))
 
 
+@pytest.mark.release
 def test_lock_that_no_handler_needs_gets_no_warning(tmp_path):
     assert (
         findings_of(trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, LOCKED_TRANSFER.format("sending")))) == ()
     )
 
 
+@pytest.mark.release
 def test_plain_solution_gets_no_finding(tmp_path):
     pieces = {name: SOLUTIONS / "plain_shards" / name for name in ("shardctrler", "shardkv")}
     assert findings_of(trial_of(tmp_path, "TestJoinLeave", **pieces)) == ()

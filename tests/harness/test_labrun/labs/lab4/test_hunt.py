@@ -34,6 +34,7 @@ def run_pattern(hunted, steps, seed):
     return execute(hunted, Scenario(hunted.part, 3, tuple(steps(Random(seed)))), seed)
 
 
+@pytest.mark.release
 def test_impossible_steps_are_left_out_and_the_faults_are_repaired():
     steps = [
         Step("start_clients"),
@@ -79,7 +80,7 @@ def test_scenario_without_steps_passes_also_with_duties(part):
     assert outcome.kind is None, outcome.message
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("part", "name", "steps"),
     [
@@ -104,6 +105,7 @@ def test_slow_solution_catches_up_with_the_most_changes_of_a_scenario():
     assert sum("join" in line or "leave" in line for line in outcome.lines) == MAX_CHANGES
 
 
+@pytest.mark.release
 def test_fetching_solution_passes_each_pattern():
     hunted = target("4B", SOLUTIONS / "plain_shards/shardkv")
     for pattern in dict.fromkeys(patterns.PATTERNS):

@@ -62,7 +62,7 @@ def test_scenario_moves_few_shards_between_two_groups():
     assert {"crash_in_save", "crash_after_commit", "crash_after_reply", "check_sizes", "retire"} <= kinds
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_saved_state_must_stay_small_while_a_transfer_is_blocked(plain):
     steps = (
         *(Step("snapshots", at=1000), Step("wait_for_transfers"), Step("drop_requests", roles=NEW, receivers=OLD)),
@@ -81,7 +81,7 @@ def test_groups_must_not_need_one_that_has_handed_over_its_shards(plain):
     assert run(plain(), Step("retire", roles=OLD)).message == ""
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_slow_service_gets_time_to_hand_over_its_shards():
     slow = target_for("4B", SOLUTIONS / "shard_styles/slow_without_challenges.py")
     moves = [Step("move", roles=group, at=MOVING) for group in (NEW, OLD) * 8]
@@ -103,6 +103,7 @@ def test_leader_crashes_after_its_reply_to_a_client(plain):
     assert (outcome.message, outcome.has_missed_a_state) == ("", False)
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(("first_wait", "goes_on"), [("wait", False), ("wait_for_first_transfers", True)])
 def test_groups_that_call_each_other_seem_stuck_only_if_they_were_silent_before(plain, first_wait, goes_on):
     chatty = plain({"state.ToDelete.pop(transfer, None)": "pass"})

@@ -75,7 +75,7 @@ def test_configuration_begins_when_it_is_first_known_to_exist():
     assert [owner for _, owner in owners(fake, history, "shard 0")][1:] == ["group 101", "group 102", "group 103"]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("options", "hangs"),
     [([], True), pytest.param(["--isolate"], False, marks=pytest.mark.skipif(sys.platform == "win32", reason="forks"))],

@@ -28,6 +28,7 @@ def messages_of(solution):
     return [message for case in cases for message in case.fixed_arguments]
 
 
+@pytest.mark.release
 def test_sweep_learns_who_calls_what(tmp_path):
     assert messages_of(lab4.CORRECT["4B"]["clerk-timeout+pushed"](tmp_path)) == [
         "old owner's Push",
@@ -50,6 +51,7 @@ def test_correct_service_passes_each_case(solution, scenario):
         assert {execute(target, case, 1).message for case in cases} == {""}
 
 
+@pytest.mark.release
 def test_failure_names_the_rpc_and_is_printed_stored_and_repeated(lab):
     solution = PLANTED["confirms-shard-before-commit"].designs["clerk-timeout+pushed"](lab.pytester.mkdir("mine"))
     lab.solution(ONLY_THE_SWEEP, "conftest.py")
@@ -84,6 +86,7 @@ def test_late_transfer_is_found_if_the_sender_calls_all_servers_at_once(tmp_path
     assert execute(finding.target_for("4B", solution), case, 1).message == "history is not linearizable"
 
 
+@pytest.mark.release
 def test_hunt_says_if_no_group_calls_another(lab):
     never_moves = {"if shard in state.LastOwner:": "if False:"}
     solution = write("4B", designs("queues+fetched")["queues+fetched"], never_moves, None, lab.pytester.mkdir("mine"))
@@ -139,6 +142,7 @@ def test_clerk_that_avoids_a_server_reaches_it_after_finish(monkeypatch):
     assert run(avoided_server_leads, monkeypatch).message == ""
 
 
+@pytest.mark.release
 def test_example_of_the_manual_runs_and_says_if_its_message_is_never_sent(lab):
     page = (HOME / "docs/scenarios.md").read_text()
     example = page.partition("### One shard and its messages")[2].partition("```python\n")[2].partition("```")[0]

@@ -20,6 +20,7 @@ TO_GROUP_1 = 'cfg.walk.move("a", 1)', "cfg.walk.write_each_key()"
 SUBMIT = "        applied: queue.Queue = queue.Queue()\n"
 
 
+@pytest.mark.release
 def test_echo_reaches_the_old_owner(tmp_path):
     repeated_get_is_local = {
         "reply: GetReply) -> None:\n": """reply: GetReply) -> None:
@@ -114,7 +115,7 @@ def test_walk_that_an_earlier_version_has_stored_runs_the_same_lines():
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.release
 def test_slow_service_gets_time_for_its_transfers():
     slow = target_for("4B", SOLUTIONS / "shard_styles/slow_without_challenges.py")
     moves = [f'cfg.walk.move("a", {number % 3})' for number in range(40)]

@@ -328,6 +328,7 @@ def test_leader_that_only_says_that_it_leads_on_is_found(inspect, function, term
     assert [finding.code.partition("| ")[2] for finding in leading_on] == [f"self.currentTerm = {term}"]
 
 
+@pytest.mark.release
 def test_wrong_step_before_a_flood_is_recorded_in_a_long_trial(tmp_path, monkeypatch):
     monkeypatch.setattr(virtual_time, "MAX_RECORDED_EVENTS", 2000)
     wrong_success = (

@@ -223,6 +223,7 @@ def test_saving_is_not_required_before_part_2c(tmp_path):
     assert wrong_steps(*record(raft, "TestInitialElection2A")) == set()
 
 
+@pytest.mark.release
 def test_raft_under_a_service_is_inspected(tmp_path):
     raft = write_raft(tmp_path, changed(PLAIN, UNSAVED_VOTE))
     line = marked_line(raft)

@@ -157,6 +157,7 @@ def with_stalls(raft, pattern, monkeypatch):
     return target
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("kind", SPLIT)
 def test_stall_shows_a_split_critical_section(kind, tmp_path, monkeypatch):
     target = with_stalls(write_raft(tmp_path, [SPLIT[kind]]), "# again", monkeypatch)
@@ -257,6 +258,7 @@ def test_handler_may_trim_its_log_and_append_an_equal_entry(tmp_path, monkeypatc
     assert min(bases) > 0
 
 
+@pytest.mark.release
 def test_former_candidate_may_describe_a_later_log(tmp_path, monkeypatch):
     target = with_stalls(write_raft(tmp_path, named(["late-vote-requests"])), "with self.mu:  # late", monkeypatch)
     assert [step for seed in range(4) for step in steps_in(target, "changing_leaders", seed)] == []
