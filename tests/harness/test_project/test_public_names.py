@@ -127,7 +127,6 @@ def test_manual_names_the_same_public_modules() -> None:
         assert (package in STUDENT_PACKAGES and package in named) or module in named or rest in named, module
 
 
-@pytest.mark.release
 def test_mypy_finds_the_public_names(tmp_path: Path) -> None:
     """The releases whose names all work. Running the program would not show that a type checker can read it."""
     names = {name for release in RELEASES[4:] for name in names_of(release) if name.module in PUBLIC_MODULES}
