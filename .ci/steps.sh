@@ -53,15 +53,20 @@ step() {
     printf '%5d s  %s%s\n' $((SECONDS - began)) "$name" "$result" | tee -a "$work/times"
 }
 
-# start_beside NAME COMMAND...: run a step in the background. `finish_beside` waits for it, and prints its output.
+# start_beside NAME COMMAND...: run a step in the background. `finish_beside` waits for these steps, and prints their output.
+declare -A beside_pids=()
 start_beside() {
-    step "$@" >"$work/beside.txt" &
-    beside_pid=$! beside_name=$1
+    step "$@" >"$work/$1.beside" &
+    beside_pids[$1]=$!
 }
 
 finish_beside() {
-    wait "$beside_pid" || echo "    ? s  $beside_name: FAILED, because it was killed" >>"$work/times"
-    cat "$work/beside.txt"
+    local name
+    for name in "${!beside_pids[@]}"; do
+        wait "${beside_pids[$name]}" || echo "    ? s  $name: FAILED, because it was killed" >>"$work/times"
+        cat "$work/$name.beside"
+    done
+    beside_pids=()
 }
 
 # summarise WHAT...: print the steps' times, and what was not tested. Exit with 1 if a step has failed.

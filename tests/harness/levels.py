@@ -11,6 +11,7 @@ An entry of the tables is a folder, a file, a function or a case, written as a n
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -219,6 +220,7 @@ EVERY_CASE_IN_CI = (
 ONLY_IN_RELEASE = (
     "test_tools",
     "test_lab/test_documented_calls.py::test_calls_work[4B-]",  # on real threads
+    "test_lab/test_correct_solutions.py::test_correct_raft_passes_without_any_complaint[without_kill-TestUnreliableChurn2C]",
     f"{GALLERY}[answers_whatever_is_at_the_index]",
     *(f"{STORED_SCREENS}[{name}]" for name in SLOWEST_SCREENS),
 )
@@ -254,4 +256,5 @@ def may_have_quick_cases(file: Path) -> bool:
 
 def is_listed(name: str, entries: Iterable[str]) -> bool:
     """Return whether `name` is one of the entries, or lies in one."""
-    return any(name == entry or name.startswith((f"{entry}/", f"{entry}::", f"{entry}[")) for entry in entries)
+    beginnings = {name[: separator.start()] for separator in re.finditer(r"/|::|\[|$", name)}
+    return not beginnings.isdisjoint(entries)
