@@ -3,7 +3,7 @@
 
 set_up_steps=(programs environment) # run with any other step
 
-# Has a file for each step whose last run failed or was interrupted. If the step runs pytest, the file lists the failed tests.
+# Has a file for each step that has not passed in its last run. If pytest has failed in the step, the file lists its tests.
 failures=$(git -C "$(dirname "$0")" rev-parse --absolute-git-dir)/failed-steps/$(basename "$0")
 
 usage() { sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$0"; }
@@ -38,4 +38,9 @@ if [ ${#chosen[@]} = 0 ]; then
     echo "Nothing has run, because no failure of these steps is recorded in this clone."
     exit 0
 fi
+
+# Each step counts as failed until it has passed, so --failed also runs the steps that this run does not reach.
 mkdir -p "$failures"
+if ! $only_failed; then
+    for name in "${chosen[@]}"; do : >"$failures/$name"; done
+fi

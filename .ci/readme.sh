@@ -28,6 +28,10 @@ with_newest_python() {
     PATH=$work/newest/bin:$PATH as_ordinary_user bash -xc "$1"
 }
 
-install_with_newest_python() { with_newest_python "${commands[0]}"; }
+# After the README's first command, run the quick tests that depend most on Python's version or on the user's rights.
+install_with_newest_python() {
+    local tests=(tests/harness/test_{labsim/race,labsim/scheduler,labrun/check/test_newer_syntax.py,labgrade/store})
+    with_newest_python "${commands[0]} && .venv/bin/pytest -q -m quick -rfEs ${tests[*]}"
+}
 
 run_quick_tests_with_newest_python() { with_newest_python "${commands[0]} && ${commands[1]} -rfEs ${cache_options[*]@Q}"; }

@@ -35,8 +35,6 @@ step() {
     if $only_failed && [ -s "$failures/$name" ]; then
         cp "$failures/$name" "$failed_tests"
         cache_options+=(--last-failed)
-    else
-        : >"$failures/$name" # it stays if the step is interrupted
     fi
     chmod -R a+rwX "$cache" # pytest may run as another user
 
@@ -46,9 +44,11 @@ step() {
     set -e
 
     if [ -z "$result" ]; then
-        rm "$failures/$name"
+        rm -f "$failures/$name"
     elif [ -e "$failed_tests" ]; then
         cp "$failed_tests" "$failures/$name"
+    else
+        : >"$failures/$name"
     fi
     printf '%5d s  %s%s\n' $((SECONDS - began)) "$name" "$result" | tee -a "$work/times"
 }

@@ -18,8 +18,10 @@ set -euo pipefail
 all_steps=(file tests)
 . "$(dirname "$0")/steps.sh"
 run_tests() {{ PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 "{sys.executable}" -m pytest -q "${{cache_options[@]}}"; }}
+step programs true
 step environment true
 step file test -e needed
+stop_after_failure
 step tests run_tests
 summarise
 """
@@ -55,12 +57,13 @@ def clone(tmp_path: Path) -> Clone:
 
 
 def steps_in(output: str) -> list[str]:
-    return re.findall(r"(?m)^=== (\w+)$", output)
+    """Return the steps after the two that set the run up."""
+    return re.findall(r"(?m)^=== (\w+)$", output)[2:]
 
 
 def test_named_step_runs_alone_and_the_run_says_so(clone: Clone) -> None:
     output = clone.run("file")
-    assert steps_in(output) == ["environment", "file"]
+    assert steps_in(output) == ["file"]
     assert output.endswith("NOT TESTED: these steps: tests\nPASSED, but this run was partial\n")
 
 
@@ -75,7 +78,7 @@ def test_failed_repeats_only_the_failed_tests_until_they_pass(clone: Clone) -> N
 
     clone.commit({"test_it.py": TESTS.format(True)})
     output = clone.run("--failed")
-    assert steps_in(output) == ["environment", "tests"]
+    assert steps_in(output) == ["tests"]
     assert "\n1 passed in " in output
     assert output.endswith("\nPASSED, but this run was partial\n")
     assert clone.run("--failed").startswith("Nothing has run")
@@ -86,7 +89,7 @@ def test_run_without_arguments_repeats_everything_after_a_failure(clone: Clone) 
     clone.run(status=1)
     clone.commit({"test_it.py": TESTS.format(True)})
     output = clone.run()
-    assert steps_in(output) == ["environment", "file", "tests"]
+    assert steps_in(output) == ["file", "tests"]
     assert "\n2 passed in " in output
     assert output.endswith("\nPASSED\n")
 
@@ -98,8 +101,16 @@ def test_failure_outlasts_other_steps_and_an_uncommitted_fix(clone: Clone) -> No
     clone.run("tests")
     (clone.folder / "needed").touch()
     output = clone.run("--failed", status=1)
-    assert steps_in(output) == ["environment", "file"]
+    assert steps_in(output) == ["file"]
     assert "NOT TESTED: your uncommitted changes" in output
+
+
+def test_failed_also_runs_the_steps_that_were_not_reached(clone: Clone) -> None:
+    clone.git("mv", "needed", "other")
+    clone.commit({})
+    assert steps_in(clone.run(status=1)) == ["file"]
+    clone.commit({"needed": ""})
+    assert steps_in(clone.run("--failed")) == ["file", "tests"]
 
 
 def test_step_that_was_killed_is_repeated_as_a_whole(clone: Clone) -> None:
