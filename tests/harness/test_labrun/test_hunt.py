@@ -188,7 +188,6 @@ def test_worker_that_finds_nothing_keeps_the_scenario_that_another_one_found(
     run_pytest(lab, *command, "1x").stdout.fnmatch_lines(["  the scenario that failed in the last hunt passes now"])
 
 
-@pytest.mark.release
 def test_hunt_finds_a_race_and_writes_a_failing_test(lab: Lab) -> None:
     lab.solution(
         changed(INHERITED, methods="    def GetState(self):\n        return self.currentTerm, self.role == LEADER\n")

@@ -250,13 +250,11 @@ BACKS_UP_BY_ONE = Variation(
 )
 
 
-@pytest.mark.release
 def test_held_replies_do_not_keep_step_with_the_heartbeats(tmp_path: Path) -> None:
     target = finding.target_for("2C", write_raft(tmp_path, [IMPATIENT]))
     assert {finding.run(target, "long_way_back", seed) for seed in range(1, 9)} == {("", True)}
 
 
-@pytest.mark.release
 def test_impatient_leader_must_still_back_up_quickly(tmp_path: Path) -> None:
     target = finding.target_for("2C", write_raft(tmp_path, [IMPATIENT, BACKS_UP_BY_ONE]))
     assert "has not repaired a follower's log" in finding.run(target, "long_way_back", seed=1).finding

@@ -140,7 +140,6 @@ def test_dist_each_goes_on_when_new_workers_overlap_or_crash(lab: Lab, crashing:
     assert records_of(lab) == [*crashes, *(("TestPasses2A", seed, "") for seed in (1, 2, 3))]
 
 
-@pytest.mark.release
 def test_failure_in_one_worker_outweighs_a_pass_in_another(lab: Lab) -> None:
     source = f"{MARKED}import time\ndef TestDiffers2A(make_config, worker_id):\n    if worker_id == 'gw1':\n        time.sleep(0.5)\n        with make_config(1) as cfg: cfg.fail('only here')"
     lab.run_quick("-n2", "--dist=each", "--seed=1", "--report=out", source=source)

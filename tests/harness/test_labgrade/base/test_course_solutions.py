@@ -206,7 +206,6 @@ def test_sandbox_hides_a_file_that_a_symbolic_link_names(kind, shown, hidden):
     assert SECRET not in Path("output").read_text()
 
 
-@pytest.mark.release
 @needs_sandbox
 def test_submission_cannot_read_solutions_in_a_folder_that_the_sandbox_shows(labgrade, tmp_path, monkeypatch):
     """A sandbox shows Python's folders. They contain the whole course after `python -m venv .`."""

@@ -72,7 +72,7 @@ def test_verdict_names_no_half_if_both_end_alike(seed: int | None, verdict: str)
     assert compare_pieces(lab3.LAB, lambda piece: seed).startswith(verdict)
 
 
-@pytest.mark.release
+@pytest.mark.slow
 @CASES
 def test_grader_names_the_half_that_fails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, raft: str, clerk: str, verdict: str

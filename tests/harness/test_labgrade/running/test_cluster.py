@@ -60,7 +60,6 @@ def records_of(folder: Path) -> list[dict[str, object]]:
     return sorted(found, key=lambda r: (r["test"], r["trial"]))
 
 
-@pytest.mark.release
 @pytest.mark.timeout(600)
 def test_lost_worker_and_scheduler_do_not_change_grades(tmp_path: Path) -> None:
     for number, source in enumerate(ODD):

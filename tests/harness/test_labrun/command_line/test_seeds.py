@@ -56,7 +56,6 @@ def test_failures_with_and_without_trials_are_repeated_together(lab, options):
     assert {7, 8, FAR} <= set(seeds_of(lab, *options.split()))
 
 
-@pytest.mark.release
 def test_failed_first_adds_no_trial_to_a_command_with_a_seed(lab):
     seeds_of(lab, "-ktest_one", "--trials=2")
     assert seeds_of(lab, "-ktest_one", "--ff", "--seed=7") == [7]

@@ -122,7 +122,7 @@ def test_verdict_about_three_pieces(failing: tuple, verdict: str) -> None:
     assert compare_pieces(SHARDED_LAB, lambda piece: 7 if piece in failing else None).startswith(verdict)
 
 
-@pytest.mark.release
+@pytest.mark.slow
 def test_class_is_graded_and_explained(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(batch, "collect", lambda grading: {"TestMinimalAgain": "4A", "TestOneJoin": "4B"})

@@ -102,7 +102,6 @@ def test_policy_keeps_its_scenarios_unless_it_counts_all_rules(monkeypatch, exte
     assert bool(extended) == is_extended
 
 
-@pytest.mark.release
 def test_hunt_lists_a_wrong_step_and_passes(lab):
     lab.solution(changed(REFERENCE, MISTAKES["candidate stays"].edits["reference"]), "my.py")
     result = lab.run("-m2A", "--hunt=8x", "--inspect", "--raft=my.py", "--seed=1")

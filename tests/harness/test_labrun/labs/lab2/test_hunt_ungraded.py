@@ -44,7 +44,6 @@ def test_newer_snapshot_shows_a_follower_that_never_catches_up(tmp_path):
     assert outcome.message == "one(100) failed to reach agreement"
 
 
-@pytest.mark.release
 def test_leader_has_time_to_back_up_through_a_long_log(tmp_path):
     outcome = run_pattern(tmp_path, "2B", ungraded_patterns.long_absence, changed(PLAIN, BACKS_UP_BY_ONE))
     assert (outcome.message, outcome.warnings, outcome.waited_for_calls) == ("", {}, True)
