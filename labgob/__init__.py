@@ -104,7 +104,8 @@ class LabDecoder:
         `target` is a type, such as `int`, `list[LogEntry]` or a dataclass, or a dataclass instance, which is filled in
         place. Raises LabgobError if there is no more data, or if the next value has another type.
 
-        Registered dataclasses in a bare `list`, `dict` or `tuple` can also be read like dicts, as in `e["Term"]`.
+        Registered dataclasses in a bare `list`, `dict` or `tuple` can also be read like dicts, as in `e["Term"]`:
+        their classes get `keys`, `get` and `__getitem__`, unless these names are taken.
         """
         if type(target) in ZERO_TYPES and target is not None:
             example = "list[LogEntry]" if type(target) is list else type(target).__name__
