@@ -1,6 +1,7 @@
 """Count how often the final screen of a failure report points to a randomly planted mistake.
 
     python -m tests.harness.tools.bench_reports FOLDER
+    python -m tests.harness.tools.bench_reports FOLDER --times [--only PATTERN]
 
 The first run mutates random statements (mutation/changes.py) until enough mutants fail one of their lab's faster
 tests, and stores each failure in FOLDER. Later runs replay the stored failures, optionally with another version of
@@ -9,6 +10,9 @@ the lab.
 The final screen is the output that remains visible in an 80 by 24 terminal. It "names the function" if it contains
 the FILE:LINE of any line in the mutated function. It "shows the line" if it quotes the mutated line. A deleted
 statement is replaced with `pass`.
+
+With --times, the tool instead divides the CPU time of each stored failure by that of the same test without the mistake.
+A service runs on the Raft that --raft names, as a student's service runs on her own. --python adds a second version.
 """
 
 from __future__ import annotations
@@ -18,7 +22,9 @@ import ast
 import difflib
 import multiprocessing
 import re
+import shlex
 import signal
+import sys
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -31,7 +37,8 @@ from typing import NamedTuple
 from labrun.trials_table import table
 from screens import HARNESS, Failure, Hunk
 
-from .mutation.changes import find_changes, functions
+from ..mutation.changes import find_changes, functions
+from .times import print_times
 
 MAX_SECONDS = 25  # for one run. A few changes flood the network, and take minutes
 
@@ -144,12 +151,22 @@ def row_of(title: str, scores: Sequence[Score]) -> list[str]:
     return [title, str(len(scores)), *(str(sum(column)) for column in zip(*scores, strict=True))]
 
 
+def on_raft(failure: Failure, raft: str) -> Failure:
+    """Return a service's failure with this Raft in place of the reference solution."""
+    if "--raft" in failure.command:
+        return failure
+    return replace(failure, command=f"{failure.command} {shlex.quote(f'--raft={HARNESS / raft}')}")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", type=Path, metavar="FOLDER")
     parser.add_argument("--python", help="interpreter that has another lab version installed")
     parser.add_argument("--failures", type=int, default=100, help="number of failures to collect (default: 100)")
     parser.add_argument("--seed", type=int, default=1, help="seed for choosing the mutations (default: 1)")
+    parser.add_argument("--only", default="*", metavar="PATTERN", help="names of the stored failures (default: *)")
+    parser.add_argument("--times", action="store_true", help="measure CPU times, and not where the screens lead")
+    parser.add_argument("--screens", type=Path, metavar="FOLDER", help="with --times: keep each last screen there")
     for option, piece in PIECES.items():
         parser.add_argument(
             f"--{option}", default=piece.default, help=f"solution to mutate, relative to {HARNESS.name}/"
@@ -157,7 +174,12 @@ def main() -> None:
     options = parser.parse_args()
     if not options.folder.exists():
         draw_failures(options)
-    files = sorted(options.folder.glob("*.txt"))
+    files = sorted(options.folder.glob(f"{options.only}.txt"))
+    if options.times:
+        failures = {file.stem: on_raft(Failure.read(file), options.raft) for file in files}
+        print_times(failures, [sys.executable, *filter(None, [options.python])], options.screens)
+        return
+
     by_piece, by_kind = defaultdict(list), defaultdict(list)
     with multiprocessing.Pool() as pool:
         for file, failure in zip(files, pool.imap(partial(repeat, python=options.python), files), strict=True):

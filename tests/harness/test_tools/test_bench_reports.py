@@ -1,0 +1,20 @@
+"""Tests of the tool bench_reports."""
+
+import re
+import sys
+
+from screens import STORED, Failure
+from tools.bench_reports.times import STAGES, print_times, run_timed
+
+FAILURE = Failure.read(STORED / "raft-spawn.txt")
+
+
+def test_each_stage_of_a_failure_is_timed():
+    failed, seconds = run_timed(FAILURE, sys.executable)
+    assert failed.screen == FAILURE.screen
+    assert [stage for stage in STAGES if seconds[stage] <= 0] == []
+
+
+def test_failure_gets_a_row_with_its_ratio(capsys):
+    print_times({"spawn": FAILURE}, [sys.executable], None)
+    assert re.search(r"\nspawn( +\d+\.\d){6} .*\nmedian ratio", capsys.readouterr().out)
