@@ -170,4 +170,5 @@ def _runs_when_called(test: Callable[..., object]) -> bool:
 
 def is_debugger_exit(error: BaseException) -> bool:
     """Whether the user has quit a debugger, in the test's thread or (as the cause of `error`) in another one."""
-    return isinstance(error, BdbQuit) or isinstance(error.__cause__, (BdbQuit, pytest.exit.Exception))
+    exits = BdbQuit, pytest.exit.Exception
+    return isinstance(error, exits) or isinstance(error.__cause__, exits)
