@@ -121,7 +121,11 @@ def _section_of(page: Path, heading: str) -> str:
 
 def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: Rules) -> dict[str, str]:
     """The values of a template for the versions, the table of parts, and the sentences that say which are graded."""
-    rows = [f"| {part} | {syllabus.parts[part].subject} | `pytest -m {part} --sim` |" for part in parts]
+    rows = []
+    for name in parts:
+        part = syllabus.parts[name]
+        options = "--sim -n auto" if part.is_slow else "--sim"
+        rows.append(f"| {name} | {part.subject} | `pytest -m {name} {options}` |")
     return {
         "parts": "\n".join(rows),
         "graded": _describe_graded_parts(syllabus, parts, rules),

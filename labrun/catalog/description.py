@@ -21,6 +21,7 @@ class Part:
     weight: int = 2  # its share of the time in which --check repeats trials
     saves_state: bool = False  # whether servers must save their state before they answer
     current_names: tuple[str, ...] = ()  # of the parts with this subject on MIT's current pages (6.5840)
+    is_slow: bool = False  # whether its tests take so long in virtual time that a handout suggests `-n auto`
 
 
 @dataclass(frozen=True)

@@ -39,7 +39,7 @@ LAB = Lab(
     parts=(
         Part("2A", "leader election", "test_2a.py", weight=1, current_names=("3A",)),
         Part("2B", "log replication", "test_2b.py", current_names=("3B",)),
-        Part("2C", "persistence", "test_2c.py", weight=3, saves_state=True, current_names=("3C",)),
+        Part("2C", "persistence", "test_2c.py", weight=3, saves_state=True, current_names=("3C",), is_slow=True),
         Part("2D", "log compaction", "test_2d.py", saves_state=True, current_names=("3D",)),
     ),
     pieces=(RAFT,),

@@ -28,11 +28,14 @@ LAB = Lab(
     home=HOME,
     tests=TESTS,
     parts=(
-        Part("3A", "a key/value service", "test_3a.py", weight=4, saves_state=True, current_names=("4A",)),
+        Part(
+            "3A", "a key/value service", "test_3a.py", weight=4, saves_state=True, current_names=("4A",), is_slow=True
+        ),
         Part(
             "3B",
             "a key/value service with snapshots",
             "test_3b.py",
+            is_slow=True,
             weight=3,
             saves_state=True,
             current_names=("4B", "4C"),

@@ -69,7 +69,15 @@ SHARDED_LAB = Lab(
     home=HOME,
     tests=TESTS,
     parts=(
-        Part("4B", "a sharded key/value service", "test_4b.py", weight=4, saves_state=True, current_names=("5B", "5C")),
+        Part(
+            "4B",
+            "a sharded key/value service",
+            "test_4b.py",
+            weight=4,
+            saves_state=True,
+            current_names=("5B", "5C"),
+            is_slow=True,
+        ),
     ),
     pieces=(lab2.RAFT, CONTROLLER, SHARDED_SERVICE),
     pages=CONTROLLER_LAB.pages,

@@ -15,11 +15,15 @@ from labrun.command_line.chosen_solutions import is_chosen
 from labrun.command_line.options import OPTIONS, get_option
 from labrun.command_line.seeds import unrepeated_seeds
 from labrun.command_line.settings import FIXTURE, USE_PRINTED_COMMAND, get_settings
+from labrun.cores import usable_cores
 from labrun.items.identities import Selection
 from labrun.items.selected_trials import list_seeds
 from labrun.lab_files import HOME, TESTS, TOOLS, has_references, install_command
+from labrun.record import Record
 from labrun.solution.lab_of_tests import notes_on_file
 from labrun.trial_id import function_in
+
+MIN_SAVED_TIME = 10.0  # s from which the lab suggests more processes; starting them takes a second or two
 
 
 def notes_on_run(config: pytest.Config, selection: Selection) -> list[str]:
@@ -40,6 +44,20 @@ def notes_on_run(config: pytest.Config, selection: Selection) -> list[str]:
         if labs and get_option(config, piece.option) and not any(piece in lab.pieces for lab in labs):
             notes.append(f"the {piece.name} that {piece.option} names was not used, because no selected test runs one")
     return [f"lab: {note}" for note in dict.fromkeys(notes) if note]
+
+
+def note_about_cores(config: pytest.Config, records: Sequence[Record]) -> str | None:
+    """Return a line for a long run in one process that more cores would have shortened."""
+    could_use_xdist = config.pluginmanager.hasplugin("xdist") and config.getoption("numprocesses") is None
+    needs_one_process = config.getoption("capture") == "no" or config.getoption("usepdb")
+    if not could_use_xdist or needs_one_process or get_settings(config).hunt or not records:
+        return None
+    cores = usable_cores()
+    seconds = [record.elapsed for record in records]
+    parallel_seconds = max(sum(seconds) / cores, *seconds)
+    if sum(seconds) - parallel_seconds < MIN_SAVED_TIME:
+        return None
+    return f"lab: this run used one of your {cores} cores. To use all of them, add -n auto"
 
 
 def _note_for_other_folder(config: pytest.Config) -> str | None:

@@ -345,9 +345,11 @@ class Terminal:
             if s and s.columns and not s.watch:
                 self._write_note("lab: --columns shows only failed tests. For one that passes, use --picture")
         if s:
-            from labrun.items.run_notes import notes_on_run  # not above: it imports labrpc
+            from labrun.items.run_notes import note_about_cores, notes_on_run  # not above: it imports labrpc
 
             self._write_note("\n".join(notes_on_run(self.config, self._selected.selection)))
+            if self._is_terminal and exitstatus == pytest.ExitCode.OK:  # a failure has better advice
+                self._write_note(note_about_cores(self.config, self.records))
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
         has_finished = exitstatus != pytest.ExitCode.INTERRUPTED  # otherwise an empty list would prove nothing

@@ -1,10 +1,12 @@
 """A run says which servers its tests got, and which copy of the lab it used."""
 
 import sys
+from types import SimpleNamespace
 
 import pytest
 
 from conftest import REPOSITORY
+from labrun.items import run_notes
 from labrun.lab_files import install_command
 
 ELECTS = """
@@ -61,3 +63,25 @@ def test_settings_may_have_native_types(lab, trials):
 def test_environment_without_pip_is_told_to_use_uv(monkeypatch):
     monkeypatch.setitem(sys.modules, "pip", None)
     assert install_command() == "uv pip install -e ."
+
+
+@pytest.mark.parametrize(
+    ("seconds", "cores", "options", "is_suggested"),
+    [
+        ([15, 15], 2, [], True),
+        ([9, 9], 2, [], False),
+        ([60, 5], 8, [], False),  # more cores do not shorten the longest test
+        ([15, 15], 1, [], False),
+        ([15, 15], 2, ["-n0"], False),
+        ([15, 15], 2, ["-s"], False),
+        ([15, 15], 2, ["--pdb"], False),
+    ],
+)
+def test_more_cores_are_suggested_only_if_they_would_help(pytester, monkeypatch, seconds, cores, options, is_suggested):
+    monkeypatch.setattr(run_notes, "usable_cores", lambda: cores)
+    monkeypatch.setattr(run_notes, "get_settings", lambda config: SimpleNamespace(hunt=None))
+    records = [SimpleNamespace(elapsed=elapsed) for elapsed in seconds]
+    note = run_notes.note_about_cores(pytester.parseconfig(*options), records)
+    assert note == (
+        f"lab: this run used one of your {cores} cores. To use all of them, add -n auto" if is_suggested else None
+    )
