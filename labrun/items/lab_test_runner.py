@@ -10,9 +10,10 @@ Import this module only when lab tests run, because it imports the lab, the simu
 from __future__ import annotations
 
 import os
+import time
 import warnings
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import replace
 
 import pytest
@@ -23,15 +24,19 @@ from labrun.command_line import pytest_internals
 from labrun.command_line.settings import terminal_width
 from labrun.guards.refused_calls import debugger_refused, exit_refused
 from labrun.items import WORKER, time_limit
+from labrun.items.debugging.captured_output import prepare_output
+from labrun.items.debugging.progress import progress_line
 from labrun.items.item_runner import ItemRunner
 from labrun.items.lifecycle.explaining import Explaining
 from labrun.items.lifecycle.judging import Judging
 from labrun.items.lifecycle.lab_item import LabItem
-from labrun.layout.sections import code_of, rows_of
-from labrun.record import Record
+from labrun.items.unexplained import plain_failure
+from labrun.layout.sections import Section, code_of, rows_of
+from labrun.record import Record, cause_of, message_of
 from labrun.trials.evidence import complaints_of_labgob
 from labrun.trials.excerpts import with_explanation
 from labrun.trials.sanitizing import worded
+from labrun.trials.similar_failure import symptom_of
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.watchers.rule_check import RuleCheck
@@ -64,10 +69,14 @@ class LabTestRunner(ItemRunner):
                 self.settings.leaked += self.execution.trial.leaked
 
     def run(self) -> None:
+        began = time.monotonic()
         try:
-            verdict = self._judging.judge()
+            with self._showing_progress(began):
+                verdict = self._judging.judge()
         finally:
             self.execution = self._judging.run
+        if verdict.error is not None and not verdict.is_of_subtest:
+            self._show_at_once(verdict.error, time.monotonic() - began)
         has_lab_warning = any(warning.kind for warning in self.warnings)
         self.explained = Explaining(self._lab_item, self.execution, verdict).explain(has_lab_warning=has_lab_warning)
         if verdict.error is None:
@@ -93,6 +102,31 @@ class LabTestRunner(ItemRunner):
             super().report(report, call)
         elif report.failed and call.excinfo and self._judging.subtest_error is None:
             self._judging.subtest_error = call.excinfo.value
+
+    def _showing_progress(self, began: float) -> AbstractContextManager[None]:
+        """Show in a terminal that the trial is still running, unless the solution's own output goes there."""
+        if not _is_output_captured(self.item.config):
+            return nullcontext()
+
+        def describe() -> str:
+            elapsed = f"running, {time.monotonic() - began:.0f} s so far"
+            progress = self._judging.run.describe_progress()
+            return f"{elapsed}: {progress}" if progress else elapsed
+
+        return progress_line(self.item.config).showing(describe, among_dots=self.settings.trials > 1)
+
+    def _show_at_once(self, error: BaseException, seconds: float) -> None:
+        """Show a failure with the solution's output, so that the user can read while the lab explains it."""
+        terminal = self.item.config.pluginmanager.getplugin("lab terminal")
+        if terminal is None or pytest_internals.expects_failure(self.item):
+            return
+        run = self.execution
+
+        def get_output() -> list[Section]:
+            return prepare_output(pytest_internals.captured_so_far(self.item), run.journal, run.trouble_began(error))
+
+        failure = plain_failure(self.item, self.settings, cause_of(error), message_of(error))
+        terminal.show_at_once(failure, symptom_of(error), seconds, get_output)
 
     def _print_for_test(self, line: str) -> None:
         self.print_line(line)
@@ -151,6 +185,13 @@ class LabTestRunner(ItemRunner):
         (complaint,) = complaints_of_labgob([warning], source)
         line = line_of_complaint(complaint, source)
         return (shown(str(line)),) if line else ()
+
+
+def _is_output_captured(config: pytest.Config) -> bool:
+    """Whether pytest keeps the solution's prints and logs from the terminal."""
+    has_logging = config.pluginmanager.hasplugin("logging-plugin")
+    shows_log = has_logging and (config.getoption("log_cli_level") is not None or config.getini("log_cli"))
+    return config.getoption("capture", "no") in ("fd", "sys") and not shows_log
 
 
 def _option_that_started(config: pytest.Config) -> str:

@@ -9,7 +9,7 @@ import re
 import shutil
 import sys
 import webbrowser
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from itertools import filterfalse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -68,9 +68,11 @@ class Terminal:
         self._undecided: dict[str, pytest.TestReport] = {}  # passes by node id, which --report does not have yet
         self._last_notes: dict[str, list[str]] = {}  # by test: sentences for the end of the output
         self._shown_kinds: set[Kind] = set()  # of failures, with --no-summary
+        self._shown_at_once: dict[str, list[Section]] = {}  # by the node id of a failure: the output below its message
+        self._shown_symptoms: set[str] = set()  # of these failures
         self._has_begun = False
         self._progress = progress_line(config)
-        self._remote_hunts = contextlib.ExitStack()  # shows the progress while the workers of xdist hunt
+        self._remote_progress = contextlib.ExitStack()  # shows the time while the workers of xdist run
         self._seen_failures: SeenFailures | None = None  # from the first test on
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
 
@@ -82,6 +84,21 @@ class Terminal:
         """Print a line about the test `nodeid`, in a single run only. It is never captured."""
         if get_settings(self.config).trials == 1:
             self._write(self._wrapped(line) if SENTENCE.match(line) else line, nodeid)
+
+    def show_at_once(
+        self, failure: Record, symptom: str, seconds: float, get_output: Callable[[], list[Section]]
+    ) -> None:
+        """In a terminal, print a failure before the lab explains it. Print the output only once for each symptom."""
+        is_single_run = get_settings(self.config).trials == 1
+        is_new = symptom not in self._shown_symptoms
+        if not self._is_terminal or not (is_single_run or is_new):
+            return
+        self._shown_symptoms.add(symptom)
+        # Among several trials, only the hidden run has a journal, which gives each line its time.
+        output = get_output() if is_new and is_single_run and self._prints_sections else []
+        self._shown_at_once[failure.nodeid] = output
+        self._show_sections([(title, text.removesuffix("\n")) for title, text in output], failure.nodeid)
+        self._show_message(failure, seconds)
 
     @property
     def _is_terminal(self) -> bool:
@@ -167,8 +184,8 @@ class Terminal:
             self.report.set_first_seed(s.seeds.for_trial(first).of(first.trial))
         if trial := self._selected.by_nodeid.get(nodeid):
             self._write_note(note_for_other_part(self.config, trial))
-        if s.hunt and self.config.pluginmanager.hasplugin("dsession"):
-            self._remote_hunts.enter_context(self._progress.showing_time("hunting"))
+        if self.config.pluginmanager.hasplugin("dsession") and (s.hunt or s.trials == 1):  # several trials print dots
+            self._remote_progress.enter_context(self._progress.showing_time("hunting" if s.hunt else "testing"))
 
     @pytest.hookimpl(wrapper=True, specname="pytest_runtest_logstart")
     def pytest_runtest_logstart_without_progress(self) -> Generator[None]:
@@ -261,10 +278,14 @@ class Terminal:
         if get_settings(self.config).trials > 1 and (not no_summary or record.kind in self._shown_kinds):
             return
         self._shown_kinds.add(record.kind)
-        self._write(f"--- FAIL: {record.test} ({report.duration:.2f}s)", report.nodeid, red=True)
-        self._write(self._wrapped(f"    {record.message}"), report.nodeid)
+        if report.nodeid not in self._shown_at_once:
+            self._show_message(record, report.duration)
         if no_summary:  # no report follows, and editors show each test's lines apart from the others
             self._show_sections(explanation_of(record, terminal_width(self.config)), report.nodeid)
+
+    def _show_message(self, failure: Record, seconds: float) -> None:
+        self._write(f"--- FAIL: {failure.test} ({seconds:.2f}s)", failure.nodeid, red=True)
+        self._write(self._wrapped(f"    {failure.message}"), failure.nodeid)
 
     def _show_sections(self, sections: list[Section], nodeid: str) -> None:
         for title, text in self._formatted(sections):
@@ -295,7 +316,7 @@ class Terminal:
                 self._last_notes[report.lab.test] = [note]
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        self._remote_hunts.close()
+        self._remote_progress.close()
         for nodeid in list(self._undecided):
             self._report_pass(nodeid)
         if self.records:
@@ -447,10 +468,13 @@ class Terminal:
 
     def _format_reports(self, reporter: pytest.TerminalReporter, shown: list[pytest.TestReport]) -> None:
         """Wrap and colour the reports and warnings of lab tests that pytest is about to print."""
+        from labrun.items.debugging.captured_output import without_shown_rows  # not above: it imports labwatch
+
         width = terminal_width(self.config)
         for report in shown:
             if hasattr(report, "lab"):
-                report.sections = self._formatted(report.sections)
+                sections = without_shown_rows(report.sections, self._shown_at_once.get(report.nodeid, []))
+                report.sections = self._formatted(sections)
                 report.longrepr = wrap_traceback(report.longrepr, width) if self._is_terminal else report.longrepr
         for warning in reporter.stats.get("warnings", []):
             if self._is_terminal and warning.nodeid in self._selected.by_nodeid:

@@ -50,6 +50,10 @@ class Tools:
         """Find out whether the solutions can run on a stand-in for their base."""
         return FoundExtras()
 
+    def stuck_at_time_limit(self, trial: Any, journal: Journal) -> float | None:
+        """Return the time (s) since which the harness's trial has waited in vain for an operation, if it has."""
+        return None
+
     def before_make(self, role: str) -> BeforeMake | None:
         """Return a function that the recorder calls with the arguments of the solution's function for a role."""
         return None

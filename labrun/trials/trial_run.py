@@ -19,6 +19,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from labrpc.harness.config import Config, Trial
+from labrpc.harness.failures import kind_of
 from labrpc.harness.observer import Observer
 from labrun.catalog import PARTS, part_in_name
 from labrun.catalog.description import EntryPoint, Lab
@@ -166,6 +167,25 @@ class TrialRun(ABC):
             if line.kind in ("failure", "end"):
                 return line.seconds
         return None
+
+    def trouble_began(self, error: BaseException) -> float | None:
+        """Return the time of the first sign of a failure that is known without an examination, in seconds."""
+        if self.rules and self.rules.broken:
+            return self.rules.broken[0].events[-1].time
+        stuck_since = self.stuck_since(error)
+        return self.failed_at(error) if stuck_since is None else stuck_since
+
+    def stuck_since(self, error: BaseException) -> float | None:
+        """If a hanging operation has failed the trial, return the time (s) from which it should have returned."""
+        if self.trial is None:
+            return None
+        if self.trial.stuck_since is None and kind_of(error) == "no progress" and self.journal is not None:
+            return self.tools.stuck_at_time_limit(self.trial, self.journal)
+        return self.trial.stuck_since
+
+    def describe_progress(self) -> str:
+        """Return a phrase about the running trial for the terminal, or "". Another thread calls this."""
+        return ""
 
     def moment_of(self, excerpt: Excerpt | None, error: BaseException | None) -> float | None:
         """Return the time that a report is about: the time of its first excerpt, or else the time of the failure."""

@@ -67,7 +67,7 @@ class _Watchdog:
             del target
             state = self._calls, scheduler.events()
             used = _processor_time(scheduler.os_thread)
-            if state != seen or (used - since >= spin / 2 and self._is_debugged(scheduler)):
+            if state != seen or (used - since >= spin / 2 and self._is_excused(scheduler)):
                 seen, since = state, used
             elif used - since >= spin:
                 self._stop(scheduler, spin)
@@ -80,9 +80,17 @@ class _Watchdog:
         target = self.target
         return frame_of(scheduler.os_thread) if target is not None and target[0] is scheduler else None
 
-    def _is_debugged(self, scheduler: Scheduler) -> bool:
+    def _is_excused(self, scheduler: Scheduler) -> bool:
+        """Whether a debugger or a report on the threads uses the time, and not the program."""
         with self.interrupting:
-            return in_debugger(self._frame_of(scheduler))
+            frame = self._frame_of(scheduler)
+            if in_debugger(frame):
+                return True
+            while frame is not None:
+                if frame.f_code is Scheduler._fail_with_threads.__code__ or scheduler.is_examining(frame):
+                    return True
+                frame = frame.f_back
+            return False
 
     def _stop(self, scheduler: Scheduler, spin: float) -> None:
         with self.interrupting:

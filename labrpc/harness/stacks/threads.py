@@ -152,6 +152,10 @@ class Stacks:
 
     def busy(self) -> list[ThreadFacts]:
         """The facts about all threads that are not idle."""
+        return list(self._busy)
+
+    @functools.cached_property
+    def _busy(self) -> list[ThreadFacts]:
         return [self.facts(thread) for thread in self._frames if not self.is_idle(thread)]
 
     def facts(self, thread: Thread) -> ThreadFacts:

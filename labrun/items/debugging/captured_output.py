@@ -38,6 +38,21 @@ def prepare_output(sections: Sequence[Section], journal: Journal | None, moment:
     return prepared
 
 
+def without_shown_rows(sections: Sequence[Section], shown_before: Sequence[Section]) -> list[Section]:
+    """Remove the rows that the terminal has shown when the trial ended.
+
+    Rows remain only if the output was too long, and the report is about another moment than the failure.
+    """
+    shown_rows = {title: set(text.splitlines()) for title, text in shown_before}
+    kept = []
+    for title, text in sections:
+        if title not in shown_rows:
+            kept.append((title, text))
+        elif rows := [row for row in text.splitlines() if row not in shown_rows[title]]:
+            kept.append((title, "\n".join([*rows, ""])))
+    return kept
+
+
 def shorten_output(text: str) -> str:
     if len(text) <= MAX_OUTPUT:
         return text

@@ -1,4 +1,4 @@
-"""Show in one line of the terminal that a long step, such as a hunt or an explanation, is still at work.
+"""Show in one line of the terminal that a long step, such as a trial, a hunt or an explanation, is still at work.
 
     with progress_line(config).showing(lambda: f"{hunt.scenarios} scenarios"):
         hunt.run()
@@ -21,6 +21,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 DELAY = 2.0  # s; a shorter step shows nothing
+DELAY_AMONG_DOTS = 10.0  # s; pytest's dots show progress, too, and this line ends their row
 INTERVAL = 0.25  # s between two drawings
 
 
@@ -32,6 +33,7 @@ class ProgressLine:
         self._descriptor = -1
         self._steps: list[Callable[[], str]] = []  # each describes a running step; the innermost one is the last
         self._lock = threading.RLock()  # held while anything is written to the terminal
+        self._has_ended = threading.Event()  # ends the thread that draws
         self._drawn = 0  # characters of the line that are on the screen
         self._left_column = 0  # the length of pytest's unfinished line, below which this line stands
 
@@ -46,14 +48,14 @@ class ProgressLine:
             self._reporter = reporter
 
     @contextlib.contextmanager
-    def showing(self, describe: Callable[[], str]) -> Iterator[None]:
+    def showing(self, describe: Callable[[], str], *, among_dots: bool = False) -> Iterator[None]:
         """Show a step while it runs. Another thread calls `describe`, which returns the step's present state."""
         if self._reporter is None:
             yield
             return
         with contextlib.ExitStack() as at_end:
             if not self._steps:
-                at_end.enter_context(self._drawing())
+                at_end.enter_context(self._drawing(DELAY_AMONG_DOTS if among_dots else DELAY))
             self._steps.append(describe)
             at_end.callback(self._steps.pop)
             yield
@@ -62,6 +64,11 @@ class ProgressLine:
         """Show a step whose progress is unknown, with the time that it has taken."""
         began = time.monotonic()
         return self.showing(lambda: f"{step}, {time.monotonic() - began:.0f} s so far")
+
+    def hide(self) -> None:
+        """Draw nothing more for the running steps, because a debugger needs the terminal."""
+        with self.erased():
+            self._has_ended.set()
 
     @contextlib.contextmanager
     def erased(self) -> Iterator[None]:
@@ -73,11 +80,11 @@ class ProgressLine:
             yield
 
     @contextlib.contextmanager
-    def _drawing(self) -> Iterator[None]:
-        has_ended = threading.Event()
+    def _drawing(self, delay: float) -> Iterator[None]:
+        self._has_ended = has_ended = threading.Event()
 
         def draw_until_the_end() -> None:
-            pause = DELAY
+            pause = delay
             while not has_ended.wait(pause):
                 self._draw()
                 pause = INTERVAL
@@ -97,7 +104,7 @@ class ProgressLine:
         writer = self._reporter.config.get_terminal_writer()
         with self._lock:
             steps = self._steps[:]
-            if not steps:
+            if not steps or self._has_ended.is_set():
                 return
             column = writer.width_of_current_line
             if column not in (0, self._left_column):  # keep pytest's dots

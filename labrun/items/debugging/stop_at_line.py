@@ -82,7 +82,7 @@ def _closeness(frame: FrameType, excerpt: Excerpt | None) -> int:
 def _repeat_with_visits(run: VirtualTimeRun, test: LabTest, visit: Callable[[FrameType, int, float], None]) -> None:
     """Repeat a trial without output. Before each line of the solution, pass its frame, number and time to `visit`."""
     again = replace(run, out=lambda line: None, window=None, sim_check=False, keep_journal=True)
-    is_own = functools.cache(lambda path: _is_own(path, run))
+    is_own = functools.cache(run.is_own)
     visits = 0
 
     def trace(frame: FrameType, event: str, argument: object) -> Any:
@@ -103,16 +103,11 @@ def _repeat_with_visits(run: VirtualTimeRun, test: LabTest, visit: Callable[[Fra
             sys.settrace(earlier)
 
 
-def _is_own(path: str, run: VirtualTimeRun) -> bool:
-    """Whether a file belongs to the user's solution, and not to a reference solution below it."""
-    return run.solutions.owns(path) and path not in run.solutions.reference_files()
-
-
 def _frames_of_solution(innermost: FrameType, run: VirtualTimeRun) -> list[tuple[FrameType, int]]:
     frames = []
     frame: FrameType | None = innermost
     while frame is not None:
-        if _is_own(frame.f_code.co_filename, run):
+        if run.is_own(frame.f_code.co_filename):
             frames.append((frame, frame.f_lineno))
         frame = frame.f_back
     return frames[::-1]

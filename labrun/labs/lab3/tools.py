@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from labrun.hunt.plan import Plan
     from labrun.isolated.judge.judge import Judge
     from labrun.solution.solutions import FoundExtras, Solutions
+    from labwatch import Journal
 
 
 class ServiceTools(RaftTools):
@@ -19,6 +20,17 @@ class ServiceTools(RaftTools):
         from labrun.labs.lab3.diagnoses import DETECTORS, INSPECTIONS, KeyValueModel
 
         return Diagnostics[KeyValueModel](KeyValueModel, DETECTORS, INSPECTIONS)
+
+    def stuck_at_time_limit(self, trial: Any, journal: Journal) -> float | None:
+        """While a server is down or cut off, an operation has no limit of its own. It may wait for the last fault."""
+        from labrun.labs.lab3.diagnoses.stages import hanging_operation
+        from labwatch.journal import Connect, Crash, Partition, Start
+
+        operation = hanging_operation(trial)
+        if operation is None:
+            return None
+        faults = [event.time for event in journal.events if isinstance(event, Connect | Crash | Partition | Start)]
+        return max([float(operation.called), *faults])
 
     def find_extras(self, solutions: Solutions, part: str) -> FoundExtras:
         from labrun.labs.lab3.walks.probe import find_extras
