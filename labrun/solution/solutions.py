@@ -98,6 +98,11 @@ class Solutions:
         return frozenset(map(str, self.base.modules()))
 
     @functools.cached_property
+    def files_only_of_base(self) -> frozenset[str]:
+        """The paths of the files that the first piece needs, and no other."""
+        return self.files_of_base - {str(file) for solution in self.pieces[1:] for file in solution.modules()}
+
+    @functools.cached_property
     def files_below_subject(self) -> frozenset[str]:
         """The paths of the files that all pieces but the last one need."""
         return frozenset(str(file) for solution in self.pieces[:-1] for file in solution.modules())

@@ -61,7 +61,7 @@ def gather_evidence(run: TrialRun, error: BaseException | None, warnings: Iterab
         has_stalls=watched.has_stalls,
         needs_stalls=watched.needs_stalls,
         needless_stalls=watched.needless_stalls,
-        trusts_base=run.solutions.trusts_base or run.uses_stand_in,
+        trusts_base=run.solutions.trusts_base or run.uses_stand_in or run.omits_base,
         references=references,
         harness=run.trial,
     )

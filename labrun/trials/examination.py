@@ -58,6 +58,15 @@ class Examination:
                 return True
         return False
 
+    def points_to_base(self) -> bool:
+        """Whether the first of several pieces may be at fault, or another piece has changed its data."""
+        run = self.run
+        if run.recording and run.recording.has_changed_borrowed:
+            return True
+        if run.journal is None or run.solutions.trusts_base:
+            return False
+        return run.tools.diagnostics().suspects_base(self.model)
+
     def explain(self) -> Explanation:
         """Return the trial's likely causes, which need its journal, and their facts, which need its recording."""
         from labwatch.findings.present import present

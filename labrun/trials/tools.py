@@ -27,6 +27,7 @@ class Diagnostics(NamedTuple, Generic[Model]):
     examine: Callable[[Evidence], Model]
     detectors: Sequence[Detector[Model]]  # for a failed trial, with causes before their effects
     inspections: Sequence[Detector[Model]]  # also for a trial that has passed
+    suspects_base: Callable[[Model], bool] = lambda model: True  # whether the first of several pieces may be at fault
 
 
 class Tools:

@@ -104,6 +104,7 @@ class TrialRun(ABC):
     journal_error: str = field(default="", init=False)  # why the journal is missing
     until_teardown: ExitStack = field(default_factory=ExitStack, init=False)  # closed after the test's fixtures
     recording: Recording | None = field(default=None, init=False)  # the changes of fields, if they were recorded
+    omits_base: bool = field(default=False, init=False)  # whether the recording lacks the first of several pieces
     is_repeatable: bool = field(default=True, init=False)  # False if a repetition has ended differently
     rules: RuleCheck | None = field(default=None, init=False)  # with `paper`, or once the report needs them
     findings: Findings = field(default_factory=Findings, init=False)

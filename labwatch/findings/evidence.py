@@ -39,7 +39,7 @@ class Evidence:
     has_stalls: bool = False  # whether the test has stalled a thread
     needs_stalls: bool | None = None  # whether the failure vanishes without them; None if that was not tried
     needless_stalls: Sequence[str] = ()  # each "PATH:LINE" without whose stalls the trial fails in the same way
-    trusts_base: bool = False  # whether the first piece is the lab's reference solution, below a user's piece
+    trusts_base: bool = False  # whether to look for no mistake in the first piece, such as a reference solution
     references: frozenset[str] = frozenset()  # the paths of all such pieces' files, which no report accuses
     harness: Any = None  # the Trial of the lab's harness, whose records only that lab's detectors know
     group: range | None = None  # the servers to which the evidence is restricted (labwatch.groups)

@@ -32,8 +32,6 @@ from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.source.unreached import last_reached, names_in, unrun_assignment
 
-NEVER_RAN = "never ran"
-
 MAX_FUNCTIONS = 2  # besides a helper. More excerpts leave no room for the statements around their lines
 MAX_HELPER = 4  # statements. A function of this size seldom decides anything by itself
 OPERATORS = (ast.Compare, ast.BoolOp, ast.BinOp, ast.UnaryOp, ast.IfExp)
@@ -178,14 +176,17 @@ def _way_to_line_that_never_ran(
     line: Line, recorded: Sequence[Highlight], trial: AnyModel, state: StateIndex[Any]
 ) -> Iterator[Highlight]:
     """Yield the last line that has run on the way to a line that has not, with a note. Screen: raft-spawn."""
+    until = state.recording.until  # the recorded run may have ended there
+    deadline = "" if until is None else f" by {until:.1f} s"
+    never_ran = Highlight(line, note=f"had not run{deadline}" if deadline else "never ran")
     reached = last_reached(line, state.source, trial.code)
     if reached is None:
-        yield Highlight(line, note=NEVER_RAN)
+        yield never_ran
     elif _function_of(reached, trial) == _function_of(line, trial):
         yield Highlight(reached, _last_fact_at(reached, recorded, state))
-        yield Highlight(line, note=NEVER_RAN)
+        yield never_ran
     else:
-        note = f"no thread got from here to {line.function} ({line})"
+        note = f"no thread got from here to {line.function} ({line}){deadline}"
         yield Highlight(reached, _last_fact_at(reached, recorded, state), note=note)
 
 

@@ -91,6 +91,8 @@ class Recorder:
         self._is_copying = False  # whether the changes being reported only give an object's fields as they are
         self._is_refreshing = False  # whether they were made earlier, by an unknown line
         self._aliases: dict[tuple[Place, Place], Alias] = {}
+        self.checks_borrowed = False  # see `note_borrowed`
+        self._borrowed: list[tuple[object, Value]] = []  # each with a copy
         self._reply_types: dict[int, type] = {}  # by the number of a Call that has not reached its handler
         # By thread: the class of its handler's reply, and the number of the event with which the handler began.
         self._handlers: dict[int, tuple[type | None, int]] = {}
@@ -155,6 +157,17 @@ class Recorder:
             self.recording.messages.append(self._message(owner, message))
 
     @_guarded
+    def note_borrowed(self, value: object) -> None:
+        """With `checks_borrowed`, notice a later change of a value that an unrecorded piece also holds."""
+        if self.checks_borrowed:
+            self._borrowed.append((value, self._inspector.copy(value)))
+
+    @_guarded
+    def _check_borrowed(self) -> None:
+        borrowed, self._borrowed = self._borrowed, []
+        self.recording.has_changed_borrowed = any(self._inspector.copy(value) != copy for value, copy in borrowed)
+
+    @_guarded
     def note_start(self, ident: int) -> None:
         """Record where the running thread starts another one, which may still run when the recording begins."""
         if self._is_on or self._next_switch != math.inf:
@@ -173,6 +186,7 @@ class Recorder:
     def finish(self, error: BaseException | None) -> Recording:
         """End the recording. `error` is the solution's exception, if one has ended the trial."""
         self._stop()
+        self._check_borrowed()
         while error is not None and self.recording.raised is None:
             self.recording.raised = _attributes_of_error(error).get(_RAISE)
             error = error.__cause__

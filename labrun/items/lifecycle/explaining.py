@@ -29,6 +29,7 @@ from labrun.trials.examination import Examination
 from labrun.trials.excerpts import with_explanation
 from labrun.trials.similar_failure import find_similar, symptom_of
 from labrun.trials.trial_run import TrialRun
+from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.trials.which_half import TRIALS, compare_pieces
 from labrun.trials.world_run import failure_of
 from labrun.watchers.polling import Polling, find_polling
@@ -177,16 +178,32 @@ class Explaining:
         needs_facts = is_claimed and self._settings.sim and run.trial is not None and cause_of(error) not in COSTLY
         if needs_facts and self._may_refer_to_other_test():
             return self._refer_or_record(error)
-        if needs_facts or self._is_inspectable(error):
-            run.record_changes(self._lab_item.test(), error)
+        examination = self._record(error) if needs_facts or self._is_inspectable(error) else self._examine(error)
         time_limit.stop(self._item)  # the limit is for the solution's code
 
-        examination = self._examine(error)
         if self._settings.inspect:
             self._explained.inspect(examination)
         if not is_claimed:
             run.journal = None  # earlier trials have explained this kind of failure, so this one gets no diagnosis
         return diagnose(examination)
+
+    def _record(self, error: Exception) -> Examination:
+        """Repeat a failed trial with a recording. Include the first of several pieces only if it may be at fault."""
+        run, test = self._run, self._lab_item.test()
+        if isinstance(run, VirtualTimeRun) and self._may_omit_base(run, error):
+            run.record_above_base(test, error)
+            examination = self._examine(error)
+            if not (run.omits_base and examination.points_to_base()):
+                return examination
+        run.record_changes(test, error)
+        return self._examine(error)
+
+    def _may_omit_base(self, run: VirtualTimeRun, error: Exception) -> bool:
+        shows_all_fields = self._settings.inspect or report_folder(self._item.config)  # a report has a picture
+        if shows_all_fields or not run.may_omit_base(error):
+            return False
+        # Reading the journal twice costs less than repeating a long trial twice.
+        return not (run.is_long and self._examine(error).points_to_base())
 
     def _claim_failure(self, error: Exception) -> bool:
         """Whether a failure is among the first ones of its kind, which are explained."""
@@ -207,16 +224,21 @@ class Explaining:
     def _refer_or_record(self, error: Exception) -> Explanation:
         """Refer to an earlier test whose journal has shown the same mistake. If there is none, record this trial.
 
-        The recording is new evidence, so a recorded trial is then examined a second time.
+        Only a failure with the symptom of an earlier one is examined before its recording, and then again after it.
         """
-        explanation = diagnose(self._examine(error))
-        subject = f"{symptom_of(error)}: {explanation.mistake}"
-        if explanation.mistake.kind and (answer := self._claims.answers.get(subject)):
-            note = f"this looks like the failure of {answer.test}; run this test alone to see the field changes"
-            return replace(explanation, facts=(note,), fact_ranks=(), fact_code=(), mistake=answer.mistake)
-        self._run.record_changes(self._lab_item.test(), error)
-        explanation = diagnose(self._examine(error))
-        self._claims.answers[subject] = Answer(self._lab_item.node.test, explanation.mistake)
+        answers = self._claims.answers
+        symptom = f"{symptom_of(error)}: "
+        mistakes = []
+        if any(subject.startswith(symptom) for subject in answers):
+            explanation = diagnose(self._examine(error))
+            if explanation.mistake.kind and (answer := answers.get(f"{symptom}{explanation.mistake}")):
+                note = f"this looks like the failure of {answer.test}; run this test alone to see the field changes"
+                return replace(explanation, facts=(note,), fact_ranks=(), fact_code=(), mistake=answer.mistake)
+            mistakes.append(explanation.mistake)
+
+        explanation = diagnose(self._record(error))
+        for mistake in (*mistakes, explanation.mistake):  # a recording may change the name of the mistake
+            answers.setdefault(f"{symptom}{mistake}", Answer(self._lab_item.node.test, explanation.mistake))
         return explanation
 
     # --- other solutions, for --which-half ---

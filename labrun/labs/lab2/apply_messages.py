@@ -38,6 +38,7 @@ def follow_channel(recorder: Recorder, owner: Owner, arguments: tuple[Any, ...])
     def get_and_record(*arguments: Any, **named: Any) -> Any:
         message = get(*arguments, **named)
         recorder.note_message(owner._replace(part="service"), message)
+        recorder.note_borrowed(message)  # its command is still in the Raft's log
         return message
 
     channel.put = record_and_put

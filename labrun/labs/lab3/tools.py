@@ -18,8 +18,9 @@ if TYPE_CHECKING:
 class ServiceTools(RaftTools):
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.lab3.diagnoses import DETECTORS, INSPECTIONS, KeyValueModel
+        from labrun.labs.lab3.diagnoses.raft_below import suspects_raft
 
-        return Diagnostics[KeyValueModel](KeyValueModel, DETECTORS, INSPECTIONS)
+        return Diagnostics[KeyValueModel](KeyValueModel, DETECTORS, INSPECTIONS, suspects_raft)
 
     def stuck_at_time_limit(self, trial: Any, journal: Journal) -> float | None:
         """While a server is down or cut off, an operation has no limit of its own. It may wait for the last fault."""

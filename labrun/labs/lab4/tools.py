@@ -18,10 +18,10 @@ class ControllerTools(ServiceTools):
     """The tools of part 4A."""
 
     def diagnostics(self) -> Diagnostics[Any]:
-        from labrun.labs.lab4.diagnoses import DETECTORS, INSPECTIONS
+        from labrun.labs.lab4.diagnoses import DETECTORS, INSPECTIONS, suspects_a_raft
         from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel
 
-        return Diagnostics[ShardedModel](ShardedModel, DETECTORS, INSPECTIONS)
+        return Diagnostics[ShardedModel](ShardedModel, DETECTORS, INSPECTIONS, suspects_a_raft)
 
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab4.hunt.parts import PLANS

@@ -6,10 +6,12 @@ service's own mistake.
 
 from __future__ import annotations
 
+from operator import attrgetter
+
 from labrun.labs.lab2.diagnoses import stages
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
-from labrun.labs.lab3.service_model import ServiceIndex
+from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labwatch import journal as j
 from labwatch.findings.finding import Link, first_missing
 
@@ -29,6 +31,30 @@ def _delivers_one_log(service: ServiceIndex) -> bool:
             if commands.get(message.index) != repr(message.command):
                 return False
     return not service.trial.evidence.journal.dropped
+
+
+def _passes_snapshots_on(trial: ServiceModel) -> bool:
+    """Whether each snapshot that a service got, on applyCh or at a restart, has the size that belongs to its index."""
+    made = {(snapshot.index, snapshot.size) for known in trial.servers.values() for snapshot in known.made_snapshots}
+    for known in trial.servers.values():
+        if any((snapshot.index, snapshot.size) not in made for snapshot in known.applied_snapshots):
+            return False
+        for start in known.starts:
+            earlier = [snapshot for snapshot in known.snapshots if snapshot.number < start.number]
+            saves = [save for save in known.saves if save.number < start.number]
+            if earlier and not (saves and saves[-1].snapshot == max(earlier, key=attrgetter("index")).size):
+                return False
+    return True
+
+
+def suspects_raft(trial: ServiceModel) -> bool:
+    """Whether the journal shows that a group's Rafts may have failed their service. Only then are they recorded."""
+    if not (_delivers_one_log(trial.service) and _passes_snapshots_on(trial)):
+        return True
+    if not trial.evidence.is_hang:
+        return False
+    phase = LastPhase(trial)
+    return phase.has_majority and first_missing(stages.STAGES, phase) is not None
 
 
 def link_of_raft(service: ServiceIndex) -> Link:

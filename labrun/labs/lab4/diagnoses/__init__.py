@@ -22,6 +22,7 @@ from labrun.labs.lab3.diagnoses import (
     wrong_answers,
     wrong_effects,
 )
+from labrun.labs.lab3.diagnoses.raft_below import suspects_raft
 from labrun.labs.lab4.diagnoses import configurations, floods, hangs, histories, results, shard_trail
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labwatch import detectors as general
@@ -39,6 +40,10 @@ def changed_outside_the_log(trial: ShardedModel) -> list[Finding]:
         for finding in replicated_state.changed_by_another_thread(group.service, trial.wrong_result, trial.scene):
             findings.append(group.with_name(finding))
     return sorted(findings, key=lambda finding: finding.times[0])
+
+
+def suspects_a_raft(trial: ShardedModel) -> bool:
+    return any(suspects_raft(group) for group in trial.of_groups.values())
 
 
 OF_SAVED_DATA: list[Detector[GroupModel]] = [*of_service(service_progress.saved_data_grows), untrimmed_log]
