@@ -95,7 +95,8 @@ class Terminal:
             return
         self._shown_symptoms.add(symptom)
         # Among several trials, only the hidden run has a journal, which gives each line its time.
-        output = get_output() if is_new and is_single_run and self._prints_sections else []
+        shows_output = is_new and is_single_run and self._prints_sections
+        output = get_output() if shows_output and not self.config.getoption("usepdb") else []  # --pdb prints it
         self._shown_at_once[failure.nodeid] = output
         self._show_sections([(title, text.removesuffix("\n")) for title, text in output], failure.nodeid)
         self._show_message(failure, seconds)

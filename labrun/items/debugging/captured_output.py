@@ -49,7 +49,7 @@ def without_shown_rows(sections: Sequence[Section], shown_before: Sequence[Secti
         if title not in shown_rows:
             kept.append((title, text))
         elif rows := [row for row in text.splitlines() if row not in shown_rows[title]]:
-            kept.append((title, "\n".join([*rows, ""])))
+            kept.append((f"{title}, further lines", "\n".join([*rows, ""])))
     return kept
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from operator import attrgetter
 
-from labrun.labs.lab2.diagnoses import stages
+from labrun.labs.lab2.diagnoses import MISTAKES, stages
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
 from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
@@ -50,6 +50,8 @@ def _passes_snapshots_on(trial: ServiceModel) -> bool:
 def suspects_raft(trial: ServiceModel) -> bool:
     """Whether the journal shows that a group's Rafts may have failed their service. Only then are they recorded."""
     if not (_delivers_one_log(trial.service) and _passes_snapshots_on(trial)):
+        return True
+    if any(next(iter(detector.find(trial)), None) for detector in MISTAKES):
         return True
     if not trial.evidence.is_hang:
         return False

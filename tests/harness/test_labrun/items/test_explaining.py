@@ -18,6 +18,7 @@ NO_MAJORITY = {"count > len(self.peers) // 2": "count > len(self.peers)"}
 PRINTS = {
     "        self.votedFor = self.me\n": '        self.votedFor = self.me\n        print("term", self.currentTerm)\n'
 }
+WRONG_TERM = {"self.currentTerm, True": "99, True"}
 NEVER_EXECUTES = {"self.execute(msg.Command)": "pass"}
 
 NOTE_WORK = """
@@ -111,6 +112,12 @@ def test_group_that_commits_nothing_gets_a_second_run_with_its_raft(lab):
     assert "count > len(self.peers)" in work.screen
 
 
+def test_raft_that_commits_but_misleads_its_service_keeps_its_cause(lab):
+    work = service_with(lab, WRONG_TERM, NEVER_EXECUTES)
+    assert work.has_recorded_raft == [False, False, True]
+    assert re.search(r"in the Raft: Start .* returned term 99", " ".join(work.output.split()))
+
+
 def test_service_that_changes_a_command_gets_a_second_run_with_its_raft(lab):
     work = service_with(lab, {}, {"self.execute(msg.Command)": "msg.Command.Seen = True"})
     assert work.has_recorded_raft == [False, False, True]
@@ -154,7 +161,7 @@ def test_prints_appear_once_in_the_terminal_and_stay_in_the_report(lab):
 def test_report_has_the_rows_of_long_output_that_the_terminal_has_not_shown():
     shown = [("Captured stdout call", "c\nd\n"), ("Captured stderr call", "e\n")]
     sections = [("facts", "c"), ("Captured stdout call", "a\nb\nc\n"), ("Captured stderr call", "e\n")]
-    assert without_shown_rows(sections, shown) == [("facts", "c"), ("Captured stdout call", "a\nb\n")]
+    assert without_shown_rows(sections, shown) == [("facts", "c"), ("Captured stdout call, further lines", "a\nb\n")]
 
 
 @needs_fork
