@@ -9,33 +9,38 @@ from conftest import needs_fork
 from support.changes import INHERITED, changed
 from test_labrun.items.pseudo_terminal import run_in_terminal
 
+SLEEPER = "threading.Thread(target=time.sleep, args=(60,))"
 STORM = """
     def GetState(self):
         for _ in range(30):
-            threading.Timer(60, print).start()  # the storm
-        WAIT
+            START.start()  # the storm
+            for _ in range(3):
+                EFFECT.start()
+        time.sleep(0.1)
+        eager.wait_until_drawn()
         return super().GetState()
 """
 
 # The trial waits in real time until the line of progress has been drawn.
 EAGER = """
-import threading
+import queue
 from labrun.items.debugging import progress
 from labrun.watchers import thread_storms
 
 progress.DELAY, progress.INTERVAL, thread_storms.MIN_THREADS = 0, 0.001, 20
-drawn = threading.Event()
+drawn = queue.SimpleQueue()
 write = progress.ProgressLine._write
 
 def write_and_tell(self, text):
     write(self, text)
     if "threads" in text:
-        drawn.set()
+        drawn.put(text)
 
 progress.ProgressLine._write = write_and_tell
 
 def wait_until_drawn():
-    drawn.wait(20)
+    for _ in range(drawn.qsize() + 2):  # the next line may still describe an earlier moment
+        drawn.get(timeout=20)
 """
 
 SLOW_EXAMINATION = """
@@ -61,16 +66,19 @@ def TestFails2A(make_config):
 
 
 @needs_fork
-def test_terminal_names_the_line_that_starts_most_threads(lab):
-    source = changed(
-        INHERITED, methods=STORM.replace("WAIT", "eager.wait_until_drawn()"), top="import eager, threading"
-    )
+@pytest.mark.parametrize(
+    ("start", "effect", "kind"),
+    [("threading.Timer(60, print)", SLEEPER, "Timers"), (SLEEPER, "threading.Thread(target=int)", "them")],
+)
+def test_terminal_names_the_line_that_starts_the_storm(lab, start, effect, kind):
+    methods = STORM.replace("START", start).replace("EFFECT", effect)
+    source = changed(INHERITED, methods=methods, top="import eager, threading, time")
     Path("solution").mkdir()
     Path("solution/mine.py").write_text(source)
     Path("eager.py").write_text(EAGER)
     line = source[: source.index("# the storm")].count("\n") + 1
     session = run_in_terminal("-m2A", "-kInitial", "--raft=solution/mine.py", "--sim", "--seed=1", "-peager")
-    assert re.search(rf"\r  running, \d+ s so far: \d+ threads; mine.py:{line} starts the most", session.raw)
+    assert re.search(rf"\r  running, \d+ s so far: \d+ threads; mine.py:{line} keeps starting {kind}", session.raw)
     assert "s so far" not in session.text
 
 
