@@ -75,7 +75,7 @@ class Recorder:
         code = Code(source)
         self._is_setting = functools.cache(code.is_setting)  # such conditions tell nothing about a run
         self._is_in_setter = functools.cache(source.is_in_setter)
-        self._fields_read = functools.cache(lambda line: dict.fromkeys(read[0] for read in code.variables_read(line)))
+        self._fields_read = functools.cache(code.variables_read)
         self._lines: dict[tuple[int, int], Line] = {}  # by the id of the code and the offset of an instruction
         self._inspector = Inspector(self._modules.__contains__)
         self._objects = TrackedObjects(self._inspector, self._on_change, self._on_alias)
@@ -356,7 +356,9 @@ class Recorder:
         if root is not None and not lines:
             self._objects.refresh(root)
         elif root is not None:
-            self._objects.glance(root, [name for line in lines for name in self._fields_read(line)])
+            for line in lines:
+                for variable in self._fields_read(line):
+                    self._objects.glance_along(root, variable)
         self._is_refreshing = False
 
     @_guarded

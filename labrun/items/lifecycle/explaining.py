@@ -190,20 +190,14 @@ class Explaining:
     def _record(self, error: Exception) -> Examination:
         """Repeat a failed trial with a recording. Include the first of several pieces only if it may be at fault."""
         run, test = self._run, self._lab_item.test()
-        if isinstance(run, VirtualTimeRun) and self._may_omit_base(run, error):
+        shows_all_fields = self._settings.inspect or report_folder(self._item.config)  # a report has a picture
+        if isinstance(run, VirtualTimeRun) and not shows_all_fields and run.may_omit_base(error):
             run.record_above_base(test, error)
             examination = self._examine(error)
             if not (run.omits_base and examination.points_to_base()):
                 return examination
         run.record_changes(test, error)
         return self._examine(error)
-
-    def _may_omit_base(self, run: VirtualTimeRun, error: Exception) -> bool:
-        shows_all_fields = self._settings.inspect or report_folder(self._item.config)  # a report has a picture
-        if shows_all_fields or not run.may_omit_base(error):
-            return False
-        # Reading the journal twice costs less than repeating a long trial twice.
-        return not (run.is_long and self._examine(error).points_to_base())
 
     def _claim_failure(self, error: Exception) -> bool:
         """Whether a failure is among the first ones of its kind, which are explained."""
