@@ -103,12 +103,12 @@ class TrackedObjects:
     def glance_along(self, node: Node, path: Sequence[str]) -> None:
         """Do a quick `refresh` of the field at the end of a path of attributes, or as far as the path leads."""
         name, *rest = path
-        part = node.parts.get(name) if node.shape == "object" else None
-        is_on_path = type(part) is Node and part.shape == "object" and rest and rest[0] in part.parts
-        if is_on_path and part.target is self._inspector.attributes(node.target).get(name):
-            self.glance_along(part, rest)
-        else:
-            self.glance(node, [name])
+        if rest and node.shape == "object":
+            part, value = node.parts.get(name), self._inspector.attributes(node.target).get(name)
+            if type(part) is Node and part.target is value and part.shape == "object" and rest[0] in part.parts:
+                self.glance_along(part, rest)
+                return
+        self.glance(node, [name])
 
     def glance(self, node: Node, names: Iterable[str] | None = None) -> None:
         """Do a quick `refresh` of an object or of some attributes. Of a large container, only the end is examined."""
