@@ -149,7 +149,8 @@ def test_examples_of_the_guide_can_be_pasted(tmp_path, vote):
 
 def test_documented_options_exist() -> None:
     known = {*options.OPTIONS, "--junitxml"}
-    for file in ("labgrade/commands/options.py", "tests/harness/tools/mutation/__main__.py", ".ci/run"):
+    tools = [f"tests/harness/tools/{tool}/__main__.py" for tool in ("mutation", "bench_reports")]
+    for file in ("labgrade/commands/options.py", *tools, ".ci/run"):
         known.update(re.findall(r"--[a-z-]+", (REPOSITORY / file).read_text()))
     known.update(re.findall(r"--[a-z-]+", run_module("pytest", "--help", cwd=REPOSITORY).stdout))
     assert set(re.findall(r"`(?:pytest [^`]*)?(--[a-z-]+)", ALL)) <= known
