@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import functools
 import inspect
-import re
 import types
 from collections import defaultdict
 from collections.abc import Callable, Mapping
@@ -43,6 +42,7 @@ class KnownRaft:
     """One instance of a Raft, with the facts that the lab knows about it, whatever its design."""
 
     rf: Any
+    me: int
     persister: Persister
     group: int  # the number of the group's first server
     term_of_last_start: int | None = None  # the last one that has accepted its command
@@ -59,7 +59,8 @@ def _lacks_entry(known: KnownRaft) -> bool | None:
 
 
 GETTERS: dict[str, Callable[[KnownRaft], Any]] = {
-    "size": lambda known: known.persister.RaftStateSize(),
+    "server's number": lambda known: known.me,
+    "saved state's size": lambda known: known.persister.RaftStateSize(),
     "snapshot": lambda known: known.persister.ReadSnapshot(),
     "state": lambda known: tuple(known.rf.GetState()),
     "term": lambda known: known.rf.GetState()[0],
@@ -71,17 +72,16 @@ GETTERS: dict[str, Callable[[KnownRaft], Any]] = {
 
 REACHES_LIMIT = "size reaches the argument"
 
-REPLACEMENTS = {
-    "size|len|bytes": "persister.RaftStateSize()",
-    "entry|no_?op": "an empty command whenever GetState() shows a new term",
-    "appl|commit|index": "the index in the last message on applyCh",
-    "snapshot": "persister.ReadSnapshot()",
-    "term|is_?leader|role|^state$": "GetState()",
-}
-"""By a pattern for the name of an attribute: what a service may be able to use in its place."""
+# The API shows neither of these values. The stand-in has them, and `LearnedExtras` infers them from other calls.
+LAST_TERM = "last entry's term"
+SNAPSHOT_INDEX = "snapshot's index"
+
+# A getter that has given so many different right numbers before a wrong one is probably meant to give that number.
+MIN_RIGHT_NUMBERS = 3
 
 
 def _value_of(meaning: str, known: KnownRaft, args: tuple[Any, ...]) -> Any:
+    """Return the value for a meaning that the API or the persister shows."""
     if meaning == REACHES_LIMIT:
         (limit,) = args
         return 0 <= limit <= known.persister.RaftStateSize()
@@ -91,20 +91,12 @@ def _value_of(meaning: str, known: KnownRaft, args: tuple[Any, ...]) -> Any:
 def _meanings_for(args: tuple[Any, ...]) -> list[str]:
     """Return the meanings that a getter with these arguments can have."""
     if not args:
-        return list(GETTERS)
+        return [*GETTERS, LAST_TERM, SNAPSHOT_INDEX]
     return [REACHES_LIMIT] if len(args) == 1 and type(args[0]) in (int, float) else []
 
 
 def describe_attribute(name: str) -> str:
-    for pattern, replacement in REPLACEMENTS.items():
-        if re.search(pattern, name, re.IGNORECASE):
-            return f"the service uses `rf.{name}`; try {replacement} instead"
-    return f"the service uses `rf.{name}`"
-
-
-def describe_field_of_message(name: str) -> str:
-    advice = "; try comparing the command with the one that you have started" if "term" in name.lower() else ""
-    return f"the Raft adds `{name}` to an ApplyMsg{advice}"
+    return f"the service uses `rf.{name.removesuffix('()')}`"
 
 
 class Extras:
@@ -119,9 +111,15 @@ class Extras:
         self.note(describe_attribute(name))
         return getattr(known.rf, name)
 
+    def before_start(self, known: KnownRaft) -> None:
+        """Note that the service is about to call Start."""
+
     def see_start(self, known: KnownRaft, index: Any, term: Any) -> None:
         """Note that Start has accepted a command."""
         known.term_of_last_start = term
+
+    def see_snapshot(self, known: KnownRaft, index: Any, snapshot: bytes) -> None:
+        """Note that the service is about to call Snapshot."""
 
     def see_message(self, known: KnownRaft, message: Any) -> None:
         """Note a message that a Raft puts on applyCh."""
@@ -149,6 +147,10 @@ class ServedExtras(Extras):
         if kwargs or meaning not in _meanings_for(args):
             self.note(describe_attribute(name))
             return None
+        if meaning == LAST_TERM:
+            return known.rf.term_of_last_entry()
+        if meaning == SNAPSHOT_INDEX:
+            return known.rf.index_of_snapshot()
         value = _value_of(meaning, known, args)
         return False if value is None else value
 
@@ -164,6 +166,8 @@ class LearnedExtras(Extras):
         self._terms: dict[tuple[int, int], list[Any]] = defaultdict(list)  # by group and index, from Start
         self._fields: dict[str, list[tuple[int, int, Any]]] = defaultdict(list)  # the group, index and value of each
         self._classes_of_commands: set[type] = {ApplyMsg}
+        self._snapshot_indices: dict[tuple[int, bytes], set[int]] = defaultdict(set)  # by group and content
+        self._wrong_values: dict[str, str] = {}  # by getter: the result that has contradicted its likely meaning
 
     def attribute(self, name: str, known: KnownRaft, observed: Any) -> Any:
         value = getattr(known.rf, name, None)
@@ -186,24 +190,64 @@ class LearnedExtras(Extras):
         results = self._results.setdefault(getter, {meaning: set() for meaning in possible})
         # Asking the Raft takes its lock, which the service may hold if it has used another extra.
         has_unserved_getter = not all(self._results.values())
-        before = {} if has_unserved_getter else {m: _value_of(m, known, args) for m in possible if m in results}
+        before = {} if has_unserved_getter else {m: self._allowed(m, known, args) for m in possible if m in results}
         result = get()
         for meaning in list(results):
-            if meaning not in before:
+            allowed = before.get(meaning)
+            if allowed is None:
                 del results[meaning]
-            elif before[meaning] is None or before[meaning] != _value_of(meaning, known, args):
+            elif not allowed or allowed != self._allowed(meaning, known, args):
                 continue  # the lab does not know the value, or it has changed meanwhile
-            elif type(result) is type(before[meaning]) and result == before[meaning]:
+            elif any(type(result) is type(value) and result == value for value in allowed):
                 results[meaning].add(result)
             else:
-                del results[meaning]
+                right_results = results.pop(meaning)
+                if type(result) is int and len(right_results) >= MIN_RIGHT_NUMBERS and len(allowed) == 1:
+                    self._wrong_values[getter] = f", which once gave {result} when the {meaning} was {allowed[0]}"
         if not results:
-            self.note(describe_attribute(getter.removesuffix("()")))
+            self.note(self._describe_getter(getter))
         return result
+
+    def _allowed(self, meaning: str, known: KnownRaft, args: tuple[Any, ...]) -> list[Any]:
+        """Return the results that a getter with a meaning may have now, or [] if the lab does not know them."""
+        if meaning == SNAPSHOT_INDEX:
+            snapshot = known.persister.ReadSnapshot()
+            return sorted(self._snapshot_indices[known.group, snapshot]) if snapshot else [0]
+        if meaning == LAST_TERM:
+            term, leads = known.rf.GetState()
+            if not leads:
+                return []
+            return [term] if term == known.term_of_last_start else list(range(term))
+        value = _value_of(meaning, known, args)
+        return [] if value is None else [value]
+
+    def _describe_getter(self, getter: str) -> str:
+        return describe_attribute(getter) + self._wrong_values.get(getter, "")
+
+    def _ask_for_last_term(self, known: KnownRaft) -> None:
+        """Call each getter that may give the last entry's term.
+
+        Only around a leader's first Start does that term differ from the current term, and from the last committed one.
+        The service itself may never ask at these moments.
+        """
+        for getter, results in list(self._results.items()):
+            if results.get(LAST_TERM):
+                name = getter.removesuffix("()")
+                is_field = name == getter
+                get = functools.partial(getattr, known.rf, name) if is_field else getattr(known.rf, name)
+                self._compare(getter, known, (), get)
+
+    def before_start(self, known: KnownRaft) -> None:
+        self._ask_for_last_term(known)
 
     def see_start(self, known: KnownRaft, index: Any, term: Any) -> None:
         super().see_start(known, index, term)
         self._terms[known.group, index].append(term)
+        self._ask_for_last_term(known)
+
+    def see_snapshot(self, known: KnownRaft, index: Any, snapshot: bytes) -> None:
+        if type(index) is int and isinstance(snapshot, bytes):
+            self._snapshot_indices[known.group, snapshot].add(index)
 
     def see_message(self, known: KnownRaft, message: Any) -> None:
         cls = type(message)
@@ -221,18 +265,33 @@ class LearnedExtras(Extras):
         """Return the extras that have exactly one meaning, and describe the others. A constant value has no meaning."""
         served, others = dict(self._aliases), []
         for getter, results in self._results.items():
-            meanings = list(results)
+            meanings = [meaning for meaning in results if results[meaning]]
             if len(meanings) == 1 and len(results[meanings[0]]) > 1:
                 served[getter] = meanings[0]
             else:
-                others.append(describe_attribute(getter.removesuffix("()")))
+                others.append(self._describe_getter(getter))
         for name, values in self._fields.items():
-            is_term = all(value in self._terms[group, index] for group, index, value in values)
-            if is_term and any(value != values[0][2] for _, _, value in values):
-                served[IN_MESSAGE + name] = "the entry's term"
+            if reason := self._why_no_term(name, values):
+                others.append(reason)
             else:
-                others.append(describe_field_of_message(name))
+                served[IN_MESSAGE + name] = "the entry's term"
         return served, others
+
+    def _why_no_term(self, name: str, values: list[tuple[int, int, Any]]) -> str:
+        """Describe a field of an ApplyMsg. Return "" if each of its values is the entry's term."""
+        right_values = set()
+        first_wrong = ""
+        for group, index, value in values:
+            terms = self._terms[group, index]
+            if value in terms:
+                right_values.add(value)
+            elif not first_wrong:
+                first_wrong = f"for index {index}, it was {value!r:.20}"
+                if len(terms) == 1:
+                    first_wrong += f" instead of {terms[0]}"
+        if len(right_values) < 2:
+            return f"the Raft adds `{name}` to an ApplyMsg"
+        return first_wrong and f"`{name}` in an ApplyMsg is not always the entry's term: {first_wrong}"
 
 
 def _method_behind(alias: Any) -> str:

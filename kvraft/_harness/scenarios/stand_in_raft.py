@@ -131,6 +131,16 @@ class StandInRaft:
     def killed(self) -> bool:
         return self._is_killed
 
+    # --- the values of two extras (kvraft._harness.extras) ---
+
+    def term_of_last_entry(self) -> int:
+        with self._group.mu:
+            return self._log[-1][0]
+
+    def index_of_snapshot(self) -> int:
+        with self._group.mu:
+            return self._base
+
     # --- the log ---
 
     @property

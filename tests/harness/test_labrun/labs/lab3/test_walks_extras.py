@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from labrun.labs.lab3.walks.probe import find_extras
@@ -75,41 +77,65 @@ def before_start(expression: str) -> dict[str, str]:
     return {"self.rf.Start(op)": f"({expression}, self.rf.Start(op))[1]"}
 
 
+AFTER_START = {"if not is_leader:": "if not is_leader or self.rf.get() < 0:"}
+WHEN_APPLYING = {"op = msg.Command": "op, _ = msg.Command, self.rf.get()"}
+
+
 @pytest.mark.parametrize(
     ("method", "service", "meaning"),
     [
-        (f"def get(self): return {SIZE}", {SIZE: "self.rf.get()"}, "size"),
+        (f"def get(self): return {SIZE}", {SIZE: "self.rf.get()"}, "saved state's size"),
         (f"def get(self, limit): return {SIZE} > limit", {f"{SIZE} >= self.maxraftstate": "self.rf.get(self.maxraftstate)"}, "size reaches the argument"),
         ("def get(self): return self.log[-1].term == self.current_term", before_start("self.rf.get()"), "has an entry of its term"),
         ("def get(self): return self.state == LEADER", before_start("self.rf.get()"), "leads"),
         ("def get(self, command): return self.Start(command)", {"self.rf.Start(": "self.rf.get("}, "Start"),
         ("def get(self): return self.GetState()[0]", before_start("self.rf.get() + 1"), "term"),
+        ("def get(self): return self.me", before_start("self.rf.get()"), "server's number"),
+        ("def get(self): return self.log[-1].term", AFTER_START, "last entry's term"),
+        ("def get(self): return self.current_term", AFTER_START, "term"),
+        ("def get(self): return self.base", before_start("self.rf.get()"), "snapshot's index"),
+        ("def get(self): return self.log[self.commit_index - self.base].term", WHEN_APPLYING, None),
         ("def get(self): return 50 * len(self.log)", {SIZE: "self.rf.get()"}, None),
         ("def get(self): return True", before_start("self.rf.GetState()[1] and self.rf.get()"), None),
         ("def get(self): return self.commit_index", before_start("self.rf.get()"), None),
         ("def get(self, command): return tuple(self.Start(command))", {"self.rf.Start(": "self.rf.get("}, None),
     ],
-    ids=["size", "limit", "entry of the term", "leader", "alias", "part of the state", "other size", "constant", "unknown", "no alias"],
+    ids=["size", "limit", "entry of the term", "leader", "alias", "part of the state", "number", "last term", "term", "snapshot's index", "committed term", "other size", "constant", "unknown", "no alias"],
 )  # fmt: skip
 def test_stand_in_serves_a_method_with_exactly_one_meaning(method, service, meaning, tmp_path):
     target = edited("3B", tmp_path / "kv", service, raft=plain_raft_with(method))
     outcome = run_walk(target, 'cfg.walk.begin(0, "Put", "a", "x")', maxraftstate=1)
-    assert (outcome.message, outcome.extra) == ("", "" if meaning else "the service uses `rf.get`")
+    assert (outcome.message, outcome.extra.partition(",")[0]) == ("", "" if meaning else "the service uses `rf.get`")
     assert target.solutions.extras["3B"].served.get("get()") == meaning
 
 
-@pytest.mark.parametrize(("value", "is_served"), [("entry.term", True), ("self.current_term", False), ("1", False)])
-def test_stand_in_serves_only_the_entrys_term_in_a_message(value, is_served, tmp_path):
+def test_reason_has_the_wrong_value_of_a_getter(tmp_path):
+    raft = plain_raft_with(f"def get(self): return min({SIZE}, 300)")
+    target = edited("3A", tmp_path / "kv", before_start("self.rf.get()"), raft=raft)
+    reason = r"the service uses `rf.get`, which once gave 300 when the saved state's size was \d+"
+    assert re.fullmatch(reason, find_extras(target.solutions, "3A").unserved)
+
+
+@pytest.mark.parametrize(
+    ("value", "reason"),
+    [
+        ("entry.term", ""),
+        ("self.current_term", r"`CommandTerm` in an ApplyMsg is not always the entry's term: for index \d+, it was \d+ instead of \d+"),
+        ("1", "the Raft adds `CommandTerm` to an ApplyMsg"),
+    ],
+    ids=["entry's term", "current term", "constant"],
+)  # fmt: skip
+def test_stand_in_serves_only_the_entrys_term_in_a_message(value, reason, tmp_path):
     raft = changed(WITH_TERMS, {"CommandTerm=entry.term": f"CommandTerm={value}"})
     target = edited("3A", tmp_path / "kv", {"op = msg.Command": "op, _ = msg.Command, msg.CommandTerm"}, raft=raft)
     outcome = run_walk(target)
     assert outcome.message == ""
-    assert outcome.extra.startswith("the Raft adds `CommandTerm` to an ApplyMsg; try comparing") != is_served
+    assert re.fullmatch(reason, outcome.extra)
 
 
 def test_walk_that_meets_a_rare_extra_runs_again_on_the_own_raft(tmp_path):
     rare = {"ok = self.submit(": 'args.Value == "rare" and self.rf.currentTerm\n        ok = self.submit('}
     target = edited("3A", tmp_path / "kv", rare)
-    for value, extra in (("rare", "the service uses `rf.currentTerm`; try GetState() instead"), ("usual", "")):
+    for value, extra in (("rare", "the service uses `rf.currentTerm`"), ("usual", "")):
         outcome = run_walk(target, f'cfg.walk.begin(0, "Put", "a", "{value}")')
         assert (outcome.message, outcome.extra) == ("", extra)
