@@ -1,11 +1,11 @@
-"""Fixed scenarios: short lab tests for the traps of an assignment, with which a student's hunt begins.
+"""Fixed scenarios: short lab tests for the traps of an assignment, which only a student's hunt runs.
 
 A fixed scenario is a function of `make_config`. The first line of its docstring names its situation. It uses
 `cfg.scenario` to wait for states, which also tells whether it has reached that situation. A failure prints the
 function's body as a test, so the body may use no name of its module. The store of known failures keeps the name.
 
 The functions of a `Sweep` have further arguments. Each of their cases counts as a fixed scenario of its own.
-So does a function with the keyword argument `servers` that `with_servers` runs in a cluster of another size.
+So does each copy of a function that `with_arguments` makes, for example for a cluster of another size.
 
 A scenario that misses its situation runs again with another seed. After three misses in which no server is at fault, it
 passes, and the hunt lists the situation as never reached.
@@ -30,10 +30,14 @@ from labsim import World
 __tracebackhide__ = True
 
 
-def with_servers(servers: int, function: FixedScenario, situation: str) -> FixedScenario:
-    """Return a copy of a fixed scenario with another default for `servers`, and with its own name and situation."""
-    copy = types.FunctionType(function.__code__, function.__globals__, f"{function.__name__}_with_{servers}_servers")
-    copy.__kwdefaults__ = {"servers": servers}
+def with_arguments(function: FixedScenario, situation: str, **arguments: int) -> FixedScenario:
+    """Return a copy of a fixed scenario with other keyword arguments, and with its own situation.
+
+    The copy's name ends with the arguments, as in `split_vote_with_4_servers`.
+    """
+    suffix = "_".join(f"{value}_{name}" for name, value in arguments.items())
+    copy = types.FunctionType(function.__code__, function.__globals__, f"{function.__name__}_with_{suffix}")
+    copy.__kwdefaults__ = arguments
     copy.__doc__ = situation
     return copy
 

@@ -83,6 +83,7 @@ class SnapshotArrival:
         self._late: _Collected | None = None
         self._is_cut_off = True
         self._passes_heartbeats = False
+        self._passes_refusals = False  # of requests that begin after the follower's entries
         self._has_got_a_snapshot = False
 
     def __enter__(self) -> Self:
@@ -111,6 +112,8 @@ class SnapshotArrival:
         term = self._scenario.term
         self._scenario.wait_until("the leader has the newest term", lambda: term(self.follower) <= term(self.leader), 0)
         self._has_got_a_snapshot = self._state.has == "another snapshot"
+        if self._earlier:
+            self._passes_refusals = False  # the follower could now accept those requests
         self._deliver(self._earlier)
 
     def wait_for_service(self) -> None:
@@ -227,6 +230,8 @@ class SnapshotArrival:
 
     def _collect_snapshot(self, index: int) -> _Collected:
         snapshot = self._expect(f"its snapshot up to index {index}", _has_snapshot)
+        if not self._is_sent_soon(snapshot):
+            self._passes_refusals = True  # this leader may send a snapshot only after a refusal
         self._wait_for(snapshot)
         return snapshot
 
@@ -260,6 +265,8 @@ class SnapshotArrival:
         caller = message.receiver if message.is_reply else message.sender
         if caller != self.leader or caller == self.follower:
             return False
+        if self._passes_refusals and not (message.has(_command(SHARED + 1)) or _has_snapshot(message)):
+            return True
         if not (message.has(COMMAND_PREFIX) or _has_snapshot(message)):
             return self._passes_heartbeats
         if message.is_reply:

@@ -65,6 +65,7 @@ INVARIANTS = [
     Invariant(next_index.next_is_reset, is_about_time=False),
     Invariant(entries.index_keeps_its_entry, is_about_time=False),
     Invariant(commit_index.commit_has_a_reason, is_about_time=False),
+    Invariant(commit_index.commit_covers_the_snapshot, is_about_time=False),
     Invariant(new_entries.only_the_leader_creates_entries, is_about_time=False),
 ]
 """If one transition breaks several invariants, the first of them describes it."""

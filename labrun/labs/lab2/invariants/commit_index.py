@@ -59,6 +59,33 @@ def commit_has_a_reason(server: Instance) -> Iterator[Finding]:
             return  # later commits may build on this one
 
 
+def commit_covers_the_snapshot(server: Instance) -> Iterator[Finding]:
+    """commitIndex does not fall below the server's snapshot, because the log no longer has those entries (section 7).
+
+    A correct server may:
+    - lower commitIndex within its log, as rule 5 of AppendEntries does if it is read literally;
+    - begin with commitIndex 0 after a restart;
+    - lower commitIndex too far, and raise it again at once.
+    """
+    for edit in server.commit.edits:
+        change = edit.change
+        log = server.log.before(change)
+        if log is None:
+            continue
+        last_discarded = log.first - 1  # the first item may be an entry, or a placeholder for the snapshot
+        index = server.final_value(server.commit, change) or 0
+        if index < last_discarded <= (edit.before or 0):
+            yield wrong_step(
+                "commit index below the snapshot",
+                f"{server} lowered its commit index from {edit.before} to {index} at {change.time:.3f} s, "
+                "below the end of its own snapshot",
+                "does it only ever raise commitIndex? A new leader's LeaderCommit can be lower than a follower's",
+                event=server.event_before(change),
+                change=change,
+            )
+            return
+
+
 def _highest_known_commit(server: Instance, change: Change) -> int:
     """Return the highest index that a server may know to be committed when it makes `change`, without counting.
 

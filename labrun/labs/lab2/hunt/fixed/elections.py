@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from labrun.hunt.fixed import with_servers
+from labrun.hunt.fixed import with_arguments
 from raft.config import Config
 
 
@@ -148,6 +148,8 @@ SCENARIOS = [
     deposed_by_a_reply,
     persistent_old_leader,
     silent_peer,
-    with_servers(4, silent_peer, "Three servers need a second election while their Calls to the fourth take 7 s."),
+    with_arguments(
+        silent_peer, "Three servers need a second election while their Calls to the fourth take 7 s.", servers=4
+    ),
     leads_again,
 ]

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from labrun.hunt.fixed import with_servers
+from labrun.hunt.fixed import with_arguments
 from raft.config import Config
 
 
@@ -288,7 +288,9 @@ SCENARIOS = [
     late_heartbeat,
     late_entry,
     growing_log,
-    with_servers(4, growing_log, "The leader's log grows during a Call, and only two of four servers get the entry."),
+    with_arguments(
+        growing_log, "The leader's log grows during a Call, and only two of four servers get the entry.", servers=4
+    ),
     lost_replies,
     last_command,
     wrong_entries_after_the_match,

@@ -85,5 +85,5 @@ SWEEP = Sweep(
     learn=first_snapshot,
     cases_of=cases_of,
     unchecked="not checked: the arrivals of a snapshot, because your leader sent none to a follower that lacked its "
-    "last five entries; discard the whole log up to the index in Snapshot",
+    "last five entries; does Snapshot discard the whole log up to its index?",
 )

@@ -2,6 +2,8 @@
 
 from collections.abc import Callable
 
+from labrun.hunt.fixed import with_arguments
+from labrun.hunt.plan import FixedScenario
 from raft.config import Config
 
 
@@ -42,14 +44,16 @@ def snapshot_of_a_prefix(make_config: Callable[..., Config]) -> None:
         cfg.one("cherry", 2, True)
 
 
-def conflict_after_snapshot(make_config: Callable[..., Config]) -> None:
+def conflict_after_snapshot(make_config: Callable[..., Config], *, own: int = 9, others: int = 9) -> None:
     """A deposed leader's wrong entries begin right after its snapshot, and a later leader must back up to there."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
-        first_leader, *others = scenario.wait_for_leader()
-        scenario.commit([first_leader, *others], *range(1, 10))
+        first_leader, *followers = scenario.wait_for_leader()
+        cfg.delays.snapshot_at([first_leader], [own] if own else [])
+        cfg.delays.snapshot_at(followers, [others] if others else [])
+        scenario.commit([first_leader, *followers], *range(1, 10))
         cfg.disconnect(first_leader)
         scenario.start(first_leader, 100, 101, 102)
-        second_leader, third_leader = scenario.wait_for_leader(others)
+        second_leader, third_leader = scenario.wait_for_leader(followers)
         scenario.commit([second_leader, third_leader], 200, 201)
         scenario.elect(third_leader)
         cfg.connect(first_leader)
@@ -171,10 +175,33 @@ def backlog(make_config: Callable[..., Config]) -> None:
         cfg.duties.check_applied()
 
 
+def leader_without_a_snapshot(make_config: Callable[..., Config]) -> None:
+    """A leader without a snapshot restarts, and leads again before it knows what its followers have committed."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.delays.snapshot_at([leader], [])
+        scenario.commit([leader, follower, other], *range(1, 13))
+        scenario.restart(leader)
+        scenario.elect(leader)
+        scenario.wait_for_replies([follower, other], leader, 2)
+        scenario.elect(follower)
+        cfg.one(13, 3, True)
+
+
+def _conflict_with(own: int, others: int, snapshots: str) -> FixedScenario:
+    situation = f"A deposed leader's wrong entries begin at index 10, and {snapshots}."
+    return with_arguments(conflict_after_snapshot, situation, own=own, others=others)
+
+
 SCENARIOS = [
     late_discarded_entry,
     snapshot_of_a_prefix,
     conflict_after_snapshot,
+    _conflict_with(9, 0, "only this server has a snapshot, up to index 9"),
+    _conflict_with(0, 9, "only the other servers have a snapshot, up to index 9"),
+    _conflict_with(9, 5, "its snapshot ends at index 9, but the next leader's at 5"),
+    _conflict_with(5, 10, "its snapshot ends at index 5, but the next leader's at 10"),
+    leader_without_a_snapshot,
     election_after_snapshot,
     passed_on_snapshot,
     follower_with_newer_snapshot,

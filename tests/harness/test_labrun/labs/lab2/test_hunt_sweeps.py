@@ -28,6 +28,15 @@ REPORTS_ITS_STATE = Variation(
     "reports-its-state",
     first={"install": 'assert index != 10, f"state {self.base} {self.commitIndex} {self.last_index()} ends"'},
 )
+SNAPSHOT_AFTER_A_REFUSAL = Variation(
+    "snapshot-after-a-refusal",
+    edits={
+        "def replicate(self, peer):": "def replicate(self, peer, is_refused=False):",
+        "previous = self.nextIndex[peer] - 1": "previous = max(self.nextIndex[peer] - 1, 0 if is_refused else self.base)",
+        "self.nextIndex[peer] == args.Prev": "self.nextIndex[peer] <= args.Prev",
+        "+ 1)\n                self.replicate(peer)": "+ 1)\n                self.replicate(peer, is_refused=True)",
+    },
+)
 
 
 def test_situation_says_what_each_index_is():
@@ -46,7 +55,9 @@ def test_table_has_each_order_of_the_indices():
 
 
 @pytest.mark.release
-@pytest.mark.parametrize("design", [[], named(["pipelining"]), [lab2.ONLY_WITH_HEARTBEATS]], ids=str)
+@pytest.mark.parametrize(
+    "design", [[], named(["pipelining"]), [lab2.ONLY_WITH_HEARTBEATS], [SNAPSHOT_AFTER_A_REFUSAL]], ids=str
+)
 def test_snapshot_finds_the_follower_in_the_state_of_its_row(design, tmp_path):
     target = finding.target_for("2D", write_raft(tmp_path, [*design, REPORTS_ITS_STATE]))
     cases = target.plan.sweeps[0].cases_of(None, [True])
@@ -54,6 +65,27 @@ def test_snapshot_finds_the_follower_in_the_state_of_its_row(design, tmp_path):
         if (has, own) != ("another snapshot", "10"):  # there, the first copy raises the error
             outcome = execute(target, Scenario.of_fixed("2D", SWEEPS[0], has, own, committed, last, service), 1)
             assert f"state {own} {committed} {last} ends" in outcome.message
+
+
+def test_arrivals_are_checked_for_a_leader_that_waits_for_a_refusal(tmp_path):
+    target = finding.target_for("2D", write_raft(tmp_path, [SNAPSHOT_AFTER_A_REFUSAL]))
+    assert target.cases_of(Scenario.of_fixed("2D", "snapshot_arrives"))
+
+
+@pytest.mark.parametrize(("lowest", "is_wrong"), [("0", True), ("self.base", False)])
+def test_commit_index_may_fall_only_as_far_as_the_snapshot(lowest, is_wrong, tmp_path):
+    edits = {"if index > self.commitIndex:": f"index = max(index, {lowest})\n        if index != self.commitIndex:"}
+    target = finding.target_for("2D", write_raft(tmp_path, [Variation("lowers", edits=edits)]))
+    outcome = execute(target, Scenario.of_fixed("2D", "leader_without_a_snapshot"), 1, depth="steps")
+    assert any("commit index below the snapshot" in symptom for symptom in outcome.symptoms) == is_wrong
+
+
+def test_livelock_needs_a_snapshot_that_only_the_follower_has(tmp_path):
+    """The follower asks for the last entry of its snapshot, and refuses it. Only the leader's snapshot ends that."""
+    edits = {"ConflictIndex = self.commitIndex + 1": "ConflictIndex = self.base or 1"}
+    target = finding.target_for("2D", write_raft(tmp_path, [Variation("livelock", edits=edits)]))
+    assert not finding.run(target, "conflict_after_snapshot", 1).finding
+    assert finding.run(target, "conflict_after_snapshot_with_9_own_0_others", 1).finding
 
 
 @pytest.mark.parametrize(
