@@ -167,6 +167,7 @@ def execute(
         if outcome.is_unconfirmed and confirms:
             outcome = execute(target, scenario, seed, wait_for_calls=True, depth=depth, activity=activity)
             outcome.work += trial.work
+            outcome.seconds = time.monotonic() - began
             return outcome
     else:
         outcome = trial.outcome()

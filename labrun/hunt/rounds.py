@@ -24,6 +24,11 @@ class Tries:
     is_reached: bool = False  # whether one of them has reached the pattern's situation
     has_failed: bool = False  # whether one of them has failed; only fixed scenarios set this
 
+    @property
+    def is_enough(self) -> bool:
+        """Whether the situation is reached, or has had its first tries."""
+        return self.is_reached or self.count >= MAX_FIRST_TRIES
+
 
 class Rounds:
     """Each round has all patterns in a random order. After `plain_rounds` rounds comes one with varied scenarios.
@@ -48,7 +53,7 @@ class Rounds:
     @property
     def is_first_round_over(self) -> bool:
         """Whether each pattern has reached its situation, or has had its first tries."""
-        return all(tries.is_reached or tries.count >= MAX_FIRST_TRIES for tries in self.tries.values())
+        return all(tries.is_enough for tries in self.tries.values())
 
     def draw(self) -> Scenario:
         """Return the next scenario."""
@@ -69,5 +74,5 @@ class Rounds:
             tries = self.tries[pattern.situation]
             tries.count += 1
             tries.is_reached |= pattern.has_reached(outcome)
-            if not tries.is_reached and tries.count < MAX_FIRST_TRIES:
+            if not tries.is_enough:
                 self._due.append(pattern)

@@ -1,8 +1,8 @@
 """The hunt of `pytest --hunt`, and of the grader, which has no store and no user.
 
-It begins with the known failures and the fixed scenarios, and ends with the first failure. A printed command names a
-stored scenario by the hunt's seed and the scenario's number. The user edits her code and pastes that command again and
-again, so it must lead to the same scenario quickly, and run it once for her to see.
+It begins with the known failures, and ends with the first failure. A printed command names a stored scenario by the
+hunt's seed and the scenario's number. The user edits her code and pastes that command again and again, so it must lead
+to the same scenario quickly, and run it once for her to see.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ from types import FrameType
 
 import pytest
 
-from labrpc.harness.wording import shown
-from labrun.command_line.options import Amount
+from labrpc.harness.wording import counted, shown
+from labrun.command_line.options import Amount, get_option
 from labrun.command_line.repeat_command import command_for_tests
 from labrun.command_line.seeds import known_failures
 from labrun.guards.debugger_calls import debugger_replaced
@@ -24,6 +24,7 @@ from labrun.hunt.plan import Outcome
 from labrun.hunt.search import Found
 from labrun.items import WORKER
 from labrun.items.hunts.hunt_runner import HuntRunner, to_saved
+from labrun.items.hunts.passed_scenarios import PassedScenarios
 from labrun.items.lifecycle.judging import is_debugger_exit
 from labrun.known_failures.old_releases import OldFailures
 from labrun.known_failures.store import KnownFailure, SavedScenario, StoredSolution, has_tried_enough, lasting_doubt
@@ -46,14 +47,26 @@ class UserHunt(HuntRunner):
         self._named: Outcome | None = None  # the first run of the scenario that the command names
         self._continued: KnownFailure | None = None  # the failure whose shrinking this hunt continues
         self._with_wrong_step: dict[object, Outcome] = {}  # by the key of each finding of --inspect
+        self._passed = self._passed_scenarios()
+
+    def _passed_scenarios(self) -> PassedScenarios | None:
+        """Return None for a hunt that must be reproducible, and so cannot build on earlier ones."""
+        config = self.item.config
+        is_reproducible = self.hunt.amount.seconds is None or get_option(config, "--seed") is not None
+        if is_reproducible or self.target.is_graded or not hasattr(config, "cache"):
+            return None
+        return PassedScenarios(config.cache, self._solution, self.node.part, self.settings)
 
     def run(self) -> None:
         super().run()
         hunt = self.hunt
-        if hunt.fixed_scenarios < len(hunt.fixed):
+        if left := len(hunt.fixed) - hunt.fixed_scenarios:
+            advice = "give --hunt more seconds, or run them all with --hunt 1x"
+            if self._passed and self._has_found_nothing:
+                advice = "hunt again to go on with them"
+            total = len(hunt.fixed) + len(hunt.passed_earlier)
             self.notes.append(
-                f"the hunt of part {self.node.part} had time for only {hunt.fixed_scenarios} of its "
-                f"{len(hunt.fixed)} fixed scenarios; give --hunt more seconds, or run them all with --hunt 1x"
+                f"the hunt of part {self.node.part} had no time for {left} of its {total} fixed scenarios; {advice}"
             )
         if self._has_user:
             self._show_passed_scenario()
@@ -62,7 +75,7 @@ class UserHunt(HuntRunner):
 
     def search(self) -> Found | None:
         if not self._try_known_failures():
-            self.hunt.try_fixed(() if self.target.is_graded else self.target.plan.fixed)
+            self._try_fixed()
             self.hunt.run()
         found, warned = self.hunt.found, self.hunt.warned
         if found:
@@ -72,6 +85,26 @@ class UserHunt(HuntRunner):
         elif warned and warned.number:
             self._remember(to_saved(warned.outcome, self.hunt.target.plan, self.hunt.seed, 0))
         return found
+
+    def _try_fixed(self) -> None:
+        hunt, functions = self.hunt, () if self.target.is_graded else self.target.plan.fixed
+        if hunt.amount.seconds is None:
+            hunt.try_fixed(functions)
+            return
+        if self._passed:
+            hunt.passed_earlier = self._passed.read()
+        if hunt.passed_earlier:
+            scenarios = counted(len(hunt.passed_earlier), "fixed scenario")
+            self.print_line(f"  the hunt skips {scenarios} that this code has passed in earlier hunts")
+        try:
+            hunt.mix_fixed_and_generated(functions)
+        finally:  # also after Ctrl-C
+            if self._passed and self._has_found_nothing:
+                self._passed.add(hunt.fixed)
+
+    @property
+    def _has_found_nothing(self) -> bool:
+        return not (self.hunt.found or self.hunt.warned or self.explained.findings)
 
     def _try_known_failures(self) -> bool:
         """Run the scenario that the command names, and those of earlier hunts. Return whether the hunt is over."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import json
+import re
 import shlex
 import time
 import weakref
@@ -31,7 +32,7 @@ from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.patterns import busy_service
 from labrun.labs.lab2.hunt.plan import RaftPlan
 from labrun.labs.lab2.hunt.situations import Arrival
-from support.changes import INHERITED, PLAIN, changed
+from support.changes import INHERITED, PLAIN, REFERENCE, changed
 from support.fork_server import run_module
 from support.paths import BROKEN, SOLUTIONS
 from support.solutions import solutions
@@ -482,8 +483,24 @@ def test_hunt_that_skips_fixed_scenarios_says_so_at_the_end(lab: Lab) -> None:
         "from labrun.hunt.search import Hunt\nHunt.left = property(lambda hunt: 2 - hunt.fixed_scenarios)", "two.py"
     )
     result = run_pytest(lab, "-m2B", "--hunt=1x", "-p", "two")
-    assert "the hunt of part 2B had time for only 2 of its" in " ".join(result.outlines[-3:])
-    assert "had time for only" not in run_pytest(lab, "-m2A", "--hunt=1x").stdout.str()
+    assert "the hunt of part 2B had no time for" in " ".join(result.outlines[-3:])
+    assert "had no time" not in run_pytest(lab, "-m2A", "--hunt=1x").stdout.str()
+
+
+def test_hunt_for_a_time_mixes_its_scenarios_and_the_next_one_goes_on_with_the_fixed_ones(lab: Lab) -> None:
+    lab.solution(
+        "from labrun.hunt.search import Hunt\nHunt.left = property(lambda hunt: 3 - hunt.fixed_scenarios)", "three.py"
+    )
+    raft = lab.solution(REFERENCE)
+
+    def hunt(*options: str) -> str:
+        return run_pytest(lab, "-m2A", f"--raft={raft}", "--hunt=30", "-p", "three", *options).stdout.str()
+
+    assert re.search(r"3 fixed and [1-9]\d* generated", hunt())
+    assert "skips 3 fixed scenarios" in hunt()
+    assert "skips" not in hunt("--seed=1")
+    lab.solution(REFERENCE + "# an edit")
+    assert "skips" not in hunt()
 
 
 @pytest.mark.release

@@ -285,6 +285,22 @@ def test_shrinking_ends_by_the_clock_only_in_a_hunt_for_a_time(
     assert (len(runs), found.is_out_of_time) == (end, amount.seconds is not None)
 
 
+@pytest.mark.parametrize(("amount", "runs"), [(Amount(seconds=600), 3), (Amount(scenarios=100), 50)])
+def test_costly_events_end_shrinking_early_only_in_a_hunt_for_a_time(
+    monkeypatch: pytest.MonkeyPatch, amount: Amount, runs: int
+) -> None:
+    failures = [("lab", "failed")]
+
+    def run(target: Target, scenario: Scenario, seed: int, **options: object) -> Outcome:
+        long = Scenario("2A", 3, tuple(Step("disconnect", target) for target in range(30)))
+        kind = failures.pop() if failures else None
+        return Outcome(long, seed, False, kind=kind, seconds=10, work=search.MAX_SHRINK_WORK // 50)
+
+    monkeypatch.setattr(search, "execute", run)
+    found = Hunt(Target(solutions(SOLUTIONS / "plain/unchanged.py"), "2A"), 1, amount).run()
+    assert (found.runs, found.is_cut_short) == (runs, True)
+
+
 @pytest.mark.release
 def test_printed_waits_repeat_the_failure_exactly(lab: Lab) -> None:
     target = target_with(lab.pytester.path, {"if index > self.lastIndex() or": "if index > self.lastIndex() + 1 or"})

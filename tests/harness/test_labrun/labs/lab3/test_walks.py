@@ -33,7 +33,7 @@ ONLY_WALKS = """
 from labrun.hunt.search import Hunt
 from labrun.labs.lab3.hunt import ServicePlan
 
-Hunt.try_fixed = lambda *args: None
+Hunt.run_fixed = lambda *args, **kwargs: ()
 ServicePlan.walk_share = 1
 """
 ANSWERS_BEFORE_THE_COMMIT = {
