@@ -29,7 +29,14 @@ LAB = Lab(
     tests=TESTS,
     parts=(
         Part(
-            "3A", "a key/value service", "test_3a.py", weight=4, saves_state=True, current_names=("4A",), is_slow=True
+            "3A",
+            "a key/value service",
+            "test_3a.py",
+            is_slow=True,
+            weight=3,
+            saves_state=True,
+            current_names=("4A",),
+            broad_tests=("TestUnreliableOneKey3A", "TestOnePartition3A", "TestPersistPartitionUnreliable3A"),
         ),
         Part(
             "3B",
@@ -39,6 +46,7 @@ LAB = Lab(
             weight=3,
             saves_state=True,
             current_names=("4B", "4C"),
+            broad_tests=("TestSnapshotRPC3B", "TestSnapshotUnreliableRecoverConcurrentPartition3B"),
         ),
     ),
     pieces=(lab2.RAFT, SERVICE),

@@ -4,7 +4,7 @@ session        the pytest plugin, which runs the check in place of the collected
 checks         the kinds of runs: the tests, a hunt or inspections, the race detector, isolated servers, real threads
 runner         runs the planner's jobs on all cores, until it has none left or the time is over
 repetitions    decides when known failures run again, and whether they prevent "Done"
-planner        chooses the next job: each check once on each test, and then further trials
+planner        chooses the next job: the trials that "Done" needs, and then further ones
 jobs           a job is a session of pytest in a worker (labrun.worker)
 workers        the processes, each of which runs one job after another
 interruptions  signals and changed files, which end the check early

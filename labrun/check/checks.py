@@ -23,6 +23,7 @@ class Check:
     weight: int = 0  # its share of the time
     slowdown: float = 1.0  # a first guess at the cost of a trial, in trials of TESTS
     waits_for_tests: bool = False  # whether a test's first trial follows the one in TESTS, which shows its cost
+    spares_tests: bool = False  # whether "Done" needs no trial of `Part.spared`
     is_graded: bool = False  # for real threads: whether the policy's grader runs its trials there
 
     @property
@@ -33,8 +34,8 @@ class Check:
 TESTS = Check("tests", ("--sim",), weight=3)
 STEPS = Check("steps", ("--sim", "--inspect"), weight=1, slowdown=5)
 HUNT = Check("hunt", (), weight=15)  # most of the time: a test that keeps passing shows little
-RACE = Check("race", ("--race",), weight=1, slowdown=4, waits_for_tests=True)
-ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=5, waits_for_tests=True)
+RACE = Check("race", ("--race",), weight=1, slowdown=4, waits_for_tests=True, spares_tests=True)
+ISOLATED = Check("isolated", ("--sim", "--isolate"), weight=1, slowdown=5, waits_for_tests=True, spares_tests=True)
 REAL = Check("real", ())  # its trials mostly wait, so they run beside the others
 
 ORDER = [check.name for check in (TESTS, STEPS, HUNT, RACE, ISOLATED, REAL)]
@@ -42,15 +43,25 @@ ORDER = [check.name for check in (TESTS, STEPS, HUNT, RACE, ISOLATED, REAL)]
 
 
 def checks_for(
-    parts: Sequence[Part], policy: Policy | None, *, can_isolate: bool = sys.platform != "win32"
+    parts: Sequence[Part],
+    policy: Policy | None,
+    *,
+    can_isolate: bool = sys.platform != "win32",
+    may_share_state: bool = False,
 ) -> list[Check]:
-    """Return the checks that this machine can run. One of them runs trials as the policy's grader does."""
+    """Return the checks that this machine can run. One of them runs trials as the policy's grader does.
+
+    A check spares no test if that test could fail only there, and cost points: with the race detector if the grader
+    uses it, and with isolated servers if the solution's servers may share state.
+    """
     mode = policy.mode if policy else "sim"
-    checks = [TESTS, *(check for check in (STEPS, HUNT) if any(part.tests_of(check) for part in parts)), RACE]
+    checks = [TESTS, *(check for check in (STEPS, HUNT) if any(part.tests_of(check) for part in parts))]
+    checks.append(replace(RACE, spares_tests=mode != "race"))
+    isolated = replace(ISOLATED, spares_tests=not may_share_state)
     if can_isolate and mode == "race":
-        checks.append(replace(ISOLATED, options=("--race", "--isolate"), slowdown=10))
+        checks.append(replace(isolated, options=("--race", "--isolate"), slowdown=10))
     elif can_isolate:
-        checks.append(ISOLATED)
+        checks.append(isolated)
     if mode == "real":
         return [*checks, replace(REAL, options=("--isolate",) if can_isolate else (), is_graded=True)]
     return [*checks, REAL]
@@ -87,6 +98,8 @@ class Part:
     joint_rules: frozenset[str] = frozenset()  # as in RuleSet
     weight: int = 2  # its share of the time after the first round
     fixed: tuple[str, ...] = ()  # the situations of its hunt's fixed scenarios
+    broad_tests: tuple[str, ...] = ()  # as in the catalog
+    spared: frozenset[str] = frozenset()  # the lab's other tests, if there are broad ones
 
     @property
     def title(self) -> str:

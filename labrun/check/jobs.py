@@ -16,7 +16,18 @@ from labrun.items.lifecycle.claims import Answer
 from labrun.known_failures.store import KnownFailure, SavedScenario
 from labrun.record import from_line
 from labrun.trial_id import Key
-from labrun.worker.exchange import CURRENT, OUTCOMES, UNEXPLAINED, Outcome, Skip, Task, decode_line, worker_arguments
+from labrun.worker.exchange import (
+    CURRENT,
+    OUTCOMES,
+    PROGRESS,
+    UNEXPLAINED,
+    Outcome,
+    Progress,
+    Skip,
+    Task,
+    decode_line,
+    worker_arguments,
+)
 
 # In a worker, these plugins would overwrite the data that the user's last run has saved in pytest's cache.
 UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")
@@ -141,6 +152,15 @@ class RunningJob:
         except OSError:
             return None
         return outcome if isinstance(outcome, Outcome) and outcome.key in self.waiting else None
+
+    def progress(self) -> Progress | None:
+        """Return the scenarios that a hunt has finished, until its outcome has them."""
+        if not self.waiting or self.job.repeats:
+            return None
+        try:
+            return msgspec.json.decode((self._folder / PROGRESS).read_bytes(), type=Progress)
+        except OSError:
+            return None
 
     def early_end(self) -> EarlyEnd:
         """Describe the end of a job that has trials waiting."""

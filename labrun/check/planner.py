@@ -9,13 +9,16 @@ failures of earlier runs, and then the planner.
 The *first round* has the trials that the verdict "Done" needs. It has three stages, so that a short check or a busy
 machine still reaches the most telling trials:
 
-1. Each part's first test, and then the fixed scenarios that no earlier part of this check has.
-2. Each check once on each test. The job goes to the check that has had the least of its share of the time.
+1. Each part's first test, the fixed scenarios that no earlier part of this check has, and one test with the race
+   detector.
+2. Each check once on each test. The job goes to the check that has had the least of its share of the time. The race
+   detector and isolated servers cost three times as much as a plain trial, so they need only a part's broad tests.
 3. The fixed scenarios that a part repeats from earlier ones.
 
-A core for which the first round has no job runs *further trials* with new seeds. The weights of the checks and of the
-parts divide that time, and the tests of a part get equal time. A part gets further trials for as long as it shows new
-mistakes. If the user has given a time and nothing has failed, it gets them until that time is over.
+If the user has given enough time, the trials that these two checks were spared come next. Otherwise a core for which
+the first round has no job runs *further trials* with new seeds. The weights of the checks and of the parts divide that
+time, and the tests of a part get equal time. A part gets further trials for as long as it shows new mistakes. If the
+user has given a time and nothing has failed, it gets them until that time is over.
 
 Trials on real threads mostly wait, so they run beside the others, and `real_job` plans them separately.
 
@@ -40,6 +43,7 @@ the planner does not learn which check finds most in this solution.
 
 from __future__ import annotations
 
+import itertools
 import math
 import statistics
 from collections import Counter
@@ -47,7 +51,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from labrun.check.checks import HUNT, ISOLATED, REAL, STEPS, TESTS, Check, Part
+from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, STEPS, TESTS, Check, Part
 from labrun.check.jobs import Job
 from labrun.check.results import Results
 from labrun.trial_id import Key, hunt_of
@@ -108,6 +112,7 @@ class Planner:
             self._opening_job(time_left)
             or self._first_job(checks, time_left)
             or self._remaining_fixed_job(time_left)
+            or self._spared_job(time_left)
             or self._further_job(checks, time_left)
         )
 
@@ -140,14 +145,23 @@ class Planner:
         return any(job.fixed and job.part == part for job in self.busy)
 
     def _opening_job(self, time_left: float) -> Job | None:
-        """Plan a part's first test, which shows whether the part is written, or else its own fixed scenarios."""
+        """Plan a part's first test, which shows whether the part is written, and then what finds most per second."""
         running = self._running()
         for part in self.parts:
             first = part.tests[0]
             if first in self._due(part, TESTS) and not running[TESTS, first]:
                 return self._job(part, TESTS, [first], self.cost(part, TESTS, first))
-            if job := self._fixed_job(part, self.missing_own_fixed(part), time_left):
+            if job := self._fixed_job(part, self.missing_own_fixed(part), time_left) or self._first_race_job(part):
                 return job
+        return None
+
+    def _first_race_job(self, part: Part) -> Job | None:
+        """Plan one short test with the race detector. Most races show in any test, but in no other check."""
+        race = next(check for check in self.checks if check.name == RACE.name)
+        test = (part.broad_tests or part.tests)[0]
+        has_passed_first_test = self.results.tally(TESTS).count(part.tests[0]).passed
+        if has_passed_first_test and test in self._due(part, race) and not self._running()[race, test]:
+            return self._job(part, race, [test], self.cost(part, race, test))
         return None
 
     def _remaining_fixed_job(self, time_left: float) -> Job | None:
@@ -170,9 +184,11 @@ class Planner:
         Real threads take long. They need only the tests that are graded there, but at least one test of the part.
         """
         possible = self._possible(part, check)
-        untried = [test for test in possible if not self.results.trials(check, test)]
+        untried = [test for test in possible if not self.results.tally(check).verdicts.get(test)]
         if check == TESTS and self.results.may_be_unwritten(part) and not self.results.is_unwritten(part):
             return [*(test for test in possible if test == part.tests[0]), *untried]
+        if check.spares_tests:
+            return [test for test in untried if test not in part.spared]
         if check.name != REAL.name:
             return untried
         graded = [test for test in untried if self._is_graded(check, test)]
@@ -266,6 +282,25 @@ class Planner:
         return untried
 
     # --- further trials ---
+
+    def spared(self, part: Part, check: Check) -> list[str]:
+        """Return the tests that have no trial in a check, and need none for "Done"."""
+        tests = self._possible(part, check) if check.spares_tests else []
+        return [test for test in tests if test in part.spared and not self.results.trials(check, test)]
+
+    def _spared_job(self, time_left: float) -> Job | None:
+        """Plan the longest of the spared trials, if the user has given the time for all of them."""
+        if not self.uses_all_time or self.results.has_failed(*self.parts):
+            return None
+        running = self._running()
+        costs = {}
+        for part, check in itertools.product(self.parts, self.checks):
+            for test in self.spared(part, check):
+                if not running[check, test] and self._can_begin(part, check, test, time_left):
+                    costs[PlannedTrial(part, check, test)] = self.cost(part, check, test)
+        if not costs or sum(costs.values()) / self.cores > time_left:
+            return None
+        return self._job_from([max(costs, key=costs.__getitem__)], time_left)
 
     def _further_job(self, checks: Sequence[Check], time_left: float) -> Job | None:
         """Plan more trials for the part that has had the least of its share of a check's time."""

@@ -19,8 +19,9 @@ from labrun.hunt.rounds import Tries
 from labrun.items.lifecycle.claims import Answer
 from labrun.mistakes import Level
 from labrun.tally import FAILURES, Tally, Verdict
+from labrun.trial_id import hunt_of
 from labrun.watchers.polling import Polling
-from labrun.worker.exchange import Outcome
+from labrun.worker.exchange import Outcome, Progress
 
 FAILURES_OF_UNWRITTEN = 2  # of its first test; a single failure may be a rare one
 MAX_UNCHECKED_RULES = 20  # of a part
@@ -159,12 +160,26 @@ class Results:
 
     def count_fixed(self, part: Part, outcome: Outcome) -> None:
         """Note the fixed scenarios that a job has run."""
-        self.of_part(part).cases.update(outcome.cases)
+        self._add_fixed(part, outcome.coverage, outcome.cases)
+        self._add_limits(part, outcome)
+
+    def count_stopped_hunt(self, part: Part, progress: Progress) -> None:
+        """Count the scenarios of a hunt that has no outcome. They do not replace the part's first hunt."""
+        self._add_fixed(part, progress.fixed, progress.cases)
+        if progress.scenarios:
+            effort = self.effort(HUNT, hunt_of(part.name))
+            effort.seconds += progress.seconds
+            effort.scenarios += progress.scenarios
+            effort.failures += progress.failures
+
+    def _add_fixed(
+        self, part: Part, coverage: Mapping[Situation, Tries], cases: Mapping[Situation, list[Situation]]
+    ) -> None:
+        self.of_part(part).cases.update(cases)
         situations = self.all_fixed(part)
-        for situation, tries in outcome.coverage.items():
+        for situation, tries in coverage.items():
             if tries.count and situation in situations:
                 self.fixed_in(part)[situation] = tries
-        self._add_limits(part, outcome)
 
     def withdraw_fixed(self, part: Part) -> None:
         """Let the fixed scenarios that have failed in an earlier check run again."""

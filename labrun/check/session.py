@@ -45,6 +45,7 @@ from labrun.lab_files import HOME, MANIFEST
 from labrun.layout.code_rows import colour_code
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.needed_files import files_of_test
+from labrun.solution.stateless_modules import may_keep_state
 from labrun.trial_id import hunt_of
 from labrun.trials.tools import tools_of
 from labrun.version import lab_version, running_python
@@ -124,7 +125,9 @@ class CheckSession:
         starts_afresh = get_option(config, "--seed") is not None
         if not starts_afresh:
             results = saved_results.load(cache, key, results)
-        checks, graded = checks_for(parts, self._policy), graded_tests(self._policy) if self._policy else set()
+        modules = self._modules_of_solutions(items)
+        checks = checks_for(parts, self._policy, may_share_state=any(map(may_keep_state, modules)))
+        graded = graded_tests(self._policy) if self._policy else set()
         runner = Runner(
             parts,
             checks,
@@ -143,7 +146,7 @@ class CheckSession:
         next_part = self._part_after(parts, items)
         left_out = {item.stash[TRIAL].test: item.stash[TRIAL].part for item in optional}
         is_verbose = config.get_verbosity() > 0
-        errors = syntax_errors_in_grading(self._modules_of_solutions(items))
+        errors = syntax_errors_in_grading(modules)
         self._screen = Screen(
             runner, self._policy, s.repeatable, self._selection, next_part, other_tests, left_out, is_verbose, errors
         )
@@ -309,18 +312,22 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
     has_hunt = lab.has_hunts and described is not None
     rules = tools_of(lab).rules()
     of_lab = set(names_in_part(name)).difference(lab.optional_tests) if has_hunt else set()
+    is_whole = of_lab <= set(tests) if has_hunt else bool(name) and not items[0].config.option.keyword
+    broad_tests = described.broad_tests if described and is_whole else ()
     return Part(
         name,
         tests,
         scenarios=frozenset(_name_of(item) for item in items if item.stash[TRIAL].is_scenario),
         has_hunt=has_hunt,
-        is_whole=of_lab <= set(tests) if has_hunt else bool(name) and not items[0].config.option.keyword,
+        is_whole=is_whole,
         has_rules=rules is not None,
         extended_rules=rules.forgiven("list") if rules else frozenset(),
         newest_rules=rules.forgiven("count") if rules else frozenset(),
         joint_rules=rules.joint if rules else frozenset(),
         weight=described.weight if described else Part.weight,
         fixed=tuple(map(situation_of, hunts_of(lab)[name].fixed)) if has_hunt else (),
+        broad_tests=broad_tests,
+        spared=frozenset(of_lab.difference(broad_tests) if broad_tests else ()),
     )
 
 

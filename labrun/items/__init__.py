@@ -9,6 +9,7 @@ import pytest
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from labrun.hunt.search import Hunt
     from labrun.items.item_runner import ItemRunner
     from labrun.known_failures.store import SavedScenario
     from labrun.record import Record
@@ -29,6 +30,9 @@ class WorkerConnection(Protocol):
 
     def report_scenario(self, record: Record, text: str, scenario: SavedScenario) -> None:
         """Report a scenario with a new symptom, while its hunt goes on. `text` is the whole message."""
+
+    def report_progress(self, hunt: Hunt) -> None:
+        """Report the scenarios that a hunt has finished, so that they count even if the hunt is stopped."""
 
     def keep_unexplained(self, record: Record, scenario: SavedScenario | None) -> None:
         """Leave a failure for the case that this process ends before it has explained the failure."""

@@ -14,7 +14,7 @@ import pytest
 
 from labrun.command_line.collection import wanted_labs
 from labrun.hunt.plan import Outcome
-from labrun.hunt.search import Found
+from labrun.hunt.search import Found, Hunt
 from labrun.items import RUNNER, WORKER
 from labrun.items.hunts.hunt_runner import HuntFailure, HuntRunner
 from labrun.items.hunts.user_hunt import UserHunt
@@ -98,6 +98,10 @@ class CheckHunt(HuntRunner):
             self.hunt.run_to_the_limit()
         self.hunt.found = self._graded_failure
         return self.hunt.found
+
+    def _after_each_run(self, hunt: Hunt) -> None:
+        super()._after_each_run(hunt)
+        self._worker.report_progress(hunt)
 
     def inspect_scenario(self, outcome: Outcome, number: int) -> None:
         super().inspect_scenario(outcome, number)

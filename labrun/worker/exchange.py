@@ -3,6 +3,7 @@
 task.json        Task: written before the worker starts
 current          the Record that stands for the running trial if the worker ends during it
 unexplained      the Outcome of a failure, while hidden runs explain it (labrun.items.unexplained)
+progress         the Progress of a hunt of --check, after its last scenario
 outcomes.jsonl   one line for each trial that has ended, an Outcome or a Skip
 listing.json     Listing: written in place of running trials, with --collect-only
 """
@@ -23,7 +24,7 @@ from labrun.trial_id import Key, TrialId
 from labrun.watchers.polling import Polling
 
 TASK, CURRENT, OUTCOMES, LISTING = "task.json", "current", "outcomes.jsonl", "listing.json"
-UNEXPLAINED = "unexplained"
+UNEXPLAINED, PROGRESS = "unexplained", "progress"
 OPTION = "--lab-job"
 
 
@@ -74,6 +75,16 @@ class Outcome(msgspec.Struct, frozen=True, tag=True):
     @property
     def key(self) -> Key:
         return self.record.key
+
+
+class Progress(msgspec.Struct, frozen=True):
+    """The scenarios that a running hunt has finished. Its Outcome includes them."""
+
+    seconds: float
+    scenarios: int  # the generated ones
+    failures: int
+    fixed: dict[str, Tries]  # by situation
+    cases: dict[str, list[str]]  # see Hunt
 
 
 class Skip(msgspec.Struct, frozen=True, tag=True):

@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Generator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 import pytest
@@ -23,7 +23,21 @@ from labrun.items.terminal_details import details_of
 from labrun.known_failures.store import SavedScenario
 from labrun.record import Record, to_line
 from labrun.trial_id import Key
-from labrun.worker.exchange import CURRENT, OPTION, OUTCOMES, UNEXPLAINED, Listing, Outcome, Skip, Task
+from labrun.worker.exchange import (
+    CURRENT,
+    OPTION,
+    OUTCOMES,
+    PROGRESS,
+    UNEXPLAINED,
+    Listing,
+    Outcome,
+    Progress,
+    Skip,
+    Task,
+)
+
+if TYPE_CHECKING:
+    from labrun.hunt.search import Hunt
 
 EXPECTS_FAILURE = "is marked with xfail, so it cannot give a verdict"
 
@@ -103,6 +117,10 @@ class _WorkerPlugin:
         reported = scenario.listed_rules
         self._write(Outcome(record, text, recorded=self._recorded, scenario=scenario, reported_rules=reported))
         (self._folder / UNEXPLAINED).unlink(missing_ok=True)
+
+    def report_progress(self, hunt: Hunt) -> None:
+        progress = Progress(hunt.seconds, hunt.scenarios, hunt.failures, hunt.fixed, hunt.cases)
+        self._replace(PROGRESS, msgspec.json.encode(progress))
 
     def keep_unexplained(self, record: Record, scenario: SavedScenario | None) -> None:
         self._replace(UNEXPLAINED, msgspec.json.encode(Outcome(record.changed(test=self._test), scenario=scenario)))

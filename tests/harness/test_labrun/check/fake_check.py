@@ -22,7 +22,7 @@ from labrun.known_failures.store import KnownFailures, SavedScenario, StoredSolu
 from labrun.record import Record
 from labrun.scoring import Policy, Scoring
 from labrun.trial_id import Key
-from labrun.worker.exchange import Outcome, Skip
+from labrun.worker.exchange import Outcome, Progress, Skip
 
 EXTENDED = frozenset({"applies again", "constant election timeout"})
 PARTS = [
@@ -54,6 +54,7 @@ class Machine:
     results: Results = field(default_factory=lambda: Results("version", first_seed=1))
     policy: Policy | None = None
     can_isolate: bool = True
+    may_share_state: bool = False
     details: Callable[[Job], dict[str, Any]] = lambda job: {}  # further fields of its outcomes
     scenarios: Callable[[Job], list[dict[str, Any]]] = lambda job: []  # the fields of those that a hunt reports
     cases: dict[str, list[str]] = field(default_factory=dict)  # of a sweep, by the situations of its functions
@@ -87,7 +88,7 @@ class Machine:
         return self.open[-1]
 
     def check(self, seconds: float = 120, longest: float = 0, **options: Any) -> Screen:
-        checks = checks_for(self.parts, self.policy, can_isolate=self.can_isolate)
+        checks = checks_for(self.parts, self.policy, can_isolate=self.can_isolate, may_share_state=self.may_share_state)
         graded = graded_tests(self.policy) if self.policy else ()
         runner = Runner(
             self.parts,
@@ -116,6 +117,7 @@ class FakeProcess:
     def __init__(self, job: Job, machine: Machine) -> None:
         self.job, self.machine = job, machine
         self.waiting = list(job.trials)
+        self.began = machine.now
         self.end = machine.now + 1
         self.outcomes = []
         self.is_killed = False
@@ -156,6 +158,16 @@ class FakeProcess:
 
     def unexplained(self) -> Outcome | None:
         return None
+
+    def progress(self) -> Progress | None:
+        """A hunt finishes one scenario in each second."""
+        if self.job.check != HUNT or self.job.repeats or not self.waiting:
+            return None
+        seconds = int(self.machine.now - self.began)
+        if self.job.fixed:
+            cases = [case for situation in self.job.fixed for case in self.machine.cases.get(situation, [situation])]
+            return Progress(seconds, 0, 0, dict.fromkeys(cases[:seconds], Tries(1, True)), self.machine.cases)
+        return Progress(seconds, seconds, 0, {}, {})
 
     def early_end(self) -> EarlyEnd:
         return EarlyEnd("its process got SIGKILL", None)

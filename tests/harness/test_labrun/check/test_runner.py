@@ -187,6 +187,66 @@ def test_ctrl_c_ends_all_jobs_and_keeps_their_results() -> None:
     assert machine.results.trials(TESTS, "TestX2A")
 
 
+def test_scenarios_count_as_they_finish_and_ctrl_c_keeps_them() -> None:
+    shown = []
+    first = Machine(parts=WITH_FIXED, ctrl_c_at=6, meanwhile=lambda machine: shown.append(machine.screen.progress()))
+    first.check()
+    assert len({line.partition("hunt")[2] for line in shown}) > 3
+    passed = set(first.results.fixed_in(WITH_FIXED[0]))
+    second = Machine(parts=WITH_FIXED, results=reloaded(first.results, "version"))
+    assert second.check(300).is_done
+    assert passed
+    assert not any(passed & set(job.fixed) for job in second.jobs)
+
+
+def test_stopped_hunt_does_not_replace_the_first_hunt() -> None:
+    machine = Machine(parts=PARTS[:1], ctrl_c_at=3)
+    screen = machine.check()
+    assert machine.results.trials(HUNT, "TestHunt2A")
+    assert screen.runner.planner.untried(PARTS[0], HUNT)
+
+
+# --- tests that the costly checks may spare ---
+
+SPARING = [replace(PARTS[0], spared=frozenset({"TestZ2A"}))]
+LONG_TEST = costs_of({"TestZ2A": 10})
+
+
+def checks_of_long_test(machine: Machine) -> set[str]:
+    return {check for check, test, _ in machine.trials() if test == "TestZ2A"} - {"real"}
+
+
+def test_done_needs_no_costly_trial_of_a_spared_test_and_says_so() -> None:
+    machine = Machine(LONG_TEST, parts=SPARING)
+    screen = machine.check(120, 600, uses_all_time=False)
+    assert screen.is_done
+    assert checks_of_long_test(machine) == {"tests"}
+    assert "race and isolated ran only some tests" in text_of(screen)
+    assert "not run with isolated servers: 1 test of 2A" in text_of(screen, is_verbose=True)
+
+
+def test_race_detector_gets_a_broad_test_before_the_first_hunt() -> None:
+    machine = Machine(parts=[replace(WITH_FIXED[0], broad_tests=("TestY2A",))])
+    machine.check(20)
+    assert next(trial for trial in machine.trials() if trial[0] == "race") == ("race", "TestY2A", 1)
+    assert next(job for job in machine.jobs if job.check == RACE or job.is_first_hunt).check == RACE
+
+
+def test_check_with_enough_time_runs_each_test_in_each_mode() -> None:
+    machine = Machine(LONG_TEST, parts=SPARING)
+    assert "only some tests" not in text_of(machine.check(120))
+    assert checks_of_long_test(machine) == {"tests", "race", "isolated"}
+
+
+@pytest.mark.parametrize(
+    ("reason", "check"), [({"may_share_state": True}, "isolated"), ({"policy": replace(POLICY, mode="race")}, "race")]
+)
+def test_no_test_is_spared_in_a_mode_in_which_the_grader_could_fail_it(reason: dict[str, Any], check: str) -> None:
+    machine = Machine(LONG_TEST, parts=SPARING, **reason)
+    assert machine.check(120, 600, uses_all_time=False).is_done
+    assert checks_of_long_test(machine) == {"tests", check}
+
+
 # --- real threads ---
 
 
@@ -832,9 +892,9 @@ def test_damaged_cache_is_ignored() -> None:
 
 def test_failing_part_gets_a_trial_of_each_test_for_the_estimate() -> None:
     text = text_of(Machine(fails("", "TestX2B"), policy=POLICY).check())
-    assert "estimate: 60 of 70 points for the tests that have run" in text
+    assert "estimate: 50 of 60 points for the tests that have run" in text
     assert re.search(r"\n2C +\? of 30 ", text)
-    assert "not run yet, and worth 20 more points: TestY2C" in text
+    assert "not run yet, and worth 30 more points: 2C" in text
     assert "cost no points" not in text
 
 

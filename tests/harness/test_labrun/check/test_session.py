@@ -18,11 +18,13 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
+from labrun.catalog import lab_of_part
 from labrun.check.checks import HUNT, RACE, TESTS, Part
 from labrun.check.jobs import Job, RunningJob
 from labrun.check.results import Results
 from labrun.check.session import needed_parts
 from labrun.check.workers import Workers
+from labrun.hunt.plan import hunts_of, situation_of
 from labrun.known_failures.store import FOLDER, KnownFailure, KnownFailures, name_solution
 from labrun.trial_id import Key
 from support.changes import INHERITED, REFERENCE, changed
@@ -141,6 +143,15 @@ def test_job_of_a_hunt_counts_its_scenarios_and_situations(workers: Workers) -> 
         assert (outcome.record.seed, outcome.record.passed, running.waiting) == (7, True, [])
         assert all(tries.count for tries in outcome.coverage.values())
         assert 0 < len(outcome.coverage) <= outcome.scenarios < 200
+
+
+def test_running_hunt_shows_the_fixed_scenarios_that_it_has_finished(workers: Workers) -> None:
+    situation = situation_of(hunts_of(lab_of_part("2A"))["2A"].fixed[0])
+    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 900.0, fixed=(situation,))
+    with closing(ended(job, workers)) as running:
+        assert running.progress().fixed[situation].is_reached
+        running.new_outcomes()
+        assert running.progress() is None
 
 
 def test_job_that_cannot_start_says_why(workers: Workers) -> None:
