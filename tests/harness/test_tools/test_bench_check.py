@@ -1,8 +1,8 @@
-"""Tests of the benchmark of --check (tools/bench_check.py)."""
+"""Tests of the benchmark of --check (tools/bench_check/)."""
 
 from support.changes import changed
 from support.rare_mistakes import MISTAKES, STYLES
-from tools.bench_check import read_list
+from tools.bench_check.lists import read_list
 
 
 def test_all_mistakes_fit_their_styles_together():

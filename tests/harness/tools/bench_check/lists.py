@@ -1,7 +1,5 @@
 """Count how many mistakes a single run of `pytest --check -n 2` reports within the default time limit.
 
-    python -m tests.harness.tools.bench_check
-
 The benchmark plants three to five mistakes from support.rare_mistakes in each of ten Rafts, written in four styles.
 Each mistake has a regular expression that recognises its finding. A finding counts for at most one mistake, and each
 mistake counts once. All other findings count as duplicates or side effects.
@@ -50,15 +48,15 @@ def check(python: str, source: str, seed: int) -> str:
         return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True).stdout
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "rafts", type=int, nargs="*", default=range(RAFTS), help="the Rafts to check, from 0 to 9 (default: all)"
     )
     parser.add_argument("--python", default=sys.executable, help="interpreter that has another lab version installed")
-    parser.add_argument("--seed", type=int, default=1, help="seed for each check (default: 1)")
     parser.add_argument("-v", action="store_true", help="print the output of each check")
-    options = parser.parse_args()
+
+
+def run(options: argparse.Namespace) -> None:
     total = found = surplus = 0
     for number in options.rafts:
         style, names, source = draw_raft(number)
@@ -70,7 +68,3 @@ def main() -> None:
         missed = [name for name in names if name not in listed]
         print(f"Raft {number} ({style}): listed {listed}, missed {missed}, other entries: {others}", flush=True)
     print(f"{found} of {total} mistakes are listed; {surplus} of {found + surplus} entries are repetitions or effects")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,0 +1,50 @@
+"""The mistakes with which the benchmarks measure a check. Every third one of each set is set aside."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from .. import unseen_mistakes
+from ..traps import lab2, lab2_independent, lab3, lab4
+from ..traps.trap import Writer
+from . import sharing
+
+SETS = ("traps", "unseen", "races", "shared")
+
+
+class Mistake(NamedTuple):
+    name: str
+    part: str
+    write: Writer
+
+
+def _mistakes_of(name_of_set: str) -> Iterator[Mistake]:
+    if name_of_set == "traps":
+        for lab in (lab2, lab2_independent, lab3, lab4):
+            for planted in lab.PLANTED:
+                yield Mistake(planted.name, planted.part, next(iter(planted.designs.values())))
+    elif name_of_set == "unseen":
+        for unseen in unseen_mistakes.mistakes_in():
+            *_, part = unseen_mistakes.options_for(unseen.design)
+            yield Mistake(unseen.name, part, unseen.write)
+    else:
+        for name, edit in (sharing.RACES if name_of_set == "races" else sharing.SHARED_STATE).items():
+            yield Mistake(name, edit.part, edit.writer)
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("selected", nargs="*", metavar="PART or NAME", help="the mistakes to plant (default: all)")
+    parser.add_argument("--sets", nargs="+", choices=SETS, default=SETS, help="the sets of mistakes (default: all)")
+    parser.add_argument("--set-aside", action="store_true", help="use the third that is not for tuning")
+    parser.add_argument("--every", type=int, default=1, metavar="N", help="use only every Nth trap")
+
+
+def selected_by(options: argparse.Namespace) -> list[Mistake]:
+    mistakes = []
+    for name_of_set in options.sets:
+        numbered = enumerate(_mistakes_of(name_of_set), 1)
+        of_set = [mistake for number, mistake in numbered if (number % 3 == 0) == options.set_aside]
+        mistakes += of_set[:: options.every] if name_of_set == "traps" else of_set
+    return [each for each in mistakes if not options.selected or {each.part, each.name} & set(options.selected)]
