@@ -167,6 +167,7 @@ class LearnedExtras(Extras):
         self._fields: dict[str, list[tuple[int, int, Any]]] = defaultdict(list)  # the group, index and value of each
         self._classes_of_commands: set[type] = {ApplyMsg}
         self._snapshot_indices: dict[tuple[int, bytes], set[int]] = defaultdict(set)  # by group and content
+        self._saves_snapshots_late = False  # in CondInstallSnapshot; the stand-in saves one as soon as it arrives
         self._wrong_values: dict[str, str] = {}  # by getter: the result that has contradicted its likely meaning
 
     def attribute(self, name: str, known: KnownRaft, observed: Any) -> Any:
@@ -224,26 +225,26 @@ class LearnedExtras(Extras):
     def _describe_getter(self, getter: str) -> str:
         return describe_attribute(getter) + self._wrong_values.get(getter, "")
 
-    def _ask_for_last_term(self, known: KnownRaft) -> None:
-        """Call each getter that may give the last entry's term.
+    def _ask_again(self, known: KnownRaft) -> None:
+        """Call each getter that may give the last entry's term or the snapshot's index.
 
-        Only around a leader's first Start does that term differ from the current term, and from the last committed one.
-        The service itself may never ask at these moments.
+        The service may ask only while other values are equal to these. Around a leader's first Start, the last entry's
+        term differs from the current term and from the last committed one.
         """
         for getter, results in list(self._results.items()):
-            if results.get(LAST_TERM):
+            if results.get(LAST_TERM) or results.get(SNAPSHOT_INDEX):
                 name = getter.removesuffix("()")
                 is_field = name == getter
                 get = functools.partial(getattr, known.rf, name) if is_field else getattr(known.rf, name)
                 self._compare(getter, known, (), get)
 
     def before_start(self, known: KnownRaft) -> None:
-        self._ask_for_last_term(known)
+        self._ask_again(known)
 
     def see_start(self, known: KnownRaft, index: Any, term: Any) -> None:
         super().see_start(known, index, term)
         self._terms[known.group, index].append(term)
-        self._ask_for_last_term(known)
+        self._ask_again(known)
 
     def see_snapshot(self, known: KnownRaft, index: Any, snapshot: bytes) -> None:
         if type(index) is int and isinstance(snapshot, bytes):
@@ -251,6 +252,8 @@ class LearnedExtras(Extras):
 
     def see_message(self, known: KnownRaft, message: Any) -> None:
         cls = type(message)
+        if isinstance(message, ApplyMsg) and message.SnapshotValid:
+            self._saves_snapshots_late |= message.Snapshot != known.persister.ReadSnapshot()
         if isinstance(message, ApplyMsg) and message.CommandValid and _only_adds_fields(message):
             self._classes_of_commands.add(cls)
         if cls not in self._classes_of_commands:
@@ -266,6 +269,8 @@ class LearnedExtras(Extras):
         served, others = dict(self._aliases), []
         for getter, results in self._results.items():
             meanings = [meaning for meaning in results if results[meaning]]
+            if meanings == [SNAPSHOT_INDEX] and self._saves_snapshots_late:
+                meanings = []
             if len(meanings) == 1 and len(results[meanings[0]]) > 1:
                 served[getter] = meanings[0]
             else:
@@ -291,7 +296,9 @@ class LearnedExtras(Extras):
                     first_wrong += f" instead of {terms[0]}"
         if len(right_values) < 2:
             return f"the Raft adds `{name}` to an ApplyMsg"
-        return first_wrong and f"`{name}` in an ApplyMsg is not always the entry's term: {first_wrong}"
+        if first_wrong:
+            return f"`{name}` in an ApplyMsg is not always the entry's term: {first_wrong}"
+        return ""
 
 
 def _method_behind(alias: Any) -> str:

@@ -1,7 +1,8 @@
-"""Prove from its source that a solution's servers share no state, so that a process for each server changes nothing.
+"""Tell from its source whether a solution's servers might share state, which they could not do in the grader.
 
 labrun.solution.shared_state names variables that are certainly shared. This module errs on the other side: it accepts
 only modules and classes that consist of constants, and whose functions assign nothing outside their own objects.
+It does not follow a class or a library through a local variable, and knows nothing of files.
 """
 
 from __future__ import annotations
@@ -12,12 +13,13 @@ from pathlib import Path
 
 from labrpc.harness.stacks.source_files import name_of, read_source
 
-# Functions whose results cannot change, or cannot affect a server. A dataclass makes its fields for each object.
+# Functions whose results cannot change, or cannot affect a server.
 HARMLESS_CALLS = frozenset(
-    {"bool", "int", "float", "str", "bytes", "len", "range", "frozenset", "tuple", "min", "max", "object"}
-    | {"getenv", "get", "lower", "strip", "time", "monotonic", "perf_counter", "now", "compile", "Path", "getLogger"}
-    | {"auto", "field", "namedtuple", "NewType", "TypeVar"}
+    {"bool", "int", "float", "str", "bytes", "len", "range", "frozenset", "object", "getenv", "lower", "strip"}
+    | {"time", "monotonic", "perf_counter", "now", "timedelta", "compile", "Path", "SystemRandom", "Lock", "RLock"}
+    | {"getLogger", "Formatter", "StreamHandler", "FileHandler", "auto", "Enum", "namedtuple", "NewType", "TypeVar"}
 )
+HARMLESS_WITH_CONSTANTS = frozenset({"tuple", "min", "max", "get", "field"})  # the result may contain the arguments
 HARMLESS_DECORATORS = frozenset(
     {"dataclass", "property", "setter", "cached_property", "staticmethod", "classmethod", "abstractmethod", "override"}
     | {"contextmanager", "Register", "unique", "total_ordering", "wraps"}
@@ -56,10 +58,12 @@ def _values_made_once(node: ast.AST) -> Iterator[ast.expr]:
 
 def _is_constant(value: ast.AST) -> bool:
     if isinstance(value, ast.Call):
+        if name_of(value.func) in HARMLESS_WITH_CONSTANTS:
+            return all(map(_is_constant, [*value.args, *value.keywords]))
         return name_of(value.func) in HARMLESS_CALLS
     if isinstance(value, ast.Subscript):  # the brackets of a type, as in Callable[[int], None], make no list
         return _is_constant(value.value)
-    if isinstance(value, ast.Compare):
+    if isinstance(value, ast.Compare | ast.Lambda):
         return True
     return not isinstance(value, CONTAINERS) and all(map(_is_constant, ast.iter_child_nodes(value)))
 
@@ -67,7 +71,7 @@ def _is_constant(value: ast.AST) -> bool:
 def _reaches_beyond_its_server(node: ast.AST, names_of_module: set[str]) -> bool:
     """Whether a node changes a global, a class, a function or a library, or has a decorator that may be a cache."""
     match node:
-        case ast.Global() | ast.Call(ast.Name("globals")):
+        case ast.Global() | ast.Call(ast.Name("globals" | "seed") | ast.Attribute(ast.Name("random"), "seed")):
             return True
         case ast.FunctionDef(decorator_list=decorators) | ast.ClassDef(decorator_list=decorators):
             functions = (each.func if isinstance(each, ast.Call) else each for each in decorators)

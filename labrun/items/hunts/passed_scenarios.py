@@ -34,5 +34,7 @@ class PassedScenarios:
         return saved.passed if saved.version == self._version else {}
 
     def add(self, fixed: Mapping[str, Tries]) -> None:
+        """Add the scenarios that a hunt has finished. Once none is left, the next hunt begins again with new seeds."""
         finished = {situation: tries for situation, tries in fixed.items() if tries.is_enough}
-        self._cache.set(self._key, msgspec.to_builtins(_Saved(self._version, self.read() | finished)))
+        passed = self.read() | finished if len(finished) < len(fixed) else {}
+        self._cache.set(self._key, msgspec.to_builtins(_Saved(self._version, passed)))

@@ -99,7 +99,7 @@ class UserHunt(HuntRunner):
         try:
             hunt.mix_fixed_and_generated(functions)
         finally:  # also after Ctrl-C
-            if self._passed and self._has_found_nothing:
+            if self._passed and hunt.fixed and self._has_found_nothing:
                 self._passed.add(hunt.fixed)
 
     @property

@@ -11,6 +11,7 @@ import weakref
 import zlib
 from pathlib import Path
 from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -22,12 +23,13 @@ from labrun.command_line.options import Amount
 from labrun.hunt import search
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.plan import Outcome, Pattern, hunts_of
-from labrun.hunt.rounds import Rounds
+from labrun.hunt.rounds import Rounds, Tries
 from labrun.hunt.search import Hunt
 from labrun.hunt.shrink import candidates_for, smaller
 from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, OTHER, Scenario, Step
 from labrun.items.hunts.hunt_runner import from_saved, to_saved
-from labrun.known_failures.store import SavedScenario
+from labrun.items.hunts.passed_scenarios import PassedScenarios
+from labrun.known_failures.store import SavedScenario, StoredSolution
 from labrun.labs.lab2.hunt.parts import PLANS
 from labrun.labs.lab2.hunt.patterns import busy_service
 from labrun.labs.lab2.hunt.plan import RaftPlan
@@ -36,6 +38,7 @@ from support.changes import INHERITED, PLAIN, REFERENCE, changed
 from support.fork_server import run_module
 from support.paths import BROKEN, SOLUTIONS
 from support.solutions import solutions
+from test_labrun.check.fake_check import Cache
 
 CORRECT = [
     REPOSITORY / "raft/raft.py",
@@ -501,6 +504,15 @@ def test_hunt_for_a_time_mixes_its_scenarios_and_the_next_one_goes_on_with_the_f
     assert "skips" not in hunt("--seed=1")
     lab.solution(REFERENCE + "# an edit")
     assert "skips" not in hunt()
+
+
+def test_fixed_scenarios_begin_again_when_none_is_left() -> None:
+    settings = SimpleNamespace(way=(), inspect=False, of_pytest=())
+    passed = PassedScenarios(Cache(), StoredSolution("mine", "1"), "2A", settings)
+    passed.add({"reached": Tries(1, True), "missed once": Tries(1), "left": Tries()})
+    assert list(passed.read()) == ["reached"]
+    passed.add({"missed once": Tries(3), "left": Tries(1, True)})
+    assert passed.read() == {}
 
 
 @pytest.mark.release

@@ -1,4 +1,4 @@
-"""Tests of the proof that a solution's servers share no state."""
+"""Tests of the check whether a solution's servers might share state."""
 
 import pytest
 
@@ -15,6 +15,7 @@ FOLLOWER, LEADER = range(2)
 TIMEOUTS = (0.3, 2 * 0.3)
 DEBUG = os.environ.get("DEBUG", "") in ["1", "yes"]
 START = time.time()
+print_lock = threading.Lock()
 log = logging.getLogger(__name__)
 Callback = Callable[[int], None] | None
 
@@ -23,7 +24,7 @@ class Role(enum.Enum):
 
 @dataclass(frozen=True)
 class Args:
-    Entries: list[int] = field(default_factory=list)
+    Entries: list[int] = field(default_factory=lambda: [0])
 
 class Server:
     def handle(self, args, reply, timeout=0.5):
@@ -38,6 +39,9 @@ class Server:
         "IDS = itertools.count()",
         "TABLES = {}",
         "PAIR = ([], 0)",
+        "TABLES = tuple({} for _ in range(10))",
+        "class Op:\n    table: Table = field(default=Table())",
+        "import random\nrandom.seed(42)",
         "try:\n    CACHE = Cache()\nexcept ImportError:\n    pass",
         "class Server:\n    waiting = dict()",
         "def put(key, seen=set()): pass",

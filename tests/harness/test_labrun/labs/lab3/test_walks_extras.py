@@ -109,6 +109,32 @@ def test_stand_in_serves_a_method_with_exactly_one_meaning(method, service, mean
     assert target.solutions.extras["3B"].served.get("get()") == meaning
 
 
+INSTALLS_LATE = {
+    "index = args.last_included_index\n": """msg = ApplyMsg(SnapshotValid=True, Snapshot=args.data, SnapshotIndex=args.last_included_index)
+            msg.SnapshotTerm = args.last_included_term
+        self.apply_ch.put(msg)
+
+    def CondInstallSnapshot(self, term, index, data):
+        args = InstallSnapshotArgs(last_included_term=term, data=data)
+        with self.lock:
+""",
+    "self.commit_index = index\n            self.persist()": """self.commit_index = self.last_applied = index
+            self.persist()
+            return True""",
+}
+ASKS_BEFORE_RESTORING = {
+    "self.restore(msg.Snapshot)": """\
+if self.rf.CondInstallSnapshot(msg.SnapshotTerm, msg.SnapshotIndex, msg.Snapshot):
+                        self.restore(msg.Snapshot)"""
+}
+
+
+def test_snapshots_index_is_not_served_if_the_raft_installs_only_in_cond_install_snapshot(tmp_path):
+    raft = changed(plain_raft_with("def get(self): return self.base"), INSTALLS_LATE)
+    target = edited("3B", tmp_path / "kv", ASKS_BEFORE_RESTORING | before_start("self.rf.get()"), raft=raft)
+    assert find_extras(target.solutions, "3B").unserved == "the service uses `rf.get`"
+
+
 def test_reason_has_the_wrong_value_of_a_getter(tmp_path):
     raft = plain_raft_with(f"def get(self): return min({SIZE}, 300)")
     target = edited("3A", tmp_path / "kv", before_start("self.rf.get()"), raft=raft)
