@@ -46,6 +46,7 @@ class KnownRaft:
     persister: Persister
     group: int  # the number of the group's first server
     term_of_last_start: int | None = None  # the last one that has accepted its command
+    has_sent_message: bool = False  # on applyCh. Only the probe sets this
 
     def leads_with_entry(self) -> bool | None:
         """Whether a leader has an entry of its term. Return None for a follower, whose log the lab does not see."""
@@ -167,7 +168,9 @@ class LearnedExtras(Extras):
         self._fields: dict[str, list[tuple[int, int, Any]]] = defaultdict(list)  # the group, index and value of each
         self._classes_of_commands: set[type] = {ApplyMsg}
         self._snapshot_indices: dict[tuple[int, bytes], set[int]] = defaultdict(set)  # by group and content
-        self._saves_snapshots_late = False  # in CondInstallSnapshot; the stand-in saves one as soon as it arrives
+        # Whether the Raft has saved a leader's snapshot before its service got it. The stand-in does so, too, but
+        # another Raft waits for CondInstallSnapshot, and so has an older index until then.
+        self._installs_on_arrival = False
         self._wrong_values: dict[str, str] = {}  # by getter: the result that has contradicted its likely meaning
 
     def attribute(self, name: str, known: KnownRaft, observed: Any) -> Any:
@@ -252,8 +255,10 @@ class LearnedExtras(Extras):
 
     def see_message(self, known: KnownRaft, message: Any) -> None:
         cls = type(message)
-        if isinstance(message, ApplyMsg) and message.SnapshotValid:
-            self._saves_snapshots_late |= message.Snapshot != known.persister.ReadSnapshot()
+        is_snapshot = isinstance(message, ApplyMsg) and message.SnapshotValid
+        if is_snapshot and known.has_sent_message:  # a first message may have the snapshot from before a restart
+            self._installs_on_arrival |= message.Snapshot == known.persister.ReadSnapshot()
+        known.has_sent_message = True
         if isinstance(message, ApplyMsg) and message.CommandValid and _only_adds_fields(message):
             self._classes_of_commands.add(cls)
         if cls not in self._classes_of_commands:
@@ -269,7 +274,7 @@ class LearnedExtras(Extras):
         served, others = dict(self._aliases), []
         for getter, results in self._results.items():
             meanings = [meaning for meaning in results if results[meaning]]
-            if meanings == [SNAPSHOT_INDEX] and self._saves_snapshots_late:
+            if meanings == [SNAPSHOT_INDEX] and not self._installs_on_arrival:
                 meanings = []
             if len(meanings) == 1 and len(results[meanings[0]]) > 1:
                 served[getter] = meanings[0]

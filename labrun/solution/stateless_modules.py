@@ -15,7 +15,7 @@ from labrpc.harness.stacks.source_files import name_of, read_source
 
 # Functions whose results cannot change, or cannot affect a server.
 HARMLESS_CALLS = frozenset(
-    {"bool", "int", "float", "str", "bytes", "len", "range", "frozenset", "object", "getenv", "lower", "strip"}
+    {"bool", "int", "float", "str", "bytes", "len", "round", "range", "frozenset", "object", "getenv", "lower", "strip"}
     | {"time", "monotonic", "perf_counter", "now", "timedelta", "compile", "Path", "SystemRandom", "Lock", "RLock"}
     | {"getLogger", "Formatter", "StreamHandler", "FileHandler", "auto", "Enum", "namedtuple", "NewType", "TypeVar"}
 )
@@ -63,7 +63,9 @@ def _is_constant(value: ast.AST) -> bool:
         return name_of(value.func) in HARMLESS_CALLS
     if isinstance(value, ast.Subscript):  # the brackets of a type, as in Callable[[int], None], make no list
         return _is_constant(value.value)
-    if isinstance(value, ast.Compare | ast.Lambda):
+    if isinstance(value, ast.Lambda):
+        return _is_constant(value.args)
+    if isinstance(value, ast.Compare):
         return True
     return not isinstance(value, CONTAINERS) and all(map(_is_constant, ast.iter_child_nodes(value)))
 
@@ -71,7 +73,7 @@ def _is_constant(value: ast.AST) -> bool:
 def _reaches_beyond_its_server(node: ast.AST, names_of_module: set[str]) -> bool:
     """Whether a node changes a global, a class, a function or a library, or has a decorator that may be a cache."""
     match node:
-        case ast.Global() | ast.Call(ast.Name("globals" | "seed") | ast.Attribute(ast.Name("random"), "seed")):
+        case ast.Global() | ast.Call(ast.Name("globals" | "seed") | ast.Attribute(attr="seed")):
             return True
         case ast.FunctionDef(decorator_list=decorators) | ast.ClassDef(decorator_list=decorators):
             functions = (each.func if isinstance(each, ast.Call) else each for each in decorators)
