@@ -4,12 +4,14 @@
     python -m tests.harness.tools.bench_check kinds    # what each kind of run finds in the same time
     python -m tests.harness.tools.bench_check first    # how soon a whole check lists a mistake
 
-Tune the check with `kinds`, and judge the result with `first --set-aside`.
+Without a command, it runs `lists`. Tune the check with `kinds`, and judge the result
+with `first --set-aside`.
 """
 
 from __future__ import annotations
 
 import argparse
+import sys
 
 from . import first_finding, kinds, lists
 
@@ -23,7 +25,10 @@ def main() -> None:
         command.add_argument("--seed", type=int, default=1, help="the seed of each run (default: 1)")
         command.set_defaults(run=module.run)
         module.add_arguments(command)
-    options = parser.parse_args()
+    arguments = sys.argv[1:]
+    if not arguments or arguments[0] not in (*commands.choices, "-h", "--help"):
+        arguments = ["lists", *arguments]
+    options = parser.parse_args(arguments)
     options.run(options)
 
 
