@@ -41,6 +41,7 @@ from labsim.scheduler.simulated_thread import SimThread
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
 MAX_FRAMES = 6  # of a stack that are shown
+BLOCKING_CALLS = ("Call", "sleep", "wait", "put", "result")
 MAX_RACES = 100  # in one world: a program without locks needs no more of them
 MAX_ELEMENTS = 100  # of a container that are searched for a lock or another container, to name it
 
@@ -248,6 +249,7 @@ class Detector:
     def _describe_access(self, access: Access, other: Access) -> RacingAccess:
         thread = access.thread
         stack = _places(access.stack) or [Place("?", 0, "?")]  # the harness reads messages in threads of its own
+        depth = _depth_for_lock(access.stack, [self._name_of_lock(lock) for lock in other.locks])
         return RacingAccess(
             access.is_write,
             thread.name if thread.thread is None else thread.thread.name,
@@ -255,7 +257,8 @@ class Detector:
             linecache.getline(stack[0].file, stack[0].line).strip(),
             [self._name_of_lock(lock) for lock in access.locks],
             next(iter(_places(thread.started_at)), None),
-            _caller_without_lock(access.stack, [self._name_of_lock(lock) for lock in other.locks]),
+            caller=stack[depth] if depth else None,
+            may_block=any(_may_block(code) for code, _ in access.stack[depth : depth + 1]),
         )
 
     def _name_of_lock(self, lock: Any) -> str:
@@ -273,19 +276,23 @@ def _kind(value: object) -> str:
     return "container" if isinstance(value, CONTAINERS) else "variable"
 
 
-def _caller_without_lock(stack: Stack, locks: list[str]) -> Place | None:
-    """Return the call that lacks one of the locks; None if the function of the access itself lacks it.
+def _depth_for_lock(stack: Stack, locks: list[str]) -> int:
+    """Return the position of the function that lacks one of the locks; 0 for the function of the access itself.
 
     A helper leaves the lock to its callers. So the choice is the innermost function that names the lock, or else the
-    outermost one.
+    outermost one. But no caller may hold the lock around a function that blocks.
     """
-    if not locks:
-        return None
-    naming = (
-        n for n, (code, _) in enumerate(stack) if any(lock in (*code.co_names, *code.co_consts) for lock in locks)
-    )
-    depth = next(naming, len(stack) - 1)
-    return _places(stack)[depth] if depth > 0 else None
+    if not locks or not stack:
+        return 0
+    for depth, (code, _) in enumerate(stack):
+        if _may_block(code) or any(lock in (*code.co_names, *code.co_consts) for lock in locks):
+            return depth
+    return len(stack) - 1
+
+
+def _may_block(code: CodeType) -> bool:
+    """Whether a function names a blocking call. Instrumenting turns the names of some methods into constants."""
+    return any(name in BLOCKING_CALLS for name in (*code.co_names, *code.co_consts) if isinstance(name, str))
 
 
 def _places(stack: Stack) -> list[Place]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import linecache
 import os
 import re
 from collections import Counter
@@ -35,6 +36,7 @@ class RacingAccess:
     locks: list[str]  # held by the thread
     started_at: Place | None  # where the program started the thread
     caller: Place | None = None  # the call that should hold the lock, if the access is in a helper
+    may_block: bool = False  # whether the function that should hold the lock also calls a server, sleeps or waits
 
     @property
     def place(self) -> Place:
@@ -103,8 +105,8 @@ class Race:
     def advice(self) -> str:
         """Say how to remove the race."""
         unlocked = [access for access in (self.first, self.second) if not access.locks]
-        if self.variable.startswith(LOCAL_VARIABLE) and len(unlocked) == 2:
-            return "Both threads use one local variable. Pass its value to the thread as an argument, or use a lock."
+        if self._is_meant_as_argument:  # with a lock, the thread would get the value of a loop's last round
+            return "The variable changes after the thread has started. Pass its value to the thread as an argument."
         if any(self._is_sent_by(access) for access in unlocked):
             return "Call uses its arguments and its reply without your lock. Do not share them: copy what you send."
         if len(unlocked) == 1 and (caller := unlocked[0].caller):
@@ -116,11 +118,24 @@ class Race:
             advice = "Let both threads hold the same lock."
         else:
             advice = "The threads hold different locks. A variable needs one lock that every access holds."
+        if any(access.may_block for access in unlocked):
+            advice += " Do not hold it during a Call, a sleep or a wait."
         if self.kind == "flag":
             return f"{advice} Or replace the flag by a threading.Event, which needs no lock."
         if self.kind == "container":
             return f"{advice} To use the elements after releasing the lock, copy them while holding it."
         return advice
+
+    @property
+    def _is_meant_as_argument(self) -> bool:
+        """Whether a function changes a local variable that its thread only reads, and that is no signal to it."""
+        if not self.variable.startswith(LOCAL_VARIABLE) or self.first.is_write == self.second.is_write:
+            return False
+        write, read = (self.first, self.second) if self.first.is_write else (self.second, self.first)
+        name = self.variable.removeprefix(LOCAL_VARIABLE).partition(" ")[0]
+        if re.search(rf"nonlocal .*\b{name}\b", "".join(linecache.getlines(write.place.file))):
+            return False
+        return not (read.source.startswith("while ") or re.match(rf"{name} = (True|False)\b", write.source))
 
     def _is_sent_by(self, access: RacingAccess) -> bool:
         """Whether an access is made by a Call, and not by the line that names the variable before it calls."""

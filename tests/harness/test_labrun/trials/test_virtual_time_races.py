@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from pathlib import Path
 
 import pytest
@@ -12,7 +13,7 @@ from labrun.trials.simulated_world import Watched, server_of
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
 from labsim.race.report import Place, Race, RacingAccess
-from support.changes import INHERITED, changed
+from support.changes import INHERITED, changed, write_raft
 from support.solutions import solutions
 
 SEEDS = 20
@@ -442,3 +443,38 @@ def test_last_screen_of_a_race_shows_both_lines_with_their_locks(lab: Lab, how: 
     assert "Take the lock for the access in Raft.GetState, too." in screen
     assert "^ read, holding no lock" in screen
     assert "^ write, holding mu" in screen
+
+
+RACING_LOCALS = {
+    "variable of a loop": (
+        "with self.mu:\n  for n in range(9): threading.Thread(target=lambda: n).start()",
+        "The variable changes after the thread has started. Pass its value to the thread as an argument.",
+    ),
+    "shared counter": (
+        "n = 0\ndef count():\n  nonlocal n\n  n += 1\nfor _ in range(9): threading.Thread(target=count).start()",
+        "Let both threads hold the same lock.",
+    ),
+    "signal": (
+        "done = False\nthreading.Thread(target=lambda: done).start()\ndone = True",
+        "Let both threads hold the same lock.",
+    ),
+    "helper that sleeps": (
+        "threading.Thread(target=self.loop).start()",
+        "Take the lock for the access in Raft.pause, too. Do not hold it during a Call, a sleep or a wait.",
+    ),
+}
+SLEEPING_HELPER = """
+def loop(self):
+    for _ in range(9): self.pause()
+def pause(self):
+    time.sleep(0.1 + 0 * self.currentTerm)
+def boot(self):
+    super().boot()
+"""
+
+
+@pytest.mark.parametrize("case", RACING_LOCALS)
+def test_advice_does_not_make_the_solution_worse(case, tmp_path):
+    body, advice = RACING_LOCALS[case]
+    source = changed(INHERITED, methods=SLEEPING_HELPER + textwrap.indent(body, "    "))
+    assert [race.advice() for race in races(write_raft(tmp_path, source), "TestInitialElection2A", 1)][:1] == [advice]
