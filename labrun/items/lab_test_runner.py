@@ -139,6 +139,8 @@ class LabTestRunner(ItemRunner):
             self._warn_of_rules(run.rules)
         if run.findings.busy_loop:
             self.warn(warning_of("busy loop", shown(run.findings.busy_loop.message(run.source()))))
+        if sleep := run.findings.locked_sleep:
+            self.warn(warning_of("sleep with a lock held", shown(sleep.message(run.source()))), counts=False)
         if self.explained.warning.causes:
             advice = f"likely cause: {self.explained.warning.causes[0]}"
             self.print_line(f"    {advice}")

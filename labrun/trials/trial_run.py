@@ -36,6 +36,7 @@ from labwatch.source import Source
 from labwatch.source.lines import CallSite
 
 if TYPE_CHECKING:
+    from labrun.watchers.locked_sleeps import LockedSleep
     from labrun.worded_finding import Excerpt
     from labsim.race.report import Race
     from labsim.scheduler.wait_sampler import WakeUps
@@ -69,6 +70,7 @@ class Findings:
     races: Sequence[Race] = ()
     self_deadlocks: Sequence[Any] = ()  # each is (thread, lock, waits_at, taken_at)
     locked_call: CallSite | None = None  # only found while the journal is kept
+    locked_sleep: LockedSleep | None = None  # only found in virtual time
     busy_loop: BusyLoop | None = None
     wake_ups: WakeUps | None = None  # only counted with a recording
     standstills: Sequence[tuple[float, float]] = ()  # see labrun.watchers.standstills

@@ -44,7 +44,12 @@ def time_replacements(s: Scheduler) -> dict[str, Any]:
         if seconds < 0:
             raise ValueError("sleep length must be non-negative")
         s.point("sleep", seconds)
-        s.sleep(int(seconds * SECOND))
+        me = s.current
+        me.is_sleeping = seconds > 0
+        try:
+            s.sleep(int(seconds * SECOND))
+        finally:
+            me.is_sleeping = False
 
     wall, wall_ns = _clock(s, _WALL_START)
     monotonic, monotonic_ns = _clock(s, _MONOTONIC_START)

@@ -145,8 +145,8 @@ class Scheduler:
         "_lowest_priority", "_next_check", "_patience", "_pool", "_report", "_root", "_signal_latencies",
         "_start_latencies", "_starter_latencies", "_starters", "_stretches", "_timer_latencies", "_timers_set",
         "_until_switch", "_watched", "before_acquire", "closed", "current", "event_cost", "failure", "hashed",
-        "is_examining", "left", "locks", "main", "observer", "on_busy", "on_start", "os_thread", "outside", "over",
-        "ready", "started", "stretch_end", "threads", "timers", "trace", "watched",
+        "is_examining", "left", "locks", "main", "observer", "on_busy", "on_sleeping_holder", "on_start", "os_thread",
+        "outside", "over", "ready", "started", "stretch_end", "threads", "timers", "trace", "watched",
     )  # fmt: skip
 
     def __init__(
@@ -181,6 +181,8 @@ class Scheduler:
         self.on_busy: Callable[[FrameType], None] | None = None  # receives the frame of a thread that never waits
         self.on_start: Callable[[int], None] | None = None  # receives a new thread's number, in the starting thread
         self.before_acquire: Callable[[Any], None] | None = None  # receives a lock, in the thread that will take it
+        # Receives a thread that begins to wait for a lock, the lock and its holder, if the holder is in `time.sleep`.
+        self.on_sleeping_holder: Callable[[SimThread, Any, SimThread], None] | None = None
         # Whether a frame examines the threads for a report. That takes seconds with thousands, and is no endless loop.
         self.is_examining: Callable[[FrameType], bool] = lambda frame: False
 

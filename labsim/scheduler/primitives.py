@@ -78,8 +78,11 @@ class Lock:
             return False
         if self._waiters is None:
             self._waiters = deque()
-        self._waiters.append(self._scheduler.current)
-        return self._scheduler.block(self, None if timeout == -1 else int(timeout * SECOND))
+        s = self._scheduler
+        if self._holder and self._holder.is_sleeping and s.on_sleeping_holder:
+            s.on_sleeping_holder(s.current, self, self._holder)
+        self._waiters.append(s.current)
+        return s.block(self, None if timeout == -1 else int(timeout * SECOND))
 
     def forget(self, thread: SimThread) -> None:
         assert self._waiters is not None

@@ -282,12 +282,14 @@ def _number_among(values: Iterable[Any], me: int) -> int:
     return me
 
 
-def held_at(frame: FrameType | None) -> list[str]:
-    """The names of the locks that a thread holds, given its innermost frame."""
+def held_at(frame: FrameType | None, only: object = None) -> list[str]:
+    """The names of the locks that a thread holds, given its innermost frame. `only` is the one lock of interest."""
     found: dict[str, None] = {}
     released: set[int] = set()  # ids of the locks that a callee has released
     for each in filter(is_of_program, _frames_from(frame)):
         for path, lock in _held_in(each):
+            if only is not None and lock is not only:
+                continue
             if id(lock) not in released and not _state_of(lock).startswith("<unlocked"):
                 found[_name_of_lock(each, path)] = None
         released.update(id(_lock(each, path)) for path in locks_at(each.f_code, each.f_lasti).released)

@@ -1,0 +1,51 @@
+"""Tests of the warning about a sleep with a server's lock held."""
+
+from __future__ import annotations
+
+import json
+
+from support.changes import INHERITED, changed, write_raft
+from support.virtual_trials import trial_of
+
+SLEEPER = """
+def boot(self):
+    super().boot()
+    self.own_lock = threading.Lock()
+    for _ in range(2):
+        threading.Thread(target=self.doze, daemon=True).start()
+
+def doze(self):
+    while not self.killed():
+        with self.{}:
+            time.sleep(0.05)
+        time.sleep(0.05)
+"""
+
+
+def run_with_sleep_under(lock, folder):
+    source = changed(INHERITED, methods=SLEEPER.format(lock))
+    trial = trial_of(write_raft(folder, source), "TestInitialElection2A")
+    trial.run()
+    return trial, source.splitlines()
+
+
+def test_sleep_that_keeps_handlers_waiting_is_named(tmp_path):
+    trial, lines = run_with_sleep_under("mu", tmp_path)
+    line = lines.index("                time.sleep(0.05)") + 1
+    assert f"doze sleeps at myraft.py:{line} while it holds Raft.mu" in trial.findings.locked_sleep.message(
+        trial.source()
+    )
+
+
+def test_lock_that_only_the_solutions_own_threads_need_may_be_held(tmp_path):
+    trial, _ = run_with_sleep_under("own_lock", tmp_path)
+    assert trial.findings.locked_sleep is None
+
+
+def test_warning_costs_no_points(lab):
+    lab.solution(changed(INHERITED, methods=SLEEPER.format("mu")))
+    result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--sim", "--report", "out")
+    result.assert_outcomes(passed=1)
+    (record,) = map(json.loads, (lab.pytester.path / "out/records.jsonl").read_text().splitlines())
+    assert record["warnings"] == []
+    assert "doze sleeps at raft.py" in record["remarks"][0]
