@@ -4,6 +4,7 @@ Clean-up kills all servers, ends the network, and waits for the solution's threa
 ended for one second, and after five seconds in any case. Threads that still run are leaks. The harness gives a
 LeakWarning for each line that they execute, and ends them. Threads that cannot be ended remain in `Trial.leaked`.
 Clients, and servers without Kill, get no warning, because the harness ends their threads (labrpc.harness.without_kill).
+Neither does a test that has failed.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from labrpc.harness.instance import Instance
 from labrpc.harness.links import Links, Routes
 from labrpc.harness.observer import complete
 from labrpc.harness.stacks.leaks import Crashed, end_threads, end_waits, wait_for_threads, warn_of_leaks
-from labrpc.harness.stacks.thread_report import describe_deadlock, describe_hang
+from labrpc.harness.stacks.thread_report import describe_hang
 from labrpc.harness.stacks.thread_shortage import explain_thread_shortage, is_thread_shortage
 from labrpc.harness.stacks.threads import Stacks, ThreadExit, describe_exception, innermost_line, server_at
 from labrpc.harness.trial import TIME_LIMIT as TIME_LIMIT
@@ -82,6 +83,7 @@ class Cluster:
         self._passed = False  # whether the test reached `end` in time
         self._interrupted = False  # whether Ctrl-C has ended the test
         self._finished = False  # whether clean-up has begun
+        self._has_ended_early = False  # whether any exception has ended it
         self._has_lacked_threads = False  # if so, some servers may get no Kill
         self._reported: BaseException | None = None  # the last failure that the observer was told of
 
@@ -266,6 +268,7 @@ class Cluster:
         try:
             yield
         except BaseException as e:
+            self._has_ended_early = True
             self._explain_thread_shortage(e)
             self.cleanup()
             raise
@@ -351,6 +354,7 @@ class Cluster:
 
     def _note_end(self, e: BaseException) -> None:
         """Log the exception that ends the test, and where the solution's threads are."""
+        self._has_ended_early = True
         if isinstance(e, KeyboardInterrupt):
             self._interrupted = True
             self._observer.noted("interrupted by Ctrl-C")
@@ -376,13 +380,13 @@ class Cluster:
         if self._trial.stalls:
             self._trial.stalls.stop()  # a stalled thread is no leak
         self._await_kills(kills)
-        # Then the threads that go on are only a consequence.
-        is_stuck = any(kill.is_alive() for kill in kills) or describe_deadlock(self._trial.threads)
+        # After a failure, a server may have got no Kill, and the test's own threads may be in the middle of their work.
+        has_failed = self._has_ended_early or self._trial.failure or any(kill.is_alive() for kill in kills)
         self._trial.host.close()
         end_waits(self._left_to_harness())
         leaked = wait_for_threads(self._threads, LEAK_PATIENCE, LEAK_LIMIT)
         try:
-            culprits = [] if is_stuck else self._should_have_ended(leaked)
+            culprits = [] if has_failed else self._should_have_ended(leaked)
             for line in warn_of_leaks(culprits):  # raises LeakWarning with -W error
                 self._note(line)
         finally:

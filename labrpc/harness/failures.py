@@ -27,6 +27,9 @@ FailureKind = Literal[
 ]
 """The kind of mistake that a check has found. Diagnoses read it, so that they need not search the message."""
 
+STALLS = ("", "no election", "no agreement", "no return", "no progress", "duty", "too slow", "flood")
+"""The kinds of failures that a wait can cause."""
+
 
 class LabFailure(AssertionError):
     """A lab test failed.

@@ -2,28 +2,14 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-import msgspec
-
-from labrun.catalog import with_parts
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Check
 from labrun.check.results import Results
-from labrun.lab_files import HOME, MANIFEST
 from labrun.scoring import Counted, Policy, cost_of_hunt
 from labrun.tally import Verdict
 from labrun.trial_id import hunt_of
-
-
-def read_policy() -> Policy | None:
-    """Return the policy of this handout; None if there is no handout, or if it was made without a policy."""
-    try:
-        policy = msgspec.convert(json.loads((HOME / MANIFEST).read_bytes())["grading"]["policy"], Policy)
-    except (OSError, ValueError, KeyError, TypeError):
-        return None
-    return replace(policy, parts=with_parts(policy.points, policy.parts))
 
 
 def graded_tests(policy: Policy) -> set[str]:

@@ -21,7 +21,7 @@ from labrun.catalog.own import FILE_NAME, own_lab_around
 from labrun.check import results as saved_results
 from labrun.check.checks import HUNT, Part, checks_for, name_in_check
 from labrun.check.course_python import syntax_errors_in_grading
-from labrun.check.estimate import graded_tests, read_policy
+from labrun.check.estimate import graded_tests
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, RunningJob
 from labrun.check.junit import junit_reports
@@ -32,6 +32,7 @@ from labrun.check.workers import Workers
 from labrun.command_line import pytest_internals
 from labrun.command_line.chosen_solutions import own_lab
 from labrun.command_line.collection import is_named, names_in_part
+from labrun.command_line.handout_policy import is_optional, read_policy
 from labrun.command_line.options import MAX_CHECK, MAX_FIRST_ROUND, get_option
 from labrun.command_line.pytest_settings import project_words, setting_words, settings_in
 from labrun.command_line.seeds import known_failures
@@ -105,9 +106,7 @@ class CheckSession:
     def _is_unwanted(self, item: pytest.Item) -> bool:
         """Whether a test is optional, gives no points, and is not named on the command line."""
         test = item.stash[TRIAL].test
-        if test not in _lab_of(item).optional_tests or (self._policy and test in self._policy.points):
-            return False
-        return not is_named(self._config, test)
+        return is_optional(test, _lab_of(item), self._policy) and not is_named(self._config, test)
 
     def _check(self, items: Sequence[pytest.Item], other_tests: Sequence[str], optional: Sequence[pytest.Item]) -> None:
         """Run the check on the lab tests `items`, and save its results."""

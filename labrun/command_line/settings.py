@@ -329,6 +329,11 @@ def _warn(config: pytest.Config, message: str) -> None:
 # --- folders and the terminal --------------------------------------------------------------------------------------
 
 
+def is_verbose(config: pytest.Config) -> bool:
+    """Whether the report of a failure has all threads and facts: with -v, and for the files of --report."""
+    return config.get_verbosity() > 0 or report_folder(config) is not None
+
+
 def terminal_width(config: pytest.Config) -> int:
     """The number of characters in a line, also in a worker of xdist."""
     workerinput = getattr(config, "workerinput", None)

@@ -23,7 +23,14 @@ from labrun.command_line.current_course_names import note_for_empty_selection, n
 from labrun.command_line.output_encoding import escape_what_output_cannot_hold
 from labrun.command_line.repeat_command import note_about_check
 from labrun.command_line.seeds import known_failures, save_seeds
-from labrun.command_line.settings import Settings, existing_settings, get_settings, report_folder, terminal_width
+from labrun.command_line.settings import (
+    Settings,
+    existing_settings,
+    get_settings,
+    is_verbose,
+    report_folder,
+    terminal_width,
+)
 from labrun.items.debugging.progress import progress_line
 from labrun.items.failure_text import FailureTexts
 from labrun.items.identities import Selection, open_channel
@@ -282,7 +289,8 @@ class Terminal:
         if report.nodeid not in self._shown_at_once:
             self._show_message(record, report.duration)
         if no_summary:  # no report follows, and editors show each test's lines apart from the others
-            self._show_sections(explanation_of(record, terminal_width(self.config)), report.nodeid)
+            sections = explanation_of(record, terminal_width(self.config), with_all_facts=is_verbose(self.config))
+            self._show_sections(sections, report.nodeid)
 
     def _show_message(self, failure: Record, seconds: float) -> None:
         self._write(f"--- FAIL: {failure.test} ({seconds:.2f}s)", failure.nodeid, red=True)
@@ -354,7 +362,8 @@ class Terminal:
             if s and self.records:
                 shown = changed_reports.enter_context(_one_report_of_each_mistake(reporter, s, self._selected))
                 if first and screen:
-                    first.sections = [*filterfalse(is_explanation, first.sections), *screen.omitted]
+                    rest = screen.rest(with_all_facts=is_verbose(self.config))
+                    first.sections = [*filterfalse(is_explanation, first.sections), *rest]
                 self._format_reports(reporter, shown)
             yield
         if warned:  # pytest shows only the output of failures
@@ -397,6 +406,8 @@ class Terminal:
     ) -> list[str]:
         """Return the rows below the last report, which is that of `reported`."""
         notes = list(dict.fromkeys(note for of_test in self._last_notes.values() for note in of_test))
+        if reported and reported.failed and (note_on_test := details_of(reported).note_on_test):
+            notes.append(note_on_test)
         if reported and self._prints_sections and (note_on_output := details_of(reported).note_on_output):
             notes.append(note_on_output)
         lines = [f"lab: {note}" for note in notes]

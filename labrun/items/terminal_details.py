@@ -19,6 +19,7 @@ class TerminalDetails:
     whole_message: str = ""  # of a failure; the record has only its first line
     notes: tuple[str, ...] = ()  # sentences for the end of the output
     note_on_output: str = ""  # says where the user's prints are, if the last screen is about this trial
+    note_on_test: str = ""  # says that a failed test is optional, if the last screen is about this trial
     watched: tuple[Section, ...] = ()  # the fields that --watch names
     broken_rule: Record | None = None  # after a pass: the failure that --paper would have reported
 

@@ -13,15 +13,18 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from labrpc.harness.wording import joined, shown
+from labrpc.harness.failures import STALLS
+from labrpc.harness.stacks.thread_report import list_blocked
+from labrpc.harness.wording import counted, joined, shown
 from labrun.command_line import shell
-from labrun.command_line.settings import Settings, picture_folder, report_folder, terminal_width
+from labrun.command_line.handout_policy import is_optional, read_policy
+from labrun.command_line.settings import Settings, is_verbose, picture_folder, report_folder, terminal_width
 from labrun.items.debugging.captured_output import CAPTURED, prepare_output
 from labrun.items.shared_folder import InterruptedTrial
 from labrun.items.terminal_details import TerminalDetails
 from labrun.lab_files import has_references
 from labrun.layout.sections import Section, code_of, explanation_of, is_explanation, own_run
-from labrun.layout.shortening import split_message
+from labrun.layout.shortening import short_paths, split_message
 from labrun.layout.wrapping import wrap
 from labrun.record import Cause, Record, facts_of, message_of
 from labrun.solution.locate import SolutionError
@@ -45,6 +48,7 @@ SCENARIO = "save this as test_scenario.py"  # begins the title of the section th
 MAX_RACES = 10  # described in full
 MAX_COLUMNS_LINES = 60  # the last lines of --columns
 HANGS: frozenset[Cause] = frozenset({"deadlock", "spin", "timeout"})
+WAITS_IN_VAIN: frozenset[Cause] = frozenset({"lab", "duty"})  # with one of the kinds in STALLS
 ONLY_HARNESS = "All traceback entries are hidden"  # as pytest says
 PICTURE_WIDTH = 72  # characters of an excerpt
 COLUMN_WIDTH = 40  # characters for each server in a text file
@@ -67,6 +71,7 @@ class TrialReport:
     ) -> None:
         self._config = config
         self._settings = settings
+        self._is_verbose = is_verbose(config)
         self._record = record
         self._error = error
         self._error_of_trial = error_of_trial
@@ -108,6 +113,7 @@ class TrialReport:
         return TerminalDetails(
             whole_message=self._whole_message() if report.failed else "",
             note_on_output=note_on_output,
+            note_on_test=self._note_on_test() if report.failed else "",
             watched=tuple(self._watched_sections(failed=report.failed)) if self._settings.watch else (),
         )
 
@@ -115,6 +121,11 @@ class TrialReport:
         if self._error_of_trial is None:
             return self._record.message
         return whole_message(self._error_of_trial, self._record.message)
+
+    def _note_on_test(self) -> str:
+        if is_optional(self._record.test, self._lab, read_policy()):
+            return f"{self._record.test} is an optional challenge, and gives no points"
+        return ""
 
     def _note_on_output(self, captured_output: Sequence[Section], *, is_own_run: bool) -> str:
         """Return a sentence about the output that the user has asked for, and that the last screen has no room for.
@@ -267,21 +278,32 @@ class TrialReport:
             ("picture", str(picture)),
             ("no picture", self._picture_error),
             ("which half?", self._which_half_advice()),
-            *explanation_of(record, terminal_width(self._config)),
+            *explanation_of(record, terminal_width(self._config), with_all_facts=self._is_verbose),
         ]
 
     def _events(self) -> list[str]:
-        """Return the trial's log until it failed, and its threads' positions if one waited for a lock or hung."""
+        """Return the trial's log until it failed, and the threads that bear on the failure."""
         events = self._trial.events if self._trial else []
         end = next((n for n, line in enumerate(events, 1) if line.kind == "end"), len(events))
-        threads = [line for line in events[end:] if line.kind == "thread"]
         steps = events[:end]
         if self._record.cause in ("paper", "race") and self._failed_at is not None:  # the test has gone on
             steps = [line for line in steps if line.seconds <= self._failed_at]
         log: list[str] = [*steps] if self._settings.columns else shorten_log(steps)
-        if threads and (self._record.cause in HANGS or any("waiting for" in line for line in threads)):
-            return [*log, "the threads at the end:", *threads]
-        return log
+        threads = self._threads([line for line in events[end:] if line.kind == "thread"])
+        return [*log, "the threads at the end:", *threads] if threads else log
+
+    def _threads(self, all_threads: list[str]) -> list[str]:
+        """Return the threads that block each other, if the test has waited in vain. -v shows `all_threads`."""
+        summaries = self._trial.thread_summaries if self._trial else ()
+        blocked = list_blocked(summaries)
+        is_hang = self._record.cause in HANGS
+        if self._is_verbose:
+            return all_threads if is_hang or blocked else []
+        if blocked and (is_hang or (self._record.cause in WAITS_IN_VAIN and self._record.failure_kind in STALLS)):
+            return list(map(short_paths, blocked))
+        if is_hang and summaries and not self._record.causes:
+            return [f"    {counted(len(summaries), 'thread')}, of which none waits for a lock; -v lists them"]
+        return []
 
     def _rule_lines(self) -> list[str]:
         """Return the broken rules of the paper, except for those that a likely cause explains."""

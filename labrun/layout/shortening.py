@@ -17,6 +17,11 @@ def short_ids(text: str) -> str:
     return _ID.sub(r"\1..\2", text)
 
 
+def short_paths(text: str) -> str:
+    """Leave out the folders in places such as "/home/ann/raft/raft.py:12"."""
+    return _FOLDERS.sub("", text)
+
+
 def split_message(message: str, whole: str) -> tuple[str, list[str]]:
     """Return a failure's sentence as one line, and its further lines. `whole` is the lab's `message` with its facts.
 
@@ -25,7 +30,7 @@ def split_message(message: str, whole: str) -> tuple[str, list[str]]:
     message = message.removesuffix("\n")
     if "\n" in message and whole.startswith(message):
         whole = " ".join(line or "''" for line in message.split("\n")).replace(" , ", ", ") + whole[len(message) :]
-    sentence, *details = _FOLDERS.sub("", whole).replace(":\n''", ": ''").split("\n")
+    sentence, *details = short_paths(whole).replace(":\n''", ": ''").split("\n")
     sentence = _ONLY_TIME.sub("", sentence)
     return _VALUE.sub(_short_value, sentence), [line for line in details if line.strip()]
 

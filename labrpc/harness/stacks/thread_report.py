@@ -7,8 +7,11 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from labrpc.harness.stacks.threads import AwaitedLock, ThreadFacts
+from labrpc.harness.wording import counted
 
 MAX_LINES = 50  # in a list of threads
+MAX_BLOCKED = 4  # lines in a list of only the threads that block each other
+HOLDING, WAITING = "holding", "waiting for"
 
 
 class ThreadSummary(NamedTuple):
@@ -22,6 +25,14 @@ class ThreadSummary(NamedTuple):
     @classmethod
     def of(cls, thread: ThreadFacts) -> ThreadSummary:
         return cls(thread.name, thread.server, describe_place(thread), bool(thread.holds or thread.awaits))
+
+    @property
+    def holds_lock(self) -> bool:
+        return f", {HOLDING} " in self.place
+
+    @property
+    def awaits_lock(self) -> bool:
+        return f", {WAITING} " in self.place
 
     def __str__(self) -> str:
         return f"{self.name}: {self.place}"
@@ -38,9 +49,9 @@ def describe_place(thread: ThreadFacts) -> str:
     awaits = thread.awaits
     holds = [name for name in thread.holds if awaits is None or name != awaits.name]
     if holds:
-        parts.append(f"holding {' and '.join(holds)}")
+        parts.append(f"{HOLDING} {' and '.join(holds)}")
     if awaits is not None:
-        parts.append(f"waiting for {awaits.name}, {_describe_holder(awaits, thread)}")
+        parts.append(f"{WAITING} {awaits.name}, {_describe_holder(awaits, thread)}")
     elif thread.call:
         parts.append(f"inside {thread.call}")
     return ", ".join(parts)
@@ -83,7 +94,24 @@ def describe_deadlock(threads: Sequence[ThreadFacts]) -> str:
     return ""
 
 
+def list_blocked(threads: Sequence[ThreadSummary]) -> list[str]:
+    """List the holders of locks, and then the threads that wait for one. Count the others. [] if no thread waits."""
+    waiting = [thread for thread in threads if thread.awaits_lock and not thread.holds_lock]
+    holding = [thread for thread in threads if thread.holds_lock]
+    if not any(thread.awaits_lock for thread in threads):
+        return []
+    counts = collections.Counter(map(str, (*holding, *waiting)))
+    shown = list(counts.items())[:MAX_BLOCKED]
+    lines = [_row(line, count) for line, count in shown]
+    if others := len(threads) - sum(count for _, count in shown):
+        lines.append(f"    and {counted(others, 'other thread')}; -v lists them")
+    return lines
+
+
 def list_threads(lines: Sequence[str]) -> list[str]:
     """Indent the descriptions of threads for a list, and give equal ones a single line."""
-    counts = collections.Counter(lines).most_common(MAX_LINES)
-    return [f"    {line}" + (f" ({count} of them)" if count > 1 else "") for line, count in counts]
+    return [_row(line, count) for line, count in collections.Counter(lines).most_common(MAX_LINES)]
+
+
+def _row(line: str, count: int) -> str:
+    return f"    {line} ({count} of them)" if count > 1 else f"    {line}"

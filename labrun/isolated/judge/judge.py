@@ -131,7 +131,8 @@ class Judge:
     def places(self, threads: Collection[object]) -> list[str]:
         """Where the threads of the servers are. `threads`, which are the harness's own, are left out."""
         servers = [connection.server for connection in self.clock.connections]
-        lines: list[str] = self.trial.describe_threads([thread for s in servers if s.made for thread in s.threads()])
+        self.trial.thread_summaries = [thread for s in servers if s.made for thread in s.threads()]
+        lines: list[str] = self.trial.describe_threads(self.trial.thread_summaries)
         return lines
 
     def close(self) -> None:

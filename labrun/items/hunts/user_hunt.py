@@ -47,6 +47,7 @@ class UserHunt(HuntRunner):
         self._named: Outcome | None = None  # the first run of the scenario that the command names
         self._continued: KnownFailure | None = None  # the failure whose shrinking this hunt continues
         self._with_wrong_step: dict[object, Outcome] = {}  # by the key of each finding of --inspect
+        self._has_fixed_earlier = False  # whether the scenario that failed in the last hunt passes now
         self._passed = self._passed_scenarios()
 
     def _passed_scenarios(self) -> PassedScenarios | None:
@@ -84,6 +85,10 @@ class UserHunt(HuntRunner):
             self._remember(replace(self.save(found.outcome, found.number), is_shrunk=True))
         elif warned and warned.number:
             self._remember(to_saved(warned.outcome, self.hunt.target.plan, self.hunt.seed, 0))
+        if self._has_fixed_earlier and self._has_found_nothing:
+            self.notes.append("the earlier failure seems to be fixed: its scenario passes now")
+        elif self._has_fixed_earlier:
+            self.notes.append("this report is about a new scenario; the one that failed last time passes now")
         return found
 
     def _try_fixed(self) -> None:
@@ -133,7 +138,7 @@ class UserHunt(HuntRunner):
         elif self.hunt.last and not (self.hunt.warned or self.explained.findings):
             self.print_line("  the scenario that failed in the last hunt passes now")
             self.print_line("  a new search follows")
-            self.notes.append("the earlier failure seems to be fixed: its scenario passes now")
+            self._has_fixed_earlier = True
         return False
 
     def _known_failures(self) -> list[KnownFailure]:

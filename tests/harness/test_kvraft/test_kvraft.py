@@ -191,7 +191,9 @@ def test_hanging_operation_of_the_speed_test_is_named(tmp_path: Path) -> None:
 @pytest.mark.release
 def test_hanging_operation_shows_where_its_handler_waits(lab: Lab) -> None:
     service = SERVICES / "waits_for_ever.py"
-    result = lab.run("-m", "3A", "-k", "TestManyPartitionsOneClient3A", "--sim", "--seed", 1, "--service", service)
+    result = lab.run(
+        "-m", "3A", "-k", "TestManyPartitionsOneClient3A", "--sim", "--seed", 1, "--service", service, "-v"
+    )
     result.stdout.fnmatch_lines(["*has not returned", "*the threads at the end:*", "*server * in KVServer.commit, *"])
 
 

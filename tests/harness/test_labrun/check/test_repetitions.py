@@ -315,7 +315,7 @@ def virtual_repetitions(machine):
 def test_fixed_failures_that_are_left_for_later_do_not_prevent_done(checked_after_a_fix):
     screen = checked_after_a_fix.screen
     assert (screen.is_done, screen.status) == (True, 0)
-    assert "failed before your last edit, and left for a later check: Test" in text_of(screen)
+    assert "failed only with your older code; a later check repeats those trials: Test" in text_of(screen)
 
 
 def test_only_the_newest_fixed_failure_comes_before_the_end_of_the_first_round(checked_after_a_fix):
