@@ -24,8 +24,6 @@ from labwatch.findings.examined_model import AnyModel, Passing, PlainModel, Resu
 from labwatch.findings.finding import Detector, Finding
 from labwatch.findings.locate import functions_of, locate
 from labwatch.groups import GroupView, in_group
-from labwatch.source.code import Variable
-from labwatch.state.recording import Owner
 
 MAX_LOCATED = 50  # facts of a finding, from which a few are shown
 
@@ -48,9 +46,6 @@ class GroupedModel(PlainModel, Generic[OfGroup]):
 
     def unchecked_steps(self) -> list[str]:
         return list(dict.fromkeys(line for model in self.of_groups.values() for line in model.unchecked_steps()))
-
-    def may_go_down(self, owner: Owner, variable: Variable, number: int) -> bool:
-        return self.of_groups[self.group_of(owner.server)].may_go_down(owner, variable, number)
 
     def explain_result(self, result: Result) -> str:
         sentences = (model.explain_result(result) for model in self.of_groups.values())

@@ -128,7 +128,7 @@ def _rank_at(distance: int, highlight: Highlight) -> int:
     """The rank that a highlight gives to a statement, which is `distance` statements after it."""
     if highlight.role == "function":
         return 2 + abs(distance) // 2
-    if highlight.role == "input" and highlight.fact:  # a fact of another finding needs no context
+    if highlight.role == "input" and highlight.fact:  # a further fact needs no context
         return 2 + 3 * abs(distance)
     if highlight.role in ("helper", "value"):
         return 1 + 3 * abs(distance)
@@ -178,12 +178,8 @@ def _notes(highlights: Sequence[Highlight], span: range, journal: Journal) -> It
         return span.index(line.number) if line.number in span else 0
 
     rows = {highlight.fact: row_of(highlight.line) for highlight in highlights if highlight.fact}
-    callers = {highlight.fact: highlight.caller for highlight in highlights if highlight.caller}
     for fact, row in rows.items():
-        first, *others = fact.notes or [fact.text]
-        if caller := callers.get(fact):
-            first += f"; called by {caller.function} ({caller})"
-        whole, *texts = sanitize_facts([str(fact), first, *others], journal)
+        whole, *texts = sanitize_facts([str(fact), *(fact.notes or [fact.text])], journal)
         yield from (Note(one_line(text, MAX_NOTE), whole, row) for text in texts)
     if noted := next((highlight for highlight in highlights if highlight.note), None):
         yield Note(one_line(noted.note, MAX_NOTE), row=row_of(noted.line))

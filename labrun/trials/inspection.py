@@ -72,7 +72,7 @@ def _worded(finding: Finding, trial: AnyModel) -> WordedFinding:
     explanation = Explanation(
         sanitize_facts(map(str, in_order_of_time(facts)), journal),
         facts_with_line=tuple(str(fact) for fact in facts if fact.stack),
-        highlights=find_highlights([finding], facts, trial),
+        highlights=find_highlights([finding], trial),
     )
     return replace(
         worded(finding, word(finding, trial), "inspection"),

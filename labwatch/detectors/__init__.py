@@ -20,15 +20,14 @@ from labwatch.findings.finding import Detector, only_if
 SLIPS: list[Detector[AnyModel]] = [
     slips.called_target,
     slips.unstarted_thread,
-    slips.late_binding,
     slips.useless_statement,
     slips.unused_local,
 ]
 
 WITHOUT_JOURNAL: list[Detector[AnyModel]] = [
-    fields.shared_object,
     exceptions.exception,
-    *only_if(lambda trial: trial.evidence.error, *SLIPS),
+    fields.shared_object,
+    *only_if(lambda trial: trial.evidence.error, slips.late_binding, *SLIPS),
 ]
 """The detectors that work even if the journal has dropped events. The others come after `incomplete_journal`."""
 

@@ -38,7 +38,8 @@ def exception(trial: AnyModel) -> Iterator[Finding]:
         return
     starts = _starts_of_thread(source, died) if died else []
     facts = list(_state_at(state, raised, error.text)) if state and raised else []
-    found = Finding(facts=facts, quoted=line or source.first(starts), lines=[error.caller], explains=(STAGE,))
+    callers = [] if facts else [error.caller]  # with a recording, the facts have the whole stack
+    found = Finding(facts=facts, quoted=line or source.first(starts), lines=callers, explains=(STAGE,))
     if starts and line is None and "after * must be an iterable" in error.text:
         question = "is `args` a tuple, which with one argument needs a comma, as in `args=(peer,)`?"
         observation = f"the thread was started at {joined(starts[:MAX_LINES], 'or')}"
@@ -74,7 +75,7 @@ def _state_at(state: StateIndex[Any], raised: Raise, error: str) -> Iterator[Fac
     values = ", ".join(filter(None, [local, *fields_read]))
     note = f"raised the exception: {values}" if values else text
     callers = len(origin.stack)  # helpers may lie before the mistake
-    yield Fact(origin.time, owner, text, origin.stack, callers=callers, notes=(note,))
+    yield replace(Fact.at(origin, owner, text), callers=callers, notes=(note,))
     if fields := _describe_fields(state, raised, [*used, *by_callers]):
         yield Fact(origin.time, owner, f"had {fields}")
     if request := _request(state, raised):

@@ -8,13 +8,13 @@ from typing import Any
 
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import MAX_FACTS, Fact
-from labwatch.findings.finding import CONTEXT, SHARED_OBJECT, STAGE, Finding, detects
+from labwatch.findings.finding import DEFECT, SHARED_OBJECT, STAGE, Finding, detects
 from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
 from labwatch.state.recording import Alias, Change
 from labwatch.state.values import Path, path_text
 
 
-@detects(SHARED_OBJECT, CONTEXT)
+@detects(SHARED_OBJECT, DEFECT)
 def shared_object(trial: AnyModel) -> Iterator[Finding]:
     """Two fields, two servers or two items of a list had an object in common, which was then changed."""
     if trial.state is None:
@@ -28,7 +28,15 @@ def shared_object(trial: AnyModel) -> Iterator[Finding]:
                 text = f"{path_text(other_path)} is the same object as {path_text(path)} of {one}"
             if alias.is_of_class:
                 text += ", an attribute of the class"
-            yield Finding(facts=[Fact.at(alias.origin, other, text)])
+            observation = f"in {other}, {text}, so each change of one also changes the other"
+            yield Finding(
+                observation,
+                blamed=alias.origin.line,
+                places=[alias.origin.line],
+                facts=[Fact.at(alias.origin, other, text)],
+                servers=[] if other.is_client else [other.server],
+                fields=[str(path[0]), str(other_path[0])],
+            )
 
 
 def _was_changed(state: StateIndex[Any], alias: Alias) -> bool:

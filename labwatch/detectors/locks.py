@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from labrpc.harness.stacks.threads import ThreadFacts
-from labrpc.harness.wording import counted, joined, listed
+from labrpc.harness.wording import counted, joined
 from labwatch import journal as j
 from labwatch.detectors.waits import (
     ALL_DELAYS,
@@ -36,7 +36,7 @@ from labwatch.trial_model import Call
 
 SLOW_HANDLER = 0.1  # s
 STUCK_HANDLER = 1.0  # s
-MAX_WAITERS = 3  # functions that are named
+MAX_WAITERS = 3  # functions that get a fact
 BLOCKING_CALLS = (".wait", ".wait_for", ".put", ".get", ".join", ".result", ".Call")
 
 
@@ -83,7 +83,7 @@ def call_blocks_handlers(trial: AnyModel) -> Iterator[Finding]:
                 "can it release the lock before the Call?",
                 certainty="warning",
                 blamed=origin.line,
-                facts=[Fact(origin.time, j.name_of(sent.server), f"called server {sent.to}", origin.stack)],
+                facts=[Fact.at(origin, j.name_of(sent.server), f"called server {sent.to}")],
                 servers=[sent.server, sent.to],
                 lines=[locked.section.line],
             )
@@ -149,7 +149,9 @@ def wait_with_lock_held(trial: AnyModel) -> Iterator[Finding]:
                 by_line[_root(blockage, trial.state).holder.line].append(blockage)
         worst = max(by_line.values(), key=duration, default=[])
         if duration(worst) >= LONG:
-            yield _held_lock(_root(_longest(worst), trial.state), trial.state)
+            root = _root(_longest(worst), trial.state)
+            link = Link.POSSIBLE if is_call(root.holder) else Link.PROVED  # `call_with_lock_held` says more
+            yield replace(_held_lock(root, trial.state), link=link)
     if trial.evidence.is_hang or has_stuck_handler(trial):
         yield from _locks_held_at_failure(trial)
 
@@ -195,13 +197,11 @@ def _is_silent(trial: AnyModel, blockage: Blockage) -> bool:
 
 def _held_lock(blockage: Blockage, state: StateIndex[Any]) -> Finding:
     holder, period = blockage.holder, describe_period(blockage.since, blockage.until, state)
-    waiters = list(dict.fromkeys(waiter.stack[-1].function for waiter in blockage.waiters))
-    names = listed(waiters, MAX_WAITERS) if len(waiters) > MAX_WAITERS else joined(waiters)
     lines = _holding_caller(holder, state)
     holding = f"{lines[0].function} ({lines[0]})" if lines else "it"
     said = (
-        f"{describe_wait(holder)} while {holding} holds {blockage.lock}; because of this {holder.text or 'wait'}, "
-        f"{names} could not take that lock {period}"
+        f"{describe_wait(holder)} while {holding} holds {blockage.lock}, which blocks "
+        f"{counted(len(blockage.waiters), 'other thread')} {period}"
     )
     question = "can it release the lock while it waits?"
     facts = list(_facts_of(blockage))
@@ -229,8 +229,7 @@ def _held_lock(blockage: Blockage, state: StateIndex[Any]) -> Finding:
 def _holding_caller(holder: Wait, state: StateIndex[Any]) -> list[Line]:
     """If a thread waits in a helper that takes no lock, return the caller's line inside the `with`."""
     for line in holder.stack:
-        statement = state.source.statement(line)
-        if statement and any(isinstance(node, ast.With) for node in state.source.around(statement)):
+        if state.source.is_inside(line, ast.With):
             return [] if line == holder.line else [line]
     return []
 

@@ -5,7 +5,8 @@ where the code could have a purpose.
 
 The slips are a statement with no effect, an unused local variable with the name of a field, a thread function that
 reads a loop variable, `target=f()` instead of `target=f`, and a thread that is never started. They can accompany any
-failure except a data race. In virtual time, only lines that have run count.
+failure except a data race. In virtual time, only lines that have run count. The loop variable is more than a remark:
+the thread may get a wrong value in any round, so the report begins with it.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from itertools import pairwise
 from labrpc.harness.stacks.source_files import name_of
 from labrpc.harness.wording import joined, shown
 from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.finding import SLIP, Finding, detects
+from labwatch.findings.finding import DEFECT, SLIP, Finding, detects
 from labwatch.source import Source
 from labwatch.source.index import N
 
@@ -95,7 +96,7 @@ def _fields_of(cls: ast.ClassDef) -> set[str]:
     return {node.attr for node in attributes if name_of(node.value) == "self"} - methods
 
 
-@detects("late binding", SLIP)
+@detects("late binding", DEFECT)
 def late_binding(trial: AnyModel) -> Iterator[Finding]:
     """A thread runs a function that reads the variable of the loop around it. By then the loop may have gone on."""
     source = trial.evidence.source

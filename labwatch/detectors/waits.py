@@ -7,6 +7,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
+from labrpc.harness.failures import STALLS
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, STAGE, SYMPTOM, WARNING, Finding, detects
@@ -20,8 +21,6 @@ LONG = 1.0  # s after which a server has stopped doing its work
 OVERDUE = 0.3  # s after which undone work may have caused a failure
 MAX_SAMPLE_AGE = 0.1  # s
 
-STALLS = ("", "no election", "no agreement", "no return", "no progress", "duty", "too slow", "flood")
-"""The kinds of failures that a wait can cause."""
 SIGNALS = {"Event": "set()", "Condition": "notify", "Queue": "put", "SimpleQueue": "put"}  # that end a wait
 ALL_DELAYS = (WARNING, SYMPTOM, STAGE)  # while threads wait for each other, nothing else can work
 
@@ -52,7 +51,7 @@ def describe_wait(wait: Wait) -> str:
 
 
 def wait_fact(wait: Wait, text: str) -> Fact:
-    return Fact(wait.since or 0.0, wait.owner, text, wait.stack)
+    return Fact(wait.since or 0.0, wait.owner, text, wait.stack, visit=wait.visit)
 
 
 def live_blockages(state: StateIndex[Any]) -> Iterator[Blockage]:
@@ -74,8 +73,7 @@ def is_call(wait: Wait) -> bool:
 
 def is_in_loop(wait: Wait, state: StateIndex[Any]) -> bool:
     """Whether the outermost function of a thread waits in a `while`, as a server's own threads do."""
-    statement = state.source.statement(wait.stack[-1])
-    return statement is not None and any(isinstance(node, ast.While) for node in state.source.around(statement))
+    return state.source.is_inside(wait.stack[-1], ast.While)
 
 
 def waits_for_signals(trial: AnyModel) -> list[Wait]:

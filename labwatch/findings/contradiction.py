@@ -7,7 +7,6 @@ the first few.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -110,7 +109,7 @@ def line_that_built_the_request(wrong: Contradiction) -> Iterator[Fact]:
         return
     for built in request_built(wrong.state, request):
         if _may_be_miscomputed(request, built.stack[0], wrong.main_field, wrong.state):
-            yield replace(built, is_source=True)
+            yield built
 
 
 def _may_be_miscomputed(request: j.Sent, builder: Line, field: Variable, state: StateIndex[Any]) -> bool:

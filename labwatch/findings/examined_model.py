@@ -22,13 +22,6 @@ from labwatch.state.recording import Origin, Owner
 from labwatch.trial_model import Call, CallModel, CallType, Server, ServerType, TrialModel
 
 
-class Moment(NamedTuple):
-    """When and where something has gone wrong."""
-
-    time: float  # s
-    server: int
-
-
 class Footprint(NamedTuple):
     """The code that a failed operation has passed through: in its client, its handlers, and where it was executed."""
 
@@ -42,7 +35,6 @@ class Scene(NamedTuple):
     time: float = math.inf  # s; nothing that begins later can be the cause
     is_wrong_result: bool = False  # or a broken rule; a delay alone causes neither
     bystanders: frozenset[int] = frozenset()  # the servers that had no part in the failed operation
-    wrong_answers: Sequence[Moment] = ()  # to the operations that contradict each other
     operation: Footprint | None = None  # None unless a client's operation has failed
 
 
@@ -121,10 +113,6 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
     def field(self, variable: str) -> Variable:
         """The field that holds a variable of a Finding, or () if it is unknown."""
         return ()
-
-    def may_go_down(self, owner: Owner, variable: Variable, number: int) -> bool:
-        """Whether the protocol lowers a field that has a certain number."""
-        return False
 
     def explain_result(self, result: Result) -> str:
         """Say why a call into the lab has returned a value that the solution did not expect; "" if it has not."""

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Container, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from labrpc.harness.wording import one_line
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Origin, Owner
 from labwatch.state.values import ABSENT
+from labwatch.state.visits import Visit
 
 MAX_FACTS = 6
 MAX_TEXT = 400  # characters
@@ -28,13 +29,14 @@ class Fact:
     callers: int = 1  # that are named
     is_earlier: bool = False  # whether it happened at some time before `time`, when the recording began
     has_code: bool = False  # whether the text quotes its condition
-    is_source: bool = False  # whether its line has computed the value that a finding is about
+    is_source: bool = False  # whether its line has made the value that a finding is about
     is_routine: bool = False  # whether correct runs have it, too: a first value, or an early `return` not taken
     notes: tuple[str, ...] = ()  # stand for `text` below the line's code, the most telling one first
+    visit: Visit = field(default=(), compare=False)  # of the innermost line
 
     @classmethod
-    def at(cls, origin: Origin, owner: Owner | None, text: str) -> Fact:
-        return cls(origin.time, owner, text, origin.stack)
+    def at(cls, origin: Origin, owner: Owner | str | None, text: str) -> Fact:
+        return cls(origin.time, owner, text, origin.stack, visit=origin.visit)
 
     def __str__(self) -> str:
         time = f"before {self.time:.3f} s" if self.is_earlier else f"{self.time:.3f} s"
@@ -93,8 +95,10 @@ def own_facts(facts: Iterable[Fact], references: Container[str]) -> Iterator[Fac
         stack = tuple(line for line in fact.stack if line.file not in references)
         if stack == fact.stack:
             yield fact
+        elif stack and stack[0] == fact.stack[0]:
+            yield replace(fact, stack=stack)
         elif stack:
-            yield replace(fact, stack=stack, has_code=fact.has_code and stack[0] == fact.stack[0])
+            yield replace(fact, stack=stack, has_code=False, visit=())
 
 
 def _without_repetitions(facts: Iterable[Fact]) -> Iterator[Fact]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from labwatch import journal as j
@@ -186,8 +187,11 @@ def answer_to_harness(state: StateIndex[Any], event: j.OfServer, function: str) 
 
         values = state.describe_values(owner, state.code.variables_read(line), state.position_at(event.time))
         text = f"returned, with {', '.join(values[:MAX_VALUES])}" if values else "returned"
-        yield Fact(event.time, owner, text, (line,))
+        answer = Fact(event.time, owner, text, (line,))
         if guards:
             last_guard, _ = guards[-1]
+            yield replace(answer, visit=last_guard.visit)
             yield state.decided(last_guard)
+        else:
+            yield answer
         return

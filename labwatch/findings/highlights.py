@@ -1,36 +1,33 @@
-"""Choose the lines that a report shows: the failure's own line, and the decisions behind its cause.
+"""Choose the lines that a report shows. Each excerpt has one of three reasons, which `_lines_with_a_reason` orders:
 
-The candidates, in order:
+1. The cause names the line, as it does the line of an exception or of a wrong step.
+2. The line is a condition that has allowed the wrong step, or has kept the missing step from happening.
+3. The line has made the wrong value.
 
-1. The line of an exception, the line that has made a wrong value, and the lines that the cause blames or names.
-2. The recorded facts behind the cause: first the line that built a wrong message. A condition says why something
-   happened, so it precedes a change.
-3. The functions that the cause names.
+A line that only ran last, or only shows the state of a server, gets no excerpt. If no line has a reason, the report
+shows the functions that the cause names, unless they are too many to point anywhere.
 
-The code that has decided for the first candidate follows it at once. For a helper, this is the caller that chose the
-path. For a condition, these are the helpers whose results it tests, and a line that should have changed its fields.
-A call of a setter, a method that only stores its arguments, counts as the assignment itself.
+A helper decides little by itself. So the caller of a short helper follows it at once, and so does the comparison in a
+helper that a condition calls. A line that has never run stands for the last line on the way to it.
 
-A line that has never run cannot have caused the failure. So the last line on the way to it comes first, with a note.
-The report shows the first MAX_FUNCTIONS functions that have a candidate. The marks of each come from one pass.
+The report shows the first MAX_FUNCTIONS functions with such a line. The marks of each come from one visit.
 """
 
 from __future__ import annotations
 
 import ast
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, Literal, NamedTuple
 
 from labrpc.harness.stacks.source_files import is_docstring
 from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.fact import Fact
-from labwatch.findings.finding import ORIGIN, Finding
+from labwatch.findings.fact import Fact, first_facts
+from labwatch.findings.finding import EXCEPTION, Family, Finding
 from labwatch.findings.locate import functions_of, locate
-from labwatch.findings.passes import in_same_pass
-from labwatch.findings.state_index import StateIndex, concerns
+from labwatch.findings.same_visit import in_same_visit
+from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
-from labwatch.source.code import Variable
-from labwatch.source.unreached import last_reached, names_in, unrun_assignment
+from labwatch.source.unreached import last_reached
 
 MAX_FUNCTIONS = 2  # besides a helper. More excerpts leave no room for the statements around their lines
 MAX_HELPER = 4  # statements. A function of this size seldom decides anything by itself
@@ -48,41 +45,41 @@ class Highlight(NamedTuple):
     fact: Fact | None = None  # what happened in this line
     role: Literal["line", "function", "input", "helper", "value"] = "line"
     note: str = ""  # what is true of this line in the whole trial
-    caller: Line | None = None  # of a setter, if that caller has no excerpt
 
 
-def find_highlights(findings: Sequence[Finding], facts: Sequence[Fact], trial: AnyModel) -> tuple[Highlight, ...]:
-    """Return the highlights of some findings, the most telling one first. `facts` may belong to any finding."""
-    recorded = [Highlight(fact.stack[0], fact) for fact in sorted(facts, key=_rank) if fact.stack]
-    candidates = _candidates(findings, recorded, trial)
+def find_highlights(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highlight, ...]:
+    """Return the highlights of some findings, the most telling one first."""
+    facts_by_finding = [_facts_for_marks(finding, trial) for finding in findings]
+    facts = [fact for of_finding in facts_by_finding for fact in of_finding]
+    candidates = _reached(_lines_with_a_reason(findings, facts_by_finding, trial), facts, trial)
+    if not candidates:
+        candidates = _reached(_named_functions(findings, trial), facts, trial)
     if not candidates:
         return ()
 
     first, *others = candidates
-    caller = _caller_of_helper(first.line, recorded, trial)
+    caller = _caller_of_helper(first.line, facts, trial)
     if caller:
-        origins = [Highlight(finding.quoted) for finding in findings if finding.kind == ORIGIN and finding.quoted]
-        by_function = _first_functions([first, *origins, Highlight(caller), *others], MAX_FUNCTIONS + 1, trial)
+        first_lines = [line for finding in findings for line in _named_lines(finding)[:1]]
+        leading = [highlight for highlight in others if highlight.line in first_lines]
+        by_function = _first_functions([first, *leading, Highlight(caller), *others], MAX_FUNCTIONS + 1, trial)
     else:
-        comparisons = _comparisons_in_helpers(_first_condition(candidates, trial), trial)
-        assignments = _missing_assignments(first.line, recorded, trial)
-        by_function = _first_functions([first, *comparisons, *assignments, *others], MAX_FUNCTIONS, trial)
+        comparisons = _comparisons_in_helpers(first.line, trial)
+        by_function = _first_functions([first, *comparisons, *others], MAX_FUNCTIONS, trial)
 
-    for of_function in list(by_function.values())[1:]:
-        of_function[0] = _with_caller_of_setter(of_function[0], by_function, trial)
-
-    # A function that is shown anyway also gets the other facts about its lines.
-    for highlight in recorded:
+    # A function that is shown anyway also gets the findings' other lines and facts.
+    others = [Highlight(line) for finding in findings for line in _named_lines(finding)]
+    for highlight in (*others, *(Highlight(fact.stack[0], fact, "input") for fact in facts)):
         function = _function_of(highlight.line, trial)
         if function in by_function:
-            by_function[function].append(highlight._replace(role="input"))
+            by_function[function].append(highlight)
     if caller:
         helper = _function_of(first.line, trial)
         by_function[helper] = [highlight._replace(role="helper") for highlight in by_function[helper]]
 
     highlights: list[Highlight] = []
     for of_function in by_function.values():
-        highlights += _of_one_pass(of_function, trial)
+        highlights += _of_one_visit(of_function, trial)
     inputs: list[Highlight] = []
     for highlight in highlights:
         inputs += _inputs_of(highlight.line, trial)
@@ -94,9 +91,14 @@ def find_highlights(findings: Sequence[Finding], facts: Sequence[Fact], trial: A
     return tuple(highlight for highlight in chosen if highlight.line.file not in trial.evidence.references)
 
 
-def _rank(fact: Fact) -> tuple[bool, ...]:
-    """Return a sort key: the line that built a wrong message, then conditions, then changes, and first values last."""
-    return fact.is_routine, not fact.is_source, not fact.has_code
+def _facts_for_marks(finding: Finding, trial: AnyModel) -> list[Fact]:
+    """Return a finding's facts that have a line.
+
+    A routine fact, which correct runs have too, counts only if it comes first or the cause names its line.
+    """
+    named = {line.location for line in _named_lines(finding)}
+    facts = [fact for fact in first_facts(locate(finding, trial)) if fact.stack]
+    return facts[:1] + [fact for fact in facts[1:] if not fact.is_routine or fact.stack[0].location in named]
 
 
 def _function_of(line: Line, trial: AnyModel) -> object:
@@ -117,52 +119,72 @@ def _first_functions(candidates: Sequence[Highlight], limit: int, trial: AnyMode
     return by_function
 
 
-# --- the candidates ---
+# --- the reasons for an excerpt ---
 
 
-def _candidates(findings: Sequence[Finding], recorded: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
-    """Return the findings' lines, then their facts, and then their functions."""
-    main_lines = [finding.blamed or finding.quoted for finding in findings]
-    further_lines = [line for finding in findings for line in finding.lines]
-    lines = [Highlight(line) for line in (*main_lines, *further_lines) if line]
-    functions = [Highlight(line, role="function") for finding in findings for line in functions_of(finding, trial)]
-    facts = _fitting_facts(findings, recorded, [*lines, *functions], trial)
+def _lines_with_a_reason(
+    findings: Sequence[Finding], facts_by_finding: Sequence[Sequence[Fact]], trial: AnyModel
+) -> Iterator[Highlight]:
+    """Yield the lines that may get an excerpt, in order. Each finding's first line precedes all further ones."""
+    by_finding = []
+    for finding, facts in zip(findings, facts_by_finding, strict=True):
+        fact_at = {fact.stack[0].location: fact for fact in reversed(facts)}
+        lines = list(dict.fromkeys(_named_lines(finding)))[:MAX_FUNCTIONS]  # further ones only show the way there
+        highlights = [Highlight(line, fact_at.get(line.location)) for line in lines]
+        highlights += [Highlight(fact.stack[0], fact) for fact in _deciding_facts(finding, facts)]
+        by_finding.append(highlights)
+    for highlights in by_finding:
+        yield from highlights[:1]
+    for highlights in by_finding:
+        yield from highlights[1:]
 
-    candidates: list[Highlight] = []
-    for highlight in (*lines, *facts, *functions):
+
+def _named_lines(finding: Finding) -> list[Line]:
+    return [line for line in (finding.blamed or finding.quoted, *finding.lines) if line]
+
+
+def _deciding_facts(finding: Finding, facts: Sequence[Fact]) -> list[Fact]:
+    """Return a finding's deciding condition, and the line that has made its wrong value. Other facts are context."""
+    if finding.kind == EXCEPTION:  # the origin of its value is a finding of its own
+        return []
+    if finding.blamed:  # this line is the wrong step. Its reason follows it, and then its effects
+        return [fact for fact in facts[:2] if fact.has_code]
+    named_functions = {line.function for line in _named_lines(finding)}
+    conditions = [fact for fact in facts if fact.has_code and fact.stack[0].function not in named_functions][:1]
+    sources = [fact for fact in facts if fact.is_source][:1]
+    if sources and sources[0] is facts[0]:  # no condition can explain it
+        return [*sources, *conditions]
+    if sources or named_functions or finding.family is Family.STAGE:  # a stage is about a step that is missing
+        return [*conditions, *sources]
+    return [*conditions, *facts[:1]]
+
+
+def _named_functions(findings: Sequence[Finding], trial: AnyModel) -> Iterator[Highlight]:
+    """Yield the functions that the first cause names, if the report has room for all of them."""
+    for finding in findings:
+        lines = functions_of(finding, trial) if finding.observation else []
+        if len(lines) <= MAX_FUNCTIONS:
+            yield from (Highlight(line, role="function") for line in lines)
+
+
+# --- lines that have never run ---
+
+
+def _reached(highlights: Iterator[Highlight], facts: Sequence[Fact], trial: AnyModel) -> list[Highlight]:
+    """Replace each line that has never run by the last line on the way to it."""
+    reached: list[Highlight] = []
+    for highlight in highlights:
         if not trial.evidence.source.has_file(highlight.line.file):  # an isolated server may name any file
             continue
         if trial.state is None or not _has_never_run(highlight, trial.state):
-            candidates.append(highlight)
+            reached.append(highlight)
         elif highlight.role == "function" and trial.state.source.function_has_run(highlight.line):
             # The line only stands for its function, so another line of that function will do.
-            reached = last_reached(highlight.line, trial.state.source, trial.code)
-            if reached:
-                candidates.append(highlight._replace(line=reached))
-        elif highlight.role == "line" or not candidates:  # a function that has never run is only a last resort
-            candidates += _way_to_line_that_never_ran(highlight.line, recorded, trial, trial.state)
-    return candidates
-
-
-def _fitting_facts(
-    findings: Sequence[Finding], recorded: Sequence[Highlight], named: Sequence[Highlight], trial: AnyModel
-) -> list[Highlight]:
-    """Return the recorded facts that may choose a function to show. `named` are the findings' lines and functions.
-
-    The facts of a later finding would show code that the first cause says nothing about. Screen: raft-next_message.
-    """
-    unusual = [highlight for highlight in recorded if highlight.fact and not highlight.fact.is_routine]
-    own_lines: set[Line] = set()
-    for finding in findings:
-        own_lines.update(fact.stack[0] for fact in locate(finding, trial) if fact.stack)
-    if own_lines:
-        return [highlight for highlight in unusual if highlight.line in own_lines]
-
-    # The findings have no facts of their own. Other facts fit if they lie in the functions that the findings name.
-    if not named:
-        return unusual
-    named_functions = {_function_of(highlight.line, trial) for highlight in named}
-    return [highlight for highlight in unusual if _function_of(highlight.line, trial) in named_functions]
+            if line := last_reached(highlight.line, trial.state.source, trial.code):
+                reached.append(highlight._replace(line=line))
+        elif highlight.role == "line" or not reached:  # a function that has never run is only a last resort
+            reached += _way_to_line_that_never_ran(highlight.line, facts, trial, trial.state)
+    return reached
 
 
 def _has_never_run(highlight: Highlight, state: StateIndex[Any]) -> bool:
@@ -173,7 +195,7 @@ def _has_never_run(highlight: Highlight, state: StateIndex[Any]) -> bool:
 
 
 def _way_to_line_that_never_ran(
-    line: Line, recorded: Sequence[Highlight], trial: AnyModel, state: StateIndex[Any]
+    line: Line, facts: Sequence[Fact], trial: AnyModel, state: StateIndex[Any]
 ) -> Iterator[Highlight]:
     """Yield the last line that has run on the way to a line that has not, with a note. Screen: raft-spawn."""
     until = state.recording.until  # the recorded run may have ended there
@@ -183,33 +205,33 @@ def _way_to_line_that_never_ran(
     if reached is None:
         yield never_ran
     elif _function_of(reached, trial) == _function_of(line, trial):
-        yield Highlight(reached, _last_fact_at(reached, recorded, state))
+        yield Highlight(reached, _last_fact_at(reached, facts, state))
         yield never_ran
     else:
         note = f"no thread got from here to {line.function} ({line}){deadline}"
-        yield Highlight(reached, _last_fact_at(reached, recorded, state), note=note)
+        yield Highlight(reached, _last_fact_at(reached, facts, state), note=note)
 
 
-def _last_fact_at(line: Line, recorded: Sequence[Highlight], state: StateIndex[Any]) -> Fact | None:
+def _last_fact_at(line: Line, facts: Sequence[Fact], state: StateIndex[Any]) -> Fact | None:
     """Return the report's fact about a line, or else the line's last decision on any server."""
-    for highlight in recorded:
-        if highlight.line.location == line.location:
-            return highlight.fact
+    for fact in facts:
+        if fact.stack[0].location == line.location:
+            return fact
     for decision in reversed(state.recording.decisions):
         if decision.line.location == line.location and decision.time <= state.end:
             return state.decided(decision)
     return None
 
 
-# --- the code that has decided for the first candidate ---
+# --- the code that has decided for the first line ---
 
 
-def _caller_of_helper(line: Line, recorded: Sequence[Highlight], trial: AnyModel) -> Line | None:
+def _caller_of_helper(line: Line, facts: Sequence[Fact], trial: AnyModel) -> Line | None:
     """If a fact happened in a line of a helper, return the nearest caller that is no helper, or else the outermost one.
 
     Screen: raft-Start.
     """
-    stacks = [each.fact.stack for each in recorded if each.fact and each.line.location == line.location]
+    stacks = [fact.stack for fact in facts if fact.stack[0].location == line.location]
     if not stacks or not _is_helper(line, trial):
         return None
     callers = [caller for caller in stacks[0] if _function_of(caller, trial) != _function_of(line, trial)]
@@ -217,20 +239,6 @@ def _caller_of_helper(line: Line, recorded: Sequence[Highlight], trial: AnyModel
         if not _is_helper(caller, trial):
             return caller
     return callers[-1] if callers else None
-
-
-def _with_caller_of_setter(highlight: Highlight, shown: Container[object], trial: AnyModel) -> Highlight:
-    """If a later excerpt has a change in a helper that tests nothing, name the helper's caller.
-
-    A further excerpt would not fit. `shown` has the functions with one. Screen: helper-hides-the-missing-notify.
-    """
-    fact = highlight.fact
-    if fact is None or fact.has_code or len(fact.stack) < 2 or not _is_helper(highlight.line, trial):
-        return highlight
-    caller = fact.stack[1]
-    if trial.code.guards(highlight.line) or _function_of(caller, trial) in shown:
-        return highlight
-    return highlight._replace(caller=caller)
 
 
 def _is_helper(line: Line, trial: AnyModel) -> bool:
@@ -241,14 +249,6 @@ def _is_helper(line: Line, trial: AnyModel) -> bool:
     statements = [node for node in ast.walk(functions[0]) if isinstance(node, ast.stmt) and not is_docstring(node)]
     statements.remove(functions[0])  # the `def` itself
     return len(statements) <= MAX_HELPER
-
-
-def _first_condition(candidates: Sequence[Highlight], trial: AnyModel) -> Line:
-    """Return the first candidate's line. If that line only stores a value, a condition before it has decided."""
-    first = candidates[0].line
-    guards = [guard.location for guard, _ in trial.code.guards(first)]
-    conditions = (each.line for each in candidates if each.line.location in guards)
-    return first if trial.code.condition(first) else next(conditions, first)
 
 
 def _comparisons_in_helpers(line: Line, trial: AnyModel) -> Iterator[Highlight]:
@@ -271,46 +271,19 @@ def _has_node(line: Line, kinds: tuple[type[ast.AST], ...], trial: AnyModel) -> 
     return statement is not None and any(isinstance(node, kinds) for node in ast.walk(statement))
 
 
-def _missing_assignments(condition: Line, recorded: Sequence[Highlight], trial: AnyModel) -> Iterator[Highlight]:
-    """If a condition tests a field that has never changed on any server, yield an assignment to it that never ran.
-
-    If `commitIndex` stays 0, the thread that waits for it is not to blame. Screen: slip-unrelated.
-    """
-    state = trial.state
-    if state is None or not trial.code.condition(condition):
-        return
-    changes = [change for change in state.recording.changes if not change.is_initial]
-    for field in _fields_tested_by(condition, state):
-        if any(concerns(change, field) for change in changes):
-            continue
-        assignment = unrun_assignment(field, condition.file, state.source, trial.code)
-        if assignment:
-            yield from _way_to_line_that_never_ran(assignment, recorded, trial, state)
-
-
-def _fields_tested_by(condition: Line, state: StateIndex[Any]) -> list[Variable]:
-    """Return the fields that a condition names, or that the assignments of its local variables name.
-
-    The fields that only its helpers read do not count, because a helper also reads fields for other purposes.
-    """
-    lines = [condition, *state.code.local_sources(condition).values()]
-    names = names_in(lines, state.source)
-    return [field for field in state.code.variables_read(condition) if field[-1] in names]
-
-
 # --- the other lines of an excerpt ---
 
 
-def _of_one_pass(highlights: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
-    """Replace the facts in one function by those of the first fact's pass. The line of another pass loses its fact."""
+def _of_one_visit(highlights: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
+    """Replace the facts in one function by those of the first fact's visit. A line of another visit loses its fact."""
     facts = [highlight.fact for highlight in highlights if highlight.fact]
-    of_one_pass = []
+    of_one_visit = []
     for highlight in highlights:
         if highlight.fact and trial.state:
-            highlight = highlight._replace(fact=in_same_pass(highlight.fact, facts[0], trial.state))
-        if highlight not in of_one_pass:
-            of_one_pass.append(highlight)
-    return of_one_pass
+            highlight = highlight._replace(fact=in_same_visit(highlight.fact, facts[0], trial.state))
+        if highlight not in of_one_visit:
+            of_one_visit.append(highlight)
+    return of_one_visit
 
 
 def _deciding_values(highlights: Sequence[Highlight], trial: AnyModel) -> Iterator[Highlight]:

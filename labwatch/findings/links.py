@@ -13,8 +13,8 @@ those sends its reader to the wrong code. So each finding is compared with the f
 Findings with the same link keep the order of the lab's detectors, which has causes before their effects. A finding
 hides its consequences only if their link is no stronger than its own.
 
-Only the failure's own exception, a linked stall (labwatch.findings.stalls) and the origin of a wrong value
-(labwatch.findings.origins) precede these findings.
+Only the failure's own exception precedes these findings. The needed stalls (labwatch.findings.stalls) and the origin of
+a wrong value (labwatch.findings.origins) are context, and follow the first of them.
 """
 
 from __future__ import annotations

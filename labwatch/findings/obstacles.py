@@ -43,52 +43,14 @@ def why_unchanged(
     until: float = math.inf,
     without: Container[str] = (),
 ) -> Iterator[Fact]:
-    """Say why a variable has not changed between two times (s): a line assigned the old value, or no such line ran.
+    """Say why a variable has not changed between two times (s), if a condition has kept the owner from its lines.
 
     `without` are functions that change the variable for another purpose than the missing one.
     """
     if not variable:
         return
     writers = [line for line in state.code.writers(variable) if line.function not in without]
-    kept = _assignment_of_old_value(state, owner, variable, writers)
-    if kept and since <= kept.time <= until:
-        yield kept
-        yield from _permanent_obstacle(state, owner, writers, since, until)
-    else:
-        yield from why_not_reached(state, owner, writers, since, until)
-
-
-def _assignment_of_old_value(
-    state: StateIndex[Any], owner: Owner, variable: Variable, writers: Iterable[Line]
-) -> Fact | None:
-    """Describe the last time that one of some lines has assigned a variable its old value.
-
-    Screen: assignment-keeps-the-old-value.
-    """
-    writes = []
-    for writer in writers:
-        write = state.recording.idle_writes.get((owner, writer.file, writer.number))
-        if write:
-            writes.append(write)
-    if not writes:
-        return None
-    time, line = max(writes)
-    values = state.describe_values(owner, [variable], state.position_at(time))
-    kept = values[0] if values else ".".join(variable)
-    return Fact(time, owner, f"kept {kept} as it was", (line,))
-
-
-def _permanent_obstacle(
-    state: StateIndex[Any], owner: Owner, lines: Iterable[Line], since: float, until: float
-) -> Iterator[Fact]:
-    """Yield a condition that has kept all servers from one of some lines, in the whole recording.
-
-    While one line assigns a field its old value, another line may be the one that should run.
-    Screen: raft-take_entries-2.
-    """
-    obstacle = _obstacle_between(state, owner, lines, since, until)
-    if obstacle and obstacle.is_permanent:
-        yield next(_describe(state, obstacle))
+    yield from why_not_reached(state, owner, writers, since, until)
 
 
 def _describe(state: StateIndex[Any], obstacle: Obstacle) -> Iterator[Fact]:
@@ -101,32 +63,13 @@ def _describe(state: StateIndex[Any], obstacle: Obstacle) -> Iterator[Fact]:
 def why_waiting(state: StateIndex[Any], owner: Owner, lines: Sequence[Line]) -> Iterator[Fact]:
     """Yield the condition whose last outcome keeps an owner from some lines, however long ago it was tested.
 
-    A thread that has missed a notification tests nothing any more. Screen: missing-notification-in-a-helper.
+    A thread that waits too long tests nothing any more. Screen: election-timeout-too-long.
     """
     last_by_condition = {branch.line.location: branch for branch in _branches(state, owner, state.end)}
     last_tests = sorted(last_by_condition.values(), key=lambda decision: decision.time)
     obstacle = _likeliest_obstacle(state, lines, last_tests, since=0.0)
-    decision = obstacle.decisions[0] if obstacle else _wait_in_helper(state, lines, last_tests)
-    if decision:
-        yield state.decided(decision, after=" when it was last tested")
-
-
-def _wait_in_helper(state: StateIndex[Any], lines: Sequence[Line], last_tests: Sequence[Decision]) -> Decision | None:
-    """Return the false predicate of a `wait_for` in a helper that some lines, or their conditions, call.
-
-    Screen: missing-notification-in-a-helper.
-    """
-    helpers: set[str] = set()
-    for line in lines:
-        helpers |= state.code.helpers(line)
-        for condition, _ in state.code.guards(line):
-            helpers |= state.code.helpers(condition)
-
-    for decision in reversed(last_tests):
-        if state.source.outside_lambda(decision.line).function in helpers:
-            is_waiting = state.code.is_wait(decision.line) and not decision.outcome
-            return decision if is_waiting else None
-    return None
+    if obstacle:
+        yield state.decided(obstacle.decisions[0], after=" when it was last tested")
 
 
 # --- the search for an obstacle ---
@@ -207,7 +150,9 @@ def _first_closed_guard(state: StateIndex[Any], line: Line, tested: ByCondition)
     """Return the decisions of the first condition before a line that has let no thread pass; [] if there is none."""
     for condition, needed_outcome in state.code.guards(line):
         decisions = tested.get(condition.location, [])
-        if decisions and all(decision.outcome != needed_outcome for decision in decisions):
+        if not decisions or state.only_skips_itself(decisions[0]):
+            continue
+        if all(decision.outcome != needed_outcome for decision in decisions):
             return decisions
     return []
 

@@ -15,7 +15,7 @@ from labwatch.findings.highlights import find_highlights
 from labwatch.findings.links import in_order_of_evidence, link_of, strength_of, was_cut_short
 from labwatch.findings.locate import functions_of, locate
 from labwatch.findings.origins.choice import find_origin
-from labwatch.findings.stalls import STALLED, explain_by_stall, list_stalled_lines
+from labwatch.findings.stalls import STALLED, list_stalled_lines
 from labwatch.findings.wording import has_happened, quote, word, word_briefly
 from labwatch.source import Line
 
@@ -36,10 +36,8 @@ def present(trial: Model, detectors: Sequence[Detector[Model]]) -> Explanation:
     exceptions = [finding for finding in findings if _is_exception(finding)]
     others = [finding for finding in findings if not _is_exception(finding)]
     linked = [*exceptions, *in_order_of_evidence(others)]
-    stalls = _linked_stalls(linked, trial)
-    linked = [*stalls, *linked] if stalls else _with_origin(linked, trial)
-    stalled_lines = [] if stalls else _run(Detector(list_stalled_lines, "stalled lines", Family.HINT), trial)
-    unrelated = [finding.after(REMARK) for finding in stalled_lines]
+    linked = _after_first_cause(_context_of(linked, trial), linked)
+    unrelated = []
     for finding in others:
         if finding.link is Link.NONE and finding.observation and not finding.needs_restart:
             unrelated.append(replace(finding, question="").after(REMARK))
@@ -159,19 +157,17 @@ def _is_exception(finding: Finding) -> bool:
     return finding.kind == EXCEPTION and finding.quoted is not None
 
 
-def _linked_stalls(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
-    """Return the stall that has led to the failure or to one of the findings, if there is one."""
-    return list(_run(Detector(lambda trial: explain_by_stall(trial, findings), STALLED, Family.CONTEXT), trial))
+def _context_of(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
+    """Return the line that has made an exception's wrong value, and the stalls that the failure needs."""
+    origins: Detector[AnyModel] = Detector(lambda trial: find_origin(trial, findings), ORIGIN, Family.CONTEXT)
+    stalls = Detector(list_stalled_lines, STALLED, Family.CONTEXT)
+    return [*_run(origins, trial), *_run(stalls, trial)]
 
 
-def _with_origin(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
-    """Put the line that has made a wrong value before the causes. That fact takes the place of their guesses."""
-    origins = list(_run(Detector(lambda trial: find_origin(trial, findings), ORIGIN, Family.CONTEXT), trial))
-    if not origins:
-        return list(findings)
-    exceptions = [finding for finding in findings if _is_exception(finding)]
-    others = [replace(finding, question="") for finding in findings if not _is_exception(finding)]
-    return [*exceptions, *origins, *others]
+def _after_first_cause(context: Sequence[Finding], findings: Sequence[Finding]) -> list[Finding]:
+    """Insert context, such as a stall, after the first finding that has a sentence."""
+    position = next((n for n, finding in enumerate(findings, 1) if finding.observation), 1)
+    return [*findings[:position], *context, *findings[position:]]
 
 
 def _find_slips(trial: Model, detectors: Sequence[Detector[Model]]) -> list[Finding]:
@@ -202,7 +198,7 @@ def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation
         fact_ranks=tuple(ranked_facts.index(fact) for fact in facts),
         fact_code=tuple(_code_of(fact, trial) for fact in facts),
         code=quote(main_line, trial, str(main_line)) if main_line else "",
-        highlights=find_highlights(leading, ranked_facts, trial),
+        highlights=find_highlights(leading, trial),
         mistake=_name_mistake(findings, trial),
     )
 
@@ -210,17 +206,15 @@ def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation
 def _all_facts(findings: Sequence[Finding], trial: AnyModel) -> Iterator[Fact]:
     """Yield the facts of some findings, the most telling one first."""
     yield from _facts_with_heading(findings)
-    if any(map(_is_exception, findings)):
-        # The exception's own facts would fill the list.
-        for finding in findings:
-            if finding.kind in (ORIGIN, SHARED_OBJECT):
-                yield from finding.facts
+    for finding in findings:  # the facts of an exception or of the first cause would fill the list
+        if finding.kind in (ORIGIN, STALLED, SHARED_OBJECT):
+            yield from finding.facts
     for finding in findings:
         yield from locate(finding, trial)
 
 
 def _facts_with_heading(findings: Sequence[Finding]) -> Iterator[Fact]:
-    """Yield a stall and the first wrong step. An exception is an earlier finding, whose facts would crowd them out.
+    """Yield the first wrong step. An exception is an earlier finding, whose facts would crowd it out.
 
     Screen: exception-after-a-cut-log.
     """
@@ -229,13 +223,14 @@ def _facts_with_heading(findings: Sequence[Finding]) -> Iterator[Fact]:
 
 
 def _findings_with_excerpts(findings: Sequence[Finding]) -> list[Finding]:
-    """Return the findings whose code a report shows: an exception, the origin of a value, and the first cause."""
+    """Return the findings whose code a report shows: an exception, the first cause, and its origin or stall."""
     exceptions = [finding for finding in findings if _is_exception(finding)]
-    origins = [finding for finding in findings if finding.kind == ORIGIN]
-    causes = [finding for finding in findings if finding.observation and finding.kind != ORIGIN]
-    if not causes and not origins:  # a finding without a sentence may still have a line, such as an endless loop
-        causes = [finding for finding in findings if finding.quoted and finding.kind != EXCEPTION]
-    return exceptions + origins + causes[:1]
+    context = [finding for finding in findings if finding.kind in (ORIGIN, STALLED)]
+    others = [finding for finding in findings if finding.kind not in (EXCEPTION, ORIGIN, STALLED)]
+    causes = [finding for finding in others if finding.observation]
+    if not causes and not context:  # a finding without a sentence may still have a line, such as an endless loop
+        causes = [finding for finding in others if finding.quoted or finding.facts or finding.events]
+    return [*exceptions, *causes[:1], *context]
 
 
 def _code_of(fact: Fact, trial: AnyModel) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
 from labwatch import journal as j
@@ -16,7 +17,7 @@ from labwatch.trial_model import Call, quote_sent, request_fields
 def request_built(state: StateIndex[Any], sent: j.Sent) -> Iterator[Fact]:
     """Describe where a server has built a request. Screen: source-of-a-snapshot-term."""
     if built := building_of(state, sent):
-        yield _fact_about(built, f"built {quote_sent(sent)} for server {sent.to}")
+        yield replace(_fact_about(built, f"built {quote_sent(sent)} for server {sent.to}"), is_source=True)
 
 
 def building_of(state: StateIndex[Any], sent: j.Sent) -> Message | None:
@@ -46,7 +47,7 @@ def message_built(state: StateIndex[Any], owner: Owner, passed: Origin, message:
 
 def _fact_about(built: Message, text: str) -> Fact:
     position = built.changes - 0.25  # after the decisions that follow the last change, and before the next change
-    return Fact(built.origin.time, built.owner, text, built.origin.stack, position)
+    return replace(Fact.at(built.origin, built.owner, text), position=position)
 
 
 def _last_built(

@@ -308,6 +308,7 @@ class StateIndex(Generic[CallType]):
             self.position[change],
             is_earlier=change.is_initial and not stack and self.recording.since > 0,
             is_routine=is_constant(change),
+            visit=change.origin.visit,
         )
 
     def facts(self, changes: Iterable[Change]) -> Iterator[Fact]:
@@ -401,6 +402,7 @@ class StateIndex(Generic[CallType]):
             has_code=bool(condition),
             notes=(note, before.rstrip("; ")) if before else (note,),
             is_routine=not after and self.is_exit_not_taken(decision),  # with `after`, the caller has seen more in it
+            visit=decision.visit,
         )
 
     def is_exit_not_taken(self, decision: Decision) -> bool:

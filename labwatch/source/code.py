@@ -133,14 +133,6 @@ class Code:
         heads = self._source.functions(function)
         return [found for node, _ in heads for found in self._source.executed(cls, inside=node)]
 
-    def is_wait(self, line: Line) -> bool:
-        """Whether a line calls `wait_for` with a lambda."""
-        statement = self._statement(line)
-        return (
-            not isinstance(statement, ast.If | ast.While | ast.Assert | ast.For)
-            and _condition_of(statement) is not None
-        )
-
     def is_setting(self, line: Line) -> bool:
         """Whether a condition reads no argument or local variable, as `if DEBUG:` does.
 
@@ -191,14 +183,6 @@ class Code:
     def variables_in_function(self, line: Line) -> list[Variable]:
         """The fields that a line's function uses itself."""
         return list(dict.fromkeys(filter(None, map(self._variable, self._nodes_of_function(line)))))
-
-    def variables_read_up_to(self, line: Line) -> list[Variable]:
-        """The fields that a line's function reads in this line and above it."""
-        found: dict[Variable, None] = {}
-        for node in self._nodes_of_function(line):
-            if isinstance(node, ast.stmt) and not isinstance(node, ast.FunctionDef) and node.lineno <= line.number:
-                found |= dict.fromkeys(self.variables_read(self._lines[node]))
-        return list(found)
 
     def names_read(self, line: Line) -> list[str]:
         """The local variables that a line reads."""

@@ -111,6 +111,11 @@ class Source:
         statement = self.statement(line)
         return self.functions_around(statement) if statement else []
 
+    def is_inside(self, line: Line, block: type[ast.stmt]) -> bool:
+        """Whether a line lies in a kind of block, such as ast.While, or begins one."""
+        statement = self.statement(line)
+        return statement is not None and any(isinstance(node, block) for node in self.around(statement))
+
     def enclosed(self, line: Line) -> Line:
         """Return the line with the name of its outermost function; a nested function counts as a part of that one."""
         functions = self.functions_at(line)

@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable
 
-from labrpc.harness.stacks.source_files import head_of, name_of
-from labwatch.source.code import Code, Variable
+from labwatch.source.code import Code
 from labwatch.source.index import Source
 from labwatch.source.lines import Line
-
-REMOVING_METHODS = {"pop", "remove", "discard", "clear"}
 
 
 def last_reached(line: Line, source: Source, code: Code) -> Line | None:
@@ -31,52 +27,3 @@ def last_reached(line: Line, source: Source, code: Code) -> Line | None:
             queue += [use for use in uses if use.function not in seen]
             seen.update(use.function for use in uses)
     return None
-
-
-def unrun_assignment(field: Variable, file: str, source: Source, code: Code) -> Line | None:
-    """Return a line in a file that would change a field in a running server, but has never run.
-
-    Prefer a line in a function that has run, because a condition there has skipped it. A removal does not count,
-    because a field that has never changed has nothing to remove.
-    """
-    unrun = []
-    for line in code.writers(field):
-        names_the_field = names_in([line], source).issuperset(field)  # and not only an object around the field
-        if names_in([line], source) & REMOVING_METHODS or isinstance(source.statement(line), ast.Delete):
-            continue
-        if line.file == file and names_the_field and not source.has_run(line) and not _runs_only_at_start(line, source):
-            unrun.append(line)
-    for line in unrun:
-        if source.function_has_run(line):
-            return line
-    return unrun[0] if unrun else None
-
-
-def names_in(lines: Iterable[Line], source: Source) -> set[str]:
-    """Return the names of the variables, attributes and functions in some statements, without their blocks."""
-    names: set[str] = set()
-    for line in lines:
-        statement = source.statement(line)
-        if statement is None:
-            continue
-        for part in head_of(statement):
-            names.update(name_of(node) for node in ast.walk(part))
-    return names
-
-
-def _runs_only_at_start(line: Line, source: Source) -> bool:
-    """Whether a line is in a constructor, or in a function that only constructors and functions like Make call.
-
-    Such a line restores the saved state, so it rightly never runs in a trial without a crash.
-    """
-    if line.function == "__init__":
-        return True
-    methods: set[str] = set()
-    for cls in source.nodes(ast.ClassDef):
-        methods.update(node.name for node in cls.body if isinstance(node, ast.FunctionDef))
-    callers = set()
-    for use in source.uses(line.function):
-        functions = source.functions_at(use)
-        if functions:
-            callers.add(functions[-1].name)  # the outermost one, which may be a method
-    return bool(callers) and callers.isdisjoint(methods - {"__init__"})

@@ -8,7 +8,7 @@ from enum import Enum
 from types import GetSetDescriptorType, MemberDescriptorType, SimpleNamespace
 from typing import Any, Literal
 
-from labwatch.state.values import PRESENT, Members, Object, Opaque, Value, value_text
+from labwatch.state.values import PRESENT, Members, Object, Opaque, Tuple, Value, value_text
 
 Shape = Literal["plain", "list", "dict", "set", "object", "opaque"]
 _Namespace = Mapping[str, Any]  # the `__dict__` of a class
@@ -94,7 +94,7 @@ class Inspector:
         """Copy a key of a dict, or a member of a set. The result is hashable, and differs for different keys."""
         cls = self._class_of(value)
         if cls.container is tuple:
-            return tuple(map(self.key, self.items(value)))
+            return Tuple(map(self.key, self.items(value)))
         if cls.shape == "plain" or cls.is_enum:
             return self.leaf(value)
         return _ObjectKey(value_text(self.copy(value, 2)), id(value))
@@ -103,7 +103,8 @@ class Inspector:
         """Copy a value with its contents, down to a depth."""
         match self.shape(value) if depth else "opaque":
             case "list":
-                return tuple(self.copy(item, depth - 1) for item in self.items(value))
+                items = (self.copy(item, depth - 1) for item in self.items(value))
+                return Tuple(items) if issubclass(type(value), tuple) else tuple(items)
             case "dict":
                 return {self.key(key): self.copy(part, depth - 1) for key, part in self.pairs(value)}
             case "set":

@@ -29,6 +29,7 @@ from labwatch.state.instrument import LOOKUP, PREFIX, statement_hook
 from labwatch.state.recording import CLIENTS, Alias, Change, Decision, Message, Origin, Owner, Part, Raise, Recording
 from labwatch.state.tracked_objects import Node, Place, TrackedObjects
 from labwatch.state.values import Value
+from labwatch.state.visits import Visits, hook_name
 
 __tracebackhide__ = True
 
@@ -70,6 +71,7 @@ class Recorder:
     def __init__(self, source: Source, since: float = 0.0, until: float | None = None) -> None:
         self.recording = Recording(since, until)
         self.sections = CriticalSections(self.recording, self._origin)  # to which the caller reports the locks
+        self.visits = Visits()
         self._modules: set[str] = set()  # the solution's, by name
         self._source = source
         code = Code(source)
@@ -108,7 +110,7 @@ class Recorder:
         self._modules.add(module.__name__)
         hooks = {name: getattr(self, f"_{name}") for name in _HOOKS}
         hooks |= {"Exception": Exception, statement_hook(path): self.recording.ran.setdefault(path, set()).add}
-        return {PREFIX + name: hook for name, hook in hooks.items()}
+        return {PREFIX + name: hook for name, hook in hooks.items()} | {hook_name(path): self.visits.hook()}
 
     def following(
         self, part: Part, make: Callable[..., Any], method: str = "", before: BeforeMake | None = None
@@ -329,25 +331,26 @@ class Recorder:
 
     def _decision(self, target: object, outcome: bool, operands: list[tuple[Span, Value]]) -> Decision | None:
         owner = _owner_of(self._nodes.get(id(target)))
-        if owner is None or self._is_setting(line := self._line(next(self._frames()))):
+        if owner is None:
+            return None
+        frame = next(self._frames())
+        line = self._line(frame)
+        if self._is_setting(line):
             return None
         self._refresh(owner, line)
-        changes = len(self.recording.changes)
-        return Decision(owner, self._now(), self._journal.count, self._thread()[1], line, outcome, changes, operands)
+        moment = self._now(), self._journal.count, self._thread()[1]
+        return Decision(owner, *moment, line, outcome, len(self.recording.changes), operands, self.visits.of(frame))
 
     @_guarded
     def _compare(self, node: Node, name: str | None, appended: bool = False, parts_too: bool = False) -> None:
         """Record the changes in an attribute, or without `name` in a whole object."""
-        before, owner = len(self.recording.changes), _owner_of(node)
+        before = len(self.recording.changes)
         if name is None:
             self._objects.compare(node, appended=appended, parts_too=parts_too)
         else:
             self._objects.compare_attribute(node, name)
             if len(self.recording.changes) == before:
                 self._objects.replace_opaque(node, name)
-        if len(self.recording.changes) == before and owner is not None:
-            line = self._stack()[0]
-            self.recording.idle_writes[owner, line.file, line.number] = self._now(), line
 
     @_guarded
     def _refresh(self, owner: Owner, *lines: Line) -> None:
@@ -377,7 +380,7 @@ class Recorder:
             self._refresh(owner, *lines)
         _attributes_of_error(error)[_RAISE] = Raise(
             owner,
-            self._origin()._replace(stack=tuple(lines)),
+            self._origin()._replace(stack=tuple(lines), visit=self.visits.of(frames[0])),
             len(self.recording.changes),
             tuple({name: self._copy_variable(value) for name, value in names.items()} for names in variables),
         )
@@ -402,13 +405,12 @@ class Recorder:
         return Message(owner, self._origin(), self._inspector.copy(value, 1), len(self.recording.changes))
 
     def _origin(self) -> Origin:
-        stack = () if self._is_copying or self._is_refreshing else self._stack()
-        return Origin(self._now(), self._journal.count, *self._thread(), stack)
-
-    def _stack(self) -> tuple[Line, ...]:
-        """Return the running thread's lines. A call of a setter counts as the assignment itself."""
-        stack = tuple(map(self._line, self._frames()))
-        return stack[1:] if len(stack) > 1 and self._is_in_setter(stack[0]) else stack
+        """Return where the running thread is. A call of a setter counts as the assignment itself."""
+        frames = [] if self._is_copying or self._is_refreshing else list(self._frames())
+        if len(frames) > 1 and self._is_in_setter(self._line(frames[0])):
+            del frames[0]
+        visit = self.visits.of(frames[0]) if frames else ()
+        return Origin(self._now(), self._journal.count, *self._thread(), tuple(map(self._line, frames)), visit)
 
     def _now(self) -> float:
         return self._clock() - self._journal.origin

@@ -17,7 +17,7 @@ from typing import Any
 
 from labwatch.state.inspection import MAX_DEPTH, Inspector, Shape
 from labwatch.state.recording import Owner
-from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object, Opaque, Path, Value
+from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object, Opaque, Path, Tuple, Value
 
 # `glance` runs at each recorded condition, so it compares at most so many items of a container. The value is a guess.
 MAX_GLANCED = 16
@@ -255,7 +255,8 @@ class TrackedObjects:
         if not isinstance(part, Node):
             return part
         if part.shape == "list":
-            return tuple(map(self._copy, part.parts))
+            items = map(self._copy, part.parts)
+            return Tuple(items) if issubclass(type(part.target), tuple) else tuple(items)
         parts = {key: self._copy(inner) for key, inner in part.parts.items()}
         if part.shape == "object":
             return Object(self._inspector.name(part.target), parts)

@@ -1,7 +1,8 @@
 """Copies of a solution's values, the paths that lead to them, and both as text.
 
-None, bool, int, float, str and bytes stand for themselves. A list, deque or tuple becomes a tuple, a dict a dict, a set
-a Members, and an object of the solution an Object. Everything else, such as a lock, is Opaque. No copy ever changes.
+None, bool, int, float, str and bytes stand for themselves. A list or deque becomes a tuple, a tuple a Tuple, a dict a
+dict, a set a Members, and an object of the solution an Object. Everything else, such as a lock, is Opaque. No copy ever
+changes.
 """
 
 from __future__ import annotations
@@ -26,6 +27,12 @@ class Object:
 
     cls: str
     fields: dict[str, Value]
+
+
+class Tuple(tuple[Any, ...]):
+    """A tuple of the solution. It differs from the copy of a list only in its text."""
+
+    __slots__ = ()
 
 
 class Members(dict[Any, Any]):
@@ -91,7 +98,10 @@ def value_text(value: Value, width: int = MAX_WIDTH) -> str:
         case tuple():
             last = [value_text(part, width - 16) for part in value[: -width - 1 : -1]] if width > 16 else ["..."]
             shown = _fitting(last, width, "...")[::-1] if value else []
-            return f"[{', '.join(shown)}]" + (f" ({len(value)} items)" if "..." in shown else "")
+            text = f"[{', '.join(shown)}]"
+            if isinstance(value, Tuple):
+                text = f"({shown[0]},)" if len(value) == 1 else f"({', '.join(shown)})"
+            return text + (f" ({len(value)} items)" if "..." in shown else "")
         case dict():
             pairs = [(value_text(key, width // 2), part) for key, part in list(value.items())[:width]]
             parts = [key if part is PRESENT else f"{key}: {value_text(part, width // 2)}" for key, part in pairs]

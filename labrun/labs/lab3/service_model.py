@@ -261,7 +261,7 @@ class ServiceIndex:
             waiting = [call for call in self.calls(operation) if _waits_during(call, took) or is_in_handler(call)]
             if not value:
                 without_value += waiting
-            elif _has_value(took.command, command, value) and _is_about_key(took.command, command, operation.key):
+            elif _is_command_for(took.command, command, value, self.calls(operation)[0]):
                 with_value[value] += waiting or self.calls(operation)[:1]
 
         # A value may occur in a command only as a part of another one, as "red" does in "red-2".
@@ -390,6 +390,24 @@ def _is_about_key(command: object, words: str, key: str) -> bool:
     """Whether a command has a key among its fields. A command with a whole shard has it as the name of a field."""
     is_in_table = any(name.endswith(f".{key}") for name in getattr(command, "fields", ()))
     return _words(key) in words and not is_in_table
+
+
+def _is_command_for(command: object, words: str, value: str, call: ClerkCall) -> bool:
+    """Whether a command has the key and the written value of a Call's operation.
+
+    A short value may equal another operation's key. So the fields that have the same name as in the request decide.
+    """
+    key = call.operation.key
+    if not (_has_value(command, words, value) and _is_about_key(command, words, key)):
+        return False
+    by_name = defaultdict(list)
+    for name, in_command in getattr(command, "fields", {}).items():
+        by_name[name.rpartition(".")[2].lower()].append(in_command)
+    for name, sent in fields_of(call.args).items():
+        in_command = by_name[name.rpartition(".")[2].lower()]
+        if sent in (key, value) and in_command and sent not in in_command:
+            return False
+    return True
 
 
 def _similarity(call: ClerkCall, command: str) -> float:

@@ -2,8 +2,7 @@
 
     trail           follows an expression back: through variables, fields, requests and replies
     offending       chooses the value that has caused an exception, and the trail that leads to its line
-    new_behaviour   finds the first number that has gone down, become negative, or come back older from a restart
-    choice          decides which of the two a report shows
+    choice          decides whether a report shows that line
 
 An origin is a fact with its line. It asks no question, and does not name the mistake by which failures are grouped.
 """

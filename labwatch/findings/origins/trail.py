@@ -56,7 +56,7 @@ class Trail:
         return self.origin.stack[0]
 
     def with_stack(self, *stack: Line) -> Trail:
-        return replace(self, origin=self.origin._replace(stack=stack))
+        return replace(self, origin=self.origin._replace(stack=stack, visit=()))
 
 
 class Follower:

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from dataclasses import replace
 from pathlib import Path
 from random import Random
-from types import SimpleNamespace
 
 import pytest
 
@@ -19,10 +17,6 @@ from labrun.hunt.steps import LEADER, Scenario, Step, all_but
 from labrun.trials.stalls import StallLine
 from labrun.trials.virtual_time import Window
 from labwatch import journal as j
-from labwatch.findings import stalls
-from labwatch.findings.finding import Finding
-from labwatch.source import Line
-from labwatch.state.recording import Origin
 from raft.raft import AppendEntriesArgs, AppendEntriesReply, RequestVoteArgs, RequestVoteReply
 from support.changes import MARK, PLAIN, changed, edit, marked_line, write_raft
 from support.fake_raft_trial import FakeTrial
@@ -191,9 +185,7 @@ def test_saved_test_explains_its_stall_and_follows_the_line(tmp_path):
     cause = output.rpartition("likely causes")[2].lstrip("- ")
     line = marked_line(file)
     assert status == pytest.ExitCode.TESTS_FAILED
-    assert cause.startswith("a thread of server ")
-    assert f" s before myraft.py:{line}, as a real thread can, and meanwhile `" in cause
-    assert "`currentTerm` went from 1 to 2" in cause.partition(": does it check again?")[0]
+    assert f"they stalled at myraft.py:{line}" in cause
     assert f"{line} | with self.mu:" in cause
 
     edit(file, f"{MARK}\n", SECOND_CHECK)
@@ -202,7 +194,7 @@ def test_saved_test_explains_its_stall_and_follows_the_line(tmp_path):
 
     edit(file, SECOND_CHECK, SECOND_CHECK.replace("self.state", "self.role"))
     status, output = run_test(tmp_path)
-    assert (status, "as a real thread can" in output) == (pytest.ExitCode.TESTS_FAILED, False)
+    assert (status, "they stalled at" in output) == (pytest.ExitCode.TESTS_FAILED, False)
 
     write_raft(tmp_path, PLAIN)
     status, output = run_test(tmp_path)
@@ -241,14 +233,12 @@ def TestHunt2B(make_config):
 
 
 @pytest.mark.release
-def test_cause_names_the_stall_during_which_its_server_went_wrong(tmp_path):
+def test_cause_names_only_the_stall_that_the_failure_needs(tmp_path):
     file = write_raft(tmp_path, changed(PLAIN, methods=PUTS_IN_TWO_THREADS))
     (tmp_path / "test_scenario.py").write_text(TWO_STALLS)
     _, output = run_test(tmp_path)
-    server = re.search(r"server (\d) apply out of order", output)[1]
-    cause = output.rpartition("likely causes")[2].lstrip("- ").partition("?")[0]
-    assert re.match(rf"a thread of server {server} waited \S+ s before myraft.py:{marked_line(file)}, ", cause)
-    assert cause.endswith("can another thread get ahead of it")
+    assert re.search(rf"they stalled at myraft.py:{marked_line(file)} -", output)
+    assert output.rindex("several of its threads put messages") < output.rindex("they stalled at")
 
 
 INNOCENT_STALLS = """
@@ -268,29 +258,12 @@ def TestHunt2A(make_config):
 
 
 @pytest.mark.release
-def test_stall_at_the_first_line_of_a_handler_is_listed_and_not_blamed(tmp_path):
-    """The handler's thread has run other handlers before, and these have read the fields that change."""
+def test_stall_at_the_first_line_of_a_handler_is_listed(tmp_path):
     write_raft(tmp_path, PLAIN)
     (tmp_path / "test_scenario.py").write_text(INNOCENT_STALLS)
     _, output = run_test(tmp_path)
     assert "the term has changed" in output
     assert re.search(r"threads stall, as they can on a busy machine; they stalled at myraft.py:\d+", output)
-    assert "check again" not in output
-
-
-@pytest.mark.parametrize(
-    ("server", "begin", "causes_rule", "causes_step"),
-    [(0, 1.5, True, True), (1, 1.5, True, False), (0, 1.0, True, False), (0, 2.1, False, False)],
-    ids=["right before", "another server", "long before", "afterwards"],
-)
-def test_stall_is_blamed_only_if_it_can_have_caused_the_violation(server, begin, causes_rule, causes_step):
-    origin = Origin(begin, 1, "ticker", 1, (Line("myraft.py", 1),))
-    state = SimpleNamespace(end=9, start_of=lambda origin: None)
-    stall = stalls._Stall(j.Stalled(1, begin, server, 0.5, "myraft.py:1"), origin, state, {})
-    violation = j.Saved(2, 2.0, 0, 1, 0, 0, 0)
-    rule = Finding(certainty="proved", events=[violation])
-    assert stalls._may_have_caused(stall, rule) == causes_rule
-    assert stalls._may_have_caused(stall, replace(rule, recorded=[violation])) == causes_step
 
 
 def test_hunt_finds_a_second_section(tmp_path):

@@ -52,6 +52,7 @@ SYMPTOMS: list[Detector[RaftModel]] = [
     traffic.calls_itself,
     rules.warning,
     threads.slow_handlers,
+    threads.full_pool,
     threads.waits_for_a_call,
 ]
 """Reasons why a Raft makes slow progress. They say more than the stage at which it stops."""

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import ast
 import itertools
 import math
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -111,7 +113,8 @@ def applied_out_of_order(trial: RaftModel) -> Iterator[Finding]:
                 is_overtaken = has_failed_test and max(ends, default=0) >= put.index
                 if allowed_indices and (put.index not in allowed_indices or is_overtaken):
                     gap = _describe_gap(trial, put, max({previous_index} | ends), sorted(restored_ends))
-                    yield replace(gap, events=_with_predecessor(trial, put), variables=("applied", "base", "commit"))
+                    gap = replace(gap, events=_with_predecessor(trial, put), variables=("applied", "base", "commit"))
+                    yield _with_putting_threads(trial, gap)
                 previous_index = put.index
                 allowed_indices = {put.index + 1}
 
@@ -140,8 +143,8 @@ def applied_another_command(trial: RaftModel) -> Iterator[Finding]:
                 observation,
                 "does each ApplyMsg have the command of the entry at its own CommandIndex?",
                 events=[put],
-                variables=("applied", "log"),
                 places=trial.places.puts(),
+                facts=list(trial.action(put))[::-1],  # first the line that has built the message
             )
 
 
@@ -270,9 +273,8 @@ def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapsho
             in_order = Doubt("does a snapshot cancel the older entries that wait for their `put`", places=puts)
         return asking(Finding(observation), one_thread, in_order)
     if previous_index:
-        starters = trial.places.starters(puts[-1]) if puts else []
-        may_overlap = len(starters) > 1 and not (trial.state and has_one_thread)
-        question = f"can the threads from {joined(starters[:2])} put at the same time?" if may_overlap else ""
+        starters = trial.places.starters(puts[-1]) if puts and trial.state is None else []  # a recording knows more
+        question = f"can the threads from {joined(starters[:2])} put at the same time?" if len(starters) > 1 else ""
         return Finding(
             f"{observation} after index {previous_index}", question, places=puts, lines=starters[:2] if question else ()
         )
@@ -292,6 +294,36 @@ def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapsho
             places=[trial.source.head("Snapshot"), *trial.places.readers("ReadRaftState")],
         )
     return Finding(f"{observation} first, and it must be 1", places=puts)
+
+
+def _with_putting_threads(trial: RaftModel, gap: Finding) -> Finding:
+    """If another thread has put the message before or after a wrong one, without a common lock, show both threads.
+
+    Screen: a-thread-for-each-message.
+    """
+    state, wrong = trial.state, gap.events[-1]
+    if state is None or not isinstance(wrong, j.Applied):
+        return gap
+    puts = [put for put in puts_in(state.recording) if put.owner == state.owner_of(wrong)]
+    positions = [n for n, put in enumerate(puts) if put.index == wrong.index and put.origin.time <= wrong.time]
+    if not positions:
+        return gap
+    neighbours = puts[max(positions[-1] - 1, 0) : positions[-1] + 2]
+    origins = list({put.origin.ident: put.origin for put in neighbours}.values())  # one for each thread
+    is_locked = all(any(state.source.is_inside(line, ast.With) for line in origin.stack) for origin in origins)
+    if len(origins) == 1 or is_locked:
+        return gap
+
+    # A line that starts several of the threads is to blame. Otherwise each thread has its own `put`.
+    threads_by_start = Counter(start.stack for start in map(state.start_of, origins) if start)
+    lines = [stack[0] for stack, threads in threads_by_start.items() if threads > 1]
+    lines += [origin.line for origin in origins if origin.line]
+    return replace(
+        gap,
+        observation=f"{gap.observation}; several of its threads put messages, so these can overtake each other",
+        question="can a single thread put all of them?",
+        lines=lines,
+    )
 
 
 def _has_one_putting_thread(trial: RaftModel, put: j.Applied) -> bool:

@@ -35,11 +35,12 @@ def asks_for_votes(phase: LastPhase) -> Iterator[Finding]:
     elif not trial.calls:
         found = unsent(trial, "vote", f"no server ever sent RequestVote in {phase.end:.1f} s", facts)
     else:
+        way = trial.places.way_to_call("vote")
         found = Finding(
             f"{named_servers(phase.actors)} heard no leader and asked for no votes from {since:.3f} s to the end at "
             f"{phase.end:.1f} s",
             "does the election timer run out within a second or so, also for a candidate and a former leader?",
-            places=trial.places.way_to_call("vote"),
+            places=[*way[1:2], *trial.writers("timer"), *way[2:], *way[:1]],  # the Call itself is least suspect
             facts=facts,
             servers=phase.actors,
             times=[since, phase.end],

@@ -65,6 +65,8 @@ def wrong_term_from_start(trial: RaftModel) -> Iterator[Finding]:
             begun = {other for server in trial.servers for time, other, _ in trial.terms[server] if time <= took.time}
             if took.term in begun and took.term > term:  # the server may have adopted it without showing it
                 continue
+            if took.term == term:  # the server has shown no term yet, so it may be in term 0
+                continue
             yield Finding(
                 f"Start{where(trial.source.head('Start'))} of server {took.server} returned term {took.term} at "
                 f"{time_of(took)}, but the server was in term {term}",

@@ -241,7 +241,11 @@ def commits(phase: LastPhase) -> Iterator[Finding]:
         observation += f"LeaderCommit was still {commit} at {time_of(phase.newest.sent)}"
     else:
         observation += "no field of AppendEntries is recognised as LeaderCommit"
-    facts = recorded(phase, StageFacts.not_committed, leader)
+    has_committed = phase.applied(leader.server) >= index or phase.has_reached(leader, "commit", index)
+    if has_committed:  # so the request is wrong, and no condition has kept the leader from committing
+        facts = recorded(phase, StageFacts.request, phase.newest.sent)
+    else:
+        facts = recorded(phase, StageFacts.not_committed, leader)
     finding = Finding(observation, facts=facts, servers=[leader.server, *followers], times=[phase.newest.sent.time])
     yield with_hidden_errors(asking(finding, *doubts), trial)
 

@@ -21,9 +21,6 @@ from labwatch.findings.handlers import answer_to_harness
 from labwatch.findings.sources import message_built
 from labwatch.source import Line
 from labwatch.source.code import Variable
-from labwatch.state.recording import Owner
-
-GO_UP_AND_DOWN: tuple[Name, ...] = ("next", "match", "vote", "votes", "role", "timer")
 
 
 class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
@@ -59,9 +56,6 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
 
     def field(self, variable: str) -> Variable:
         return self.variables[cast(Name, variable)]
-
-    def may_go_down(self, owner: Owner, variable: Variable, number: int) -> bool:
-        return owner.part == "server" and variable in [self.variables[name] for name in GO_UP_AND_DOWN]
 
     def writers(self, variable: str) -> list[Line]:
         return self.places.setters(cast(Name, variable))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Container, Iterator
+from dataclasses import replace
 from itertools import islice
 from typing import Concatenate, ParamSpec
 
@@ -53,7 +54,7 @@ class StageFacts:
         owner = max(owners, key=self._last_activity)
         call_sites = self._trial.places.call_sites("vote")
         obstacle = list(islice(why_not_reached(self._state, owner, call_sites, self._since), 2))
-        yield from obstacle or self._last_round(owner)
+        yield from obstacle or why_waiting(self._state, owner, call_sites)
         # A server also changes its term when it adopts a newer one, which has nothing to do with a missing election
         adopters = self._handlers | {line.function for line in self._trial.places.term_adopters()}
         yield from self._stuck(owner, "term", "timer", "role", without=adopters)
@@ -61,16 +62,6 @@ class StageFacts:
     def _last_activity(self, owner: Owner) -> float:
         decisions = self._state.decisions[owner]
         return decisions[-1].time if decisions else 0.0
-
-    def _last_round(self, owner: Owner) -> Iterator[Fact]:
-        """Yield the last condition that was tested on the way to an election. A thread that has ended has left there.
-
-        Screen: election-timeout-too-long.
-        """
-        functions = {line.function for line in self._trial.places.way_to_call("vote")[1:] if line}
-        decisions = [decision for decision in self._state.decisions[owner] if decision.line.function in functions]
-        if decisions:
-            yield from self._state.with_inputs(decisions[-1], after=" when it was last tested")
 
     def vote_refused(self, call: RaftCall) -> Iterator[Fact]:
         """Yield the voter's condition, and the changes that it has read. Screen: raft-consider."""
@@ -112,9 +103,11 @@ class StageFacts:
         winner = state.owner_of(requests[0].sent)
         since = min(call.delivered.time for call in requests if call.delivered)
         until = since + REACTION_TIME
-        yield from self._last(winner, "role", until=until)
         role_changes = state.between(winner, [self._variables["role"]], since, until)
-        if not any(change.origin.event > requests[0].sent.number for change in role_changes):
+        if any(change.origin.event > requests[0].sent.number for change in role_changes):
+            yield replace(state.fact(role_changes[-1]), is_source=True)
+        else:
+            yield from self._last(winner, "role", until=until)
             yield from self._why_still_candidate(winner, since, until)
 
     def _why_still_candidate(self, winner: Owner, since: float, until: float) -> Iterator[Fact]:
@@ -175,12 +168,13 @@ class StageFacts:
             if transition.owner == leader and transition.changes[0].time <= state.end:
                 moves += [change for change in transition.of(next_index) if _may_concern(change.path, peer)]
 
-        if moves:
-            yield state.fact(moves[-1])
-            yield from message_behind(moves[-1], state)
+        is_moving = bool(moves) and moves[-1].time >= self._since
         if call.yes is not True:
             yield from islice(self._refusal(call), 1)
-        if not moves or moves[-1].time < self._since:  # the leader sends the same request again and again
+        if moves:
+            yield replace(state.fact(moves[-1]), is_source=is_moving)
+            yield from message_behind(moves[-1], state)
+        if not is_moving:  # the leader sends the same request again and again
             yield from islice(why_unchanged(state, leader, next_index, self._since), 2)
             yield from request_built(state, call.sent)
         if len(moves) > 1:  # nextIndex may go back and forth
@@ -189,6 +183,10 @@ class StageFacts:
     def not_committed(self, leader: Owner) -> Iterator[Fact]:
         """Yield what keeps the leader from committing an entry that its followers have. Screen: slip-unrelated."""
         return self._stuck(leader, "commit", "match", "log", without=self._handlers)
+
+    def request(self, sent: j.Sent) -> Iterator[Fact]:
+        """Yield the line that has built a wrong request."""
+        return request_built(self._state, sent)
 
     def not_applied(self, owner: Owner, wanted: int) -> Iterator[Fact]:
         """Yield what keeps a server from committing an index, or else from applying it. Screen: raft-next_message."""

@@ -13,12 +13,13 @@ from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labwatch.detectors.locks import SLOW_HANDLER, line_of, slow_requests
 from labwatch.detectors.waits import LONG, has_stalled, lasts, wait_fact
-from labwatch.findings.finding import PITFALL, STAGE, SYMPTOM, Finding, detects
+from labwatch.findings.finding import PITFALL, STAGE, SYMPTOM, Finding, Link, detects
 from labwatch.source import Line, code_patterns
 
 FEW_HEARTBEATS = 3  # to one follower in a whole term
 STORM = 4  # elections of one server
 STORM_TIME = 0.3  # s; less than three of the paper's shortest timeouts
+MIN_QUEUED = 3  # Calls; fewer may follow the end of another one by chance
 WAKE_UP_TIME = 0.005  # s that a thread needs to go on
 
 
@@ -91,27 +92,58 @@ def _queued_calls(trial: RaftModel) -> list[tuple[RaftCall, RaftCall]]:
 def waits_for_a_call(trial: RaftModel) -> Iterator[Finding]:
     """A Call was sent only when another one had returned."""
     for first, second in _queued_calls(trial):
-        server = first.sent.server
-        observed = (
-            f"its Call to server {first.sent.to} took from {time_of(first.sent)} to {time_of(second.sent)}, and it "
-            f"called server {second.sent.to} only then"
+        yield Finding(
+            f"server {first.sent.server} calls one peer after another: {_describe_queued(first, second)}",
+            "does each Call have a thread of its own?",
+            places=trial.places.way_to_call(first.kind),
+            servers=[first.sent.server],
+            times=[first.sent.time, second.sent.time],
         )
-        if pools := trial.source.reads("submit"):
-            yield Finding(
-                f"server {server} waited for a Call: {observed}",
-                f"has the thread pool ({pools[0]}) enough workers if a Call to an unreachable server takes 7 s?",
-                servers=[server],
-                times=[first.sent.time, second.sent.time],
-                lines=pools[:1],
-            )
-        else:
-            yield Finding(
-                f"server {server} calls one peer after another: {observed}",
-                "does each Call have a thread of its own?",
-                places=trial.places.way_to_call(first.kind),
-                servers=[server],
-                times=[first.sent.time, second.sent.time],
-            )
+
+
+@detects(waits_for_a_call.kind, SYMPTOM)
+def full_pool(trial: RaftModel) -> Iterator[Finding]:
+    """Calls have waited for a free worker of a thread pool. That delays all messages, so it explains a stall."""
+    submits = trial.source.reads("submit")
+    if not submits:
+        return
+    pool = trial.source.first(trial.source.calls_of("ThreadPoolExecutor")) or submits[0]
+    for first, second in _queued_calls(trial) or _calls_after_lost_ones(trial):
+        yield Finding(
+            f"server {first.sent.server} waited for a Call: {_describe_queued(first, second)}",
+            f"has the thread pool ({pool}) enough workers if a Call to an unreachable server takes 7 s?",
+            servers=[first.sent.server],
+            times=[first.sent.time, second.sent.time],
+            lines=[pool],
+            link=Link.PROVED if has_stalled(trial) else Link.POSSIBLE,
+        )
+
+
+def _calls_after_lost_ones(trial: RaftModel) -> list[tuple[RaftCall, RaftCall]]:
+    """Like `_queued_calls`, for a cluster whose terms are too short to have pauses.
+
+    The pairs count if at least a third of the slow and lost Calls have one.
+    """
+    pairs = []
+    lost_calls = 0
+    for server in trial.servers:
+        calls = [call for call in trial.calls.values() if call.sent.server == server]
+        times = [call.sent.time for call in calls]
+        for call in calls:
+            if call.delivered or not call.returned or call.returned - call.sent.time <= REACTION_TIME:
+                continue
+            lost_calls += 1
+            start, end = (bisect.bisect_left(times, time) for time in (call.returned, call.returned + WAKE_UP_TIME))
+            if start < end and calls[start].sent.to != call.sent.to:
+                pairs.append((call, calls[start]))
+    return pairs if len(pairs) >= max(MIN_QUEUED, lost_calls / 3) else []
+
+
+def _describe_queued(first: RaftCall, second: RaftCall) -> str:
+    return (
+        f"its Call to server {first.sent.to} took from {time_of(first.sent)} to {time_of(second.sent)}, and it "
+        f"called server {second.sent.to} only then"
+    )
 
 
 @detects("long sleep", PITFALL)

@@ -91,8 +91,8 @@ def _describe_leading_on(server: Instance, term: int, adoption: Change, request:
                 context=[adoption],
             )
         transition = server.state.transition_of[adoption]
-        if server.role.after(transition.changes[-1]) != server.role.before(transition.changes[0]):
-            # The server did step down, but a thread has acted anyway.
+        if server.role.after(transition.changes[-1]) not in (server.roles.leader, server.roles.candidate):
+            # The server was a follower after the adoption, but a thread has acted anyway.
             return wrong_step(
                 LEADS_ON,
                 observation,
@@ -103,14 +103,15 @@ def _describe_leading_on(server: Instance, term: int, adoption: Change, request:
                 context=[adoption, role_change],
             )
 
-    # The adoption has left the role as it was, or the role is not confirmed.
+    # The adoption has left the server a leader or a candidate. If the role is not confirmed, the lab cannot tell.
     return wrong_step(
         LEADS_ON,
         observation,
-        "does it become a follower whenever it adopts a term?",
+        "does it become a follower whenever it adopts a term?" if server.roles else "",
         event=server.event_before(adoption),
         change=adoption,
         context=[role_change],
+        lines=[] if server.roles else [*filter(None, [server.line_of(request)])],
     )
 
 

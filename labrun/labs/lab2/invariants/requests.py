@@ -7,7 +7,7 @@ request's term.
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from labrpc.harness.wording import time_of
@@ -83,6 +83,12 @@ def vote_needs_an_up_to_date_log(server: Instance) -> Iterator[Finding]:
         own_ends = _ends_of_log(server, call.term, ended)
         candidates_ends = _ends_of_log(candidate, call.term, call.sent)
         if not own_ends or not candidates_ends or max(claim, *candidates_ends) >= min(own_ends):
+            continue
+        sent_end = LogEnd(call.args.lastlogterm or 0, claim.last_index)
+        if sent_end >= max(own_ends):  # the voter has compared correctly
+            contradiction = f"had LastLogTerm {sent_end.term} for an empty log, and so got the vote of {server}"
+            question = "is LastLogTerm 0 while the log is empty?"
+            yield _wrong_request("vote for an older log", candidate, call, contradiction, question, None)
             continue
         vote = server.vote.last_change(ended)
         yield wrong_step(
@@ -223,13 +229,15 @@ def snapshot_has_its_term(server: Instance) -> Iterator[Finding]:
             )
 
 
-def _distinct_requests(server: Instance, kind: str) -> Iterator[RaftCall]:
-    """Yield a server's requests of a kind. Most repeat an earlier one, and are left out."""
-    seen = set()
+def _distinct_requests(server: Instance, kind: str) -> Iterable[RaftCall]:
+    """Return a server's requests of a kind. Of equal ones, keep the first that has arrived, or else the first."""
+    by_arguments: dict[bytes, RaftCall] = {}
     for call in server.sent:
-        if call.kind == kind and call.sent.request.args not in seen:
-            seen.add(call.sent.request.args)
-            yield call
+        if call.kind == kind:
+            first = by_arguments.setdefault(call.sent.request.args, call)
+            if first.began is None and call.began is not None:
+                by_arguments[call.sent.request.args] = call
+    return by_arguments.values()
 
 
 def _wrong_request(

@@ -61,6 +61,14 @@ def effects_of(
     return effects
 
 
+def is_ambiguous(service: ServiceIndex, write: Operation, until: float) -> bool:
+    """Whether a key's value may have a write's text from another write, as in a test that appends single letters."""
+    others = [each for each in service.harness.history if each.key == write.key and each is not write]
+    puts = [each.called for each in others if each.kind == "Put" and each.returned < write.called]
+    since = max(puts, default=0.0)
+    return any(each.kind != "Get" and since <= each.called <= until and write.value in each.value for each in others)
+
+
 def losses_in(effects: list[Effect]) -> list[Effect]:
     """Return the effects that remove a copy, unless the server makes another one at the same moment."""
     losses = []

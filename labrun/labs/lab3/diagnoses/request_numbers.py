@@ -93,7 +93,7 @@ def repeated_with_another_number(service: ServiceIndex, write: AnyOperation, obs
         yield Finding(
             f"{observation}; its clerk sent {before} and then {after}: repeat an operation with the same number",
             kind="repeats with another number",
-            places=[*service.clerk(write), *way_to_call(service, service.in_journal(call))[1:]],
+            places=[*way_to_call(service, service.in_journal(call))[1:], *service.clerk(write)],
             facts=facts,
             lines=lines_of(facts),
         )

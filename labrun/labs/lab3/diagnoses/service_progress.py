@@ -63,7 +63,7 @@ def _describe_step(service: ServiceIndex, step: int, delay: str) -> Finding | No
         2: Finding(
             f"the leader usually sends an entry only {delay} after Start has returned",
             "does Start wait for the next heartbeat, instead of sending at once?",
-            places=[trial.source.head("Start"), *trial.places.way_to_call("append")],
+            places=[trial.source.head("Start")],
         ),
         4: Finding(
             f"the leader's Raft usually puts an entry on applyCh only {delay} after a majority has it",

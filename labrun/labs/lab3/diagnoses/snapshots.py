@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from labrpc.harness.wording import counted
 from labrun.labs.lab2.apply_messages import Put, receipts_in
+from labrun.labs.lab3.diagnoses.handling import lines_of
 from labrun.labs.lab3.service_model import ServiceIndex
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Doubt, Finding, asking
@@ -212,7 +213,7 @@ def _describe_loss(
         return _with_wrong_index(finding, making, f"as after entry {nearest}")
     is_contained = is_restored and bool(loss.rest) and not _is_empty(loss.rest)
     return asking(
-        finding,
+        replace(finding, lines=[*lines_of(restoring), *([] if is_contained else encoding[:1])]),
         Doubt("does the snapshot contain this field", is_contained, encoding),
         Doubt("does the server restore the field, and then keep it", places=decoding),
     )

@@ -23,7 +23,7 @@ from labwatch.detectors.locks import line_of
 from labwatch.findings.examined_model import Scene
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import STAGE, Finding, about_operation, detects, first_missing
-from labwatch.source import Line, Source
+from labwatch.source import Line
 from labwatch.source.code_patterns import misread_timeout
 from labwatch.source.lines import distinct
 
@@ -90,8 +90,8 @@ class Hang:
         return next(filter(self.started, self.answered_by_others), None)
 
     @functools.cached_property
-    def at_lagging_follower(self) -> ClerkCall | None:
-        """The last Call that a follower has answered from old data, unless a Call went to the leader."""
+    def at_lagging_server(self) -> ClerkCall | None:
+        """The last Call that a follower or a cut-off leader has answered from old data, if none went to the leader."""
         if self.phase.leader is None:
             return None
         long_applied = self.service.last_applied(self.phase.leader.server, self.since)
@@ -103,7 +103,7 @@ class Hang:
     @property
     def is_kept_from_leader(self) -> bool:
         """Whether the clerk only gets replies that say nothing about the leader's state."""
-        if self.at_deposed_leader or self.at_lagging_follower:
+        if self.at_deposed_leader or self.at_lagging_server:
             return True
         is_delayed = any(call.reply is None for call in self.calls[:-1])  # the leader's turn may still come
         answered = self.answered_by_others
@@ -123,7 +123,7 @@ class Hang:
         if call is None:
             return []
         stack = Handler.of(self.service, call).waiting_lines(call.method.rpartition(".")[2], call.server)
-        loops = [line for line in stack if _is_in_while(self.service.source, line)]
+        loops = [line for line in stack if self.service.source.is_inside(line, ast.While)]
         return distinct([*stack[:1], *loops[:1]])
 
     def recorded_like(self, call: ClerkCall) -> ClerkCall:
@@ -162,11 +162,6 @@ class Hang:
 
 def _says_not_leader(call: ClerkCall) -> bool:
     return NOT_LEADER.search(str(fields_of(call.reply))) is not None
-
-
-def _is_in_while(source: Source, line: Line) -> bool:
-    statement = source.statement(line)
-    return statement is not None and any(isinstance(node, ast.While) for node in source.around(statement))
 
 
 def in_the_raft(found: Finding) -> Finding:
@@ -305,21 +300,34 @@ def clerk_asks_the_leader(hang: Hang) -> Iterator[Finding]:
     question = "does it try every server, also after a timeout?"
     places = [*hang.clerk, *(helper for line in hang.clerk for helper in hang.service.places.helpers(line))]
     facts = []
+    first_lines = []
     if call := hang.at_deposed_leader:
         observation += f"; server {call.server}, a deposed leader, replied {describe_fields(fields_of(call.reply))}"
         question = "is that reply right, and does the clerk then try the next server?"
         places[1:1] = hang.service.places.handler(call.method)[-1:]
-    elif call := hang.at_lagging_follower:
-        observation += (
-            f"; server {call.server}, a follower that lags behind, replied {describe_fields(fields_of(call.reply))}"
-        )
-        question = "does the handler check that its server leads before it refuses a request?"
+    elif call := hang.at_lagging_server:
+        observation += f"; server {call.server}, which lags behind, replied {describe_fields(fields_of(call.reply))}"
+        question = "does the clerk try the next server after that reply?"
         facts = hang.facts_of_handler(call)
+        if not _asks_for_role(hang, call):
+            question = "does the handler check that its server leads before it refuses a request?"
+            first_lines = lines_of(facts[:1])
     if lines := hang.waiting_lines():
         observation += f"; its handler waits at {lines[0]}"
     all_calls = hang.service.calls(hang.operation)
     of_clerk = last_decision_of_clerk(hang.service, all_calls[-1]) if all_calls else []
-    yield Finding(observation, question, places=places, lines=lines_of(facts[:1]), facts=[*facts, *of_clerk])
+    facts = [*facts, *of_clerk] if first_lines else [*of_clerk, *facts]
+    yield Finding(observation, question, places=places, lines=first_lines, facts=facts)
+
+
+def _asks_for_role(hang: Hang, call: ClerkCall) -> bool:
+    """Whether a Call's handler names GetState. A cut-off leader passes that check."""
+    handlers = {(line.file, line.function) for line in hang.service.places.handler(call.method)}
+    for line in hang.service.source.uses("GetState"):
+        callers = [line, *hang.service.source.uses(line.function)]  # the line may be in a helper
+        if any((caller.file, caller.function) in handlers for caller in callers):
+            return True
+    return False
 
 
 @detects("clerk retries in vain", STAGE)

@@ -101,7 +101,8 @@ def _returned_without_a_call(service: ServiceIndex, operation: AnyOperation) -> 
             f"{late.operation.as_call} had arrived at {late.ended:.3f} s",
             "can the clerk take the reply to one operation for the reply to another?",
             kind="clerk takes another reply",
-            places=[*_waiting_for_thread(service, late), *service.clerk(operation)],
+            lines=_waiting_for_thread(service, late),
+            places=service.clerk(operation),
         )
     # A thread of the clerk may send for several operations, so that the harness cannot tell whose Call it is.
     is_silent = not any(operation.called <= call.sent <= operation.returned for call in all_calls)

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from labrpc.harness.wording import time_of
-from labrun.labs.lab3.diagnoses.copies import effects_of, losses_in
+from labrun.labs.lab3.diagnoses.copies import effects_of, is_ambiguous, losses_in
 from labrun.labs.lab3.diagnoses.execution import Execution, shows_stores
 from labrun.labs.lab3.diagnoses.handling import Handler, lines_of
 from labrun.labs.lab3.diagnoses.request_numbers import repeated_with_another_number
@@ -17,7 +17,6 @@ from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
 from labrun.labs.lab3.diagnoses.without_messages import has_stand_ins
 from labrun.labs.lab3.diagnoses.wrong_result import WrongResult
 from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex
-from labwatch.findings.fact import Fact
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 
 if TYPE_CHECKING:
@@ -116,7 +115,7 @@ def repetition_has_passed(result: WrongResult, service: ServiceIndex, server: in
     entries = service.applied_entries(write)
     executions = [Execution.at(service, server, entry.index, until=until) for entry in entries]
     storing = [execution for execution in executions if execution and execution.stores]
-    facts: list[Fact] = [effect.fact for effect in effects_of(service, server, write, until)[-1:]]
+    facts = [replace(effect.fact, is_source=True) for effect in effects_of(service, server, write, until)[-1:]]
     if storing and service.trial.state:
         facts = [*storing[-1].why(write), *(facts or [service.trial.state.fact(storing[-1].stores[0])])]
     lines = lines_of(facts)
@@ -190,7 +189,7 @@ def has_executed(service: ServiceIndex, server: int, write: AnyOperation, until:
     state = service.trial.state
     if state is None or write.called < state.recording.since or not shows_stores(service):
         return None
-    if service.written_value(write) and effects_of(service, server, write, until):
+    if effects_of(service, server, write, until) and not is_ambiguous(service, write, until):
         return True
     executions = [Execution.at(service, server, entry.index, until=until) for entry in service.applied_entries(write)]
     if any(execution and execution.stores for execution in executions):

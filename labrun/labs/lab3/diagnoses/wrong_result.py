@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Literal
 
 from kvraft._harness.contradictions import Contradiction, first_contradiction
 from kvraft._harness.operation import Operation
-from labrun.labs.lab3.diagnoses.execution import Execution, footprint_of
+from labrun.labs.lab3.diagnoses.execution import Execution, footprint_of, shows_stores
 from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex
-from labwatch.findings.examined_model import Moment, Scene
+from labwatch.findings.examined_model import Scene
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
@@ -69,13 +69,8 @@ class WrongResult:
 
     @property
     def scene(self) -> Scene:
-        answers = []
-        for operation in (self.read, self.write):
-            if operation and (answer := self.answer(operation)):
-                _, answered = self.service_of(operation).handling_period(answer)
-                answers.append(Moment(answered, answer.server))
         footprint = footprint_of(self.services, list(filter(None, (self.read, self.write))))
-        return Scene(self.read.returned, is_wrong_result=True, wrong_answers=answers, operation=footprint)
+        return Scene(self.read.returned, is_wrong_result=True, operation=footprint)
 
 
 def wrong_get(services: Sequence[ServiceIndex]) -> WrongResult | None:
@@ -103,7 +98,7 @@ def _rejected_get(harness: Trial) -> Operation | None:
 
 
 def _with_suspect_write(result: WrongResult) -> WrongResult:
-    """Add the last write on a wrong Get's key that has returned too early, or that a server has executed twice.
+    """Add the last write on a wrong Get's key that has returned too early, or has been executed twice or never.
 
     The results alone cannot show this if the write overlaps with others. Writes that the Get shows come first.
     """
@@ -115,7 +110,21 @@ def _with_suspect_write(result: WrongResult) -> WrongResult:
             return replace(result, write=write, harm="late")
         if any(_has_executed_twice(service, write) for service in result.services):
             return replace(result, write=write, harm="repeated")
+    for write in writes:
+        is_rarer = get.value.count(write.value) < sum(each.value.count(write.value) for each in writes)
+        if write.kind == "Append" and write.returned < get.called and is_rarer and _has_stored_nothing(result, write):
+            return replace(result, write=write, harm="lost")
     return result
+
+
+def _has_stored_nothing(result: WrongResult, write: Operation) -> bool:
+    """Whether the recording shows that each leader has applied its entry for a write without storing a value."""
+    executions = []
+    for service in result.services:
+        executions += [Execution.at(service, each.took.server, each.index) for each in service.applied_entries(write)]
+    if not executions or any(execution is None or execution.stores for execution in executions):
+        return False
+    return shows_stores(result.services[0])
 
 
 def _has_executed_twice(service: ServiceIndex, write: Operation) -> bool:

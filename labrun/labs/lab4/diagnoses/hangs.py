@@ -74,18 +74,25 @@ def _missing_stages(trial: ShardedModel, way: ShardWay | None) -> Iterator[Findi
 
     hang = hangs[awaited]
     if way and not hang.is_kept_from_leader:  # otherwise nothing that the leader does could help this clerk
-        for group in trial.shard_groups:  # a group that refuses all requests gets no new entry from them
-            module = without_messages if without_messages.has_stand_ins(group) else log_stages
-            if finding := first_missing([module.has_entry_of_its_term], hangs[group].phase):
-                yield from in_its_group(replace(finding, places=group.service.places.polling()), group)
+        of_last_move = [awaited, *(move.old for move in way.moves[-1:])]
+        yield from _entries_that_wait({group: hangs[group] for group in of_last_move})
         if any(call.reply is not None for call in hang.calls):
             yield from StoppedShard(trial, way, hang, awaited).findings()
+        yield from _entries_that_wait({group: hangs[group] for group in trial.shard_groups})
 
     of_clerk = first_missing(stages.OF_CLERK, hang)
     if of_clerk and way and not hang.calls:
         of_clerk = _asks_another_group(of_clerk, way, hang)
     yield from in_its_group(of_clerk, awaited)
     yield Finding(facts=hang.facts)
+
+
+def _entries_that_wait(hangs: dict[GroupModel, stages.Hang]) -> Iterator[Finding]:
+    """Yield the groups whose new leader cannot commit. A group that refuses all requests gets no entry from them."""
+    for group, hang in hangs.items():
+        module = without_messages if without_messages.has_stand_ins(group) else log_stages
+        if finding := first_missing([module.has_entry_of_its_term], hang.phase):
+            yield group.with_name(replace(finding, places=group.service.places.polling()))
 
 
 def _asks_another_group(finding: Finding, way: ShardWay, hang: stages.Hang) -> Finding:

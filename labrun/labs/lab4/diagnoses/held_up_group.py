@@ -92,7 +92,7 @@ class HeldUpGroup:
             stuck = self._last_accepted_request() or stuck
         return Finding(
             f"{observation}; {stuck}" if stuck else observation,
-            "which line should end the group's wait?" if facts else "what does the group wait for?",
+            "why does the group not go on to the next configuration?",
             places=self._polling,
             lines=lines_of(facts[:2]),
             facts=facts,

@@ -24,7 +24,6 @@ from labwatch.grouped_model import GroupedModel
 from labwatch.groups import in_group
 from labwatch.journal import Sent
 from labwatch.source import Line, Source
-from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Key
 from shardctrler._harness.invariants import Violation, violations
@@ -154,11 +153,6 @@ class GroupModel(ServiceModel):
             return list(change.origin.stack[:1])
         return self.service.places.polling()
 
-    def may_go_down(self, owner: Owner, variable: Variable, number: int) -> bool:
-        """The id of a shard's owner is a number, too."""
-        is_owner = variable[-1] == "Shards" or f"group {number}" in self.evidence.journal.groups.values()
-        return is_owner or super().may_go_down(owner, variable, number)
-
     def with_name(self, finding: Finding) -> Finding:
         """Return a finding that names this group, if the trial has several."""
         return in_group(finding, self.numbers, self.name) if len(self.evidence.journal.groups) > 1 else finding
@@ -242,7 +236,8 @@ class ShardedModel(GroupedModel[GroupModel]):
     def _bystanders(self, result: WrongResult) -> frozenset[int]:
         """Return the servers of the groups that have neither owned the shard of a wrong Get nor given an answer."""
         replies = configs_in_replies(self.evidence.events, self.controller.numbers)
-        involved = {self.name_of_group(answer.server) for answer in result.scene.wrong_answers}
+        answers = (result.answer(operation) for operation in (result.read, result.write) if operation)
+        involved = {self.name_of_group(answer.server) for answer in answers if answer}
         for _, _, gids in configurations(self.evidence.harness.controller_history, replies):
             if not gids:
                 return frozenset()  # any group may have owned the shard in this configuration

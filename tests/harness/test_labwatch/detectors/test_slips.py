@@ -8,6 +8,7 @@ import pytest
 
 from labrun import HOME
 from labwatch.detectors import SLIPS
+from labwatch.detectors.slips import late_binding
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.source import Source
@@ -89,7 +90,7 @@ INTENDED = [
 
 def slips_in(*files):
     trial = PlainModel(Evidence(FakeTrial().journal, Source(files)))
-    return [finding for detector in SLIPS for finding in detector(trial)]
+    return [finding for detector in (late_binding, *SLIPS) for finding in detector(trial)]
 
 
 def kinds_in(body, folder):

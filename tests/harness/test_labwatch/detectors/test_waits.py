@@ -320,8 +320,9 @@ def test_holder_of_a_lock_is_named_with_its_wait(tmp_path, statement, call, is_e
     jobs = Jobs(tmp_path, HOLDER.format(statement))
     found = jobs.explanation()
     (cause,) = found.causes
-    said = rf"^server \d work waits at @waits while it holds Server.other of server \d; because of this {call}, work_later "
-    assert jobs.matches(rf"{said}could not take that lock since 0\.[35]\d\d s", cause)
+    said = r"^server \d work waits at @waits while it holds Server.other of server \d"
+    assert jobs.matches(rf"{said}, which blocks 1 other thread since 0\.[35]\d\d s", cause)
+    assert any(jobs.matches(rf"began to wait in {call} with", fact) for fact in found.facts)
     assert any(jobs.matches(r"began to wait for that lock  in take \(@needs\)", fact) for fact in found.facts)
     assert [warning.place for warning in jobs.inspection().findings] == [jobs.place("waits")] * is_endless
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import math
-
 import pytest
 
 from labrun import HOME
@@ -11,7 +9,6 @@ from labrun.solution import locate
 from labrun.solution.solutions import Solutions
 from labrun.trials.examination import Examination
 from labrun.trials.virtual_time import VirtualTimeRun, Window
-from labwatch.findings.origins.new_behaviour import first_new_behaviour
 from labwatch.findings.origins.trail import message_behind
 from support.diagnosis import is_service, lab_and_file_of
 from support.paths import SOLUTIONS
@@ -26,18 +23,6 @@ def recorded_model(path, test):
     trial = VirtualTimeRun(found, file, test, 1, lambda line: None, window=Window())
     trial.run()
     return Examination(trial).model
-
-
-@pytest.mark.release
-@pytest.mark.parametrize(
-    ("solution", "test"),
-    [("styles/ticker.py", "TestPersist22C"), ("plain_shards/shardkv", "TestMissChange")],
-    ids=["votes and nextIndex", "owners of shards"],
-)
-def test_numbers_that_the_protocol_lowers_are_no_news(solution, test):
-    trial = recorded_model(SOLUTIONS / solution, test)
-    fields = list({(change.owner.part, change.variable[:1]) for change in trial.state.in_order})
-    assert first_new_behaviour(trial, fields, math.inf) is None
 
 
 def test_number_that_a_field_has_from_a_message_leads_to_its_sender():

@@ -91,6 +91,7 @@ class Program:
     [
         ("self.term += 1", ["term: 0 -> 1"]),
         ("self.term = 0", []),
+        ("self.table[11, 0] = (1, 2)", ["table[(11, 0)]: absent -> (1, 2)"]),
         ("self.term, self.role = 2, Role.LEADER", ["term: 0 -> 2", "role: Role.FOLLOWER -> Role.LEADER"]),
         ("setattr(self, 'term', 3)", ["term: 0 -> 3"]),
         ("self.__vote = 1", ["_Server__vote = 1"]),

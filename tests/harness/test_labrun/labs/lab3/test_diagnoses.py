@@ -122,7 +122,7 @@ MISTAKES = {
             "        self.me = me\n": "        self.me, self.box = me, queue.Queue(3)\n",
         },
         "TestBasic3A",
-        r"^server \d's service applier waits at server.py:\d+, in execute, while it holds [\w.]+ of server \d.*could not take that lock",
+        r"^server \d's service applier waits at server.py:\d+, in execute, while it holds [\w.]+ of server \d, which blocks",
     ),
     "pauses between operations": (
         {
@@ -182,9 +182,7 @@ def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mis
     changes, test, said = MISTAKES[mistake]
     # A trial may show too little for this diagnosis, and get a more general one.
     for found in itertools.islice(failures(write_service(tmp_path, "kvraft", changes), test), 4):
-        first = 1 if found.kinds[:1] == (ORIGIN,) else 0  # the origin of a value precedes the diagnosis
-        causes, further_kinds = found.causes[first:], found.kinds[first + 1 :]
-        if causes and re.search(said, causes[0]) and further_kinds in ((), ("exception",)):
+        if found.causes and re.search(said, found.causes[0]) and set(found.kinds[1:]) <= {"exception", ORIGIN}:
             return
     pytest.fail(f"none of the first failures has the diagnosis {said!r}")
 

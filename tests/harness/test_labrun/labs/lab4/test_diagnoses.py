@@ -339,7 +339,7 @@ STEPS = {
     "lagging follower refuses": (
         "TestLaggingFollower",
         REFUSES_FIRST,
-        "server 6, a follower that lags behind, replied Err='ErrWrongGroup'",
+        "server 6, which lags behind, replied Err='ErrWrongGroup'",
     ),
     "follower rightly refuses": (
         "TestGetAfterMove",
