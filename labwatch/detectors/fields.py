@@ -8,7 +8,7 @@ from typing import Any
 
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import MAX_FACTS, Fact
-from labwatch.findings.finding import DEFECT, SHARED_OBJECT, STAGE, Finding, detects
+from labwatch.findings.finding import DEFECT, SHARED_OBJECT, STAGE, Finding, Link, detects
 from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
 from labwatch.state.recording import Alias, Change
 from labwatch.state.values import Path, path_text
@@ -36,6 +36,7 @@ def shared_object(trial: AnyModel) -> Iterator[Finding]:
                 facts=[Fact.at(alias.origin, other, text)],
                 servers=[] if other.is_client else [other.server],
                 fields=[str(path[0]), str(other_path[0])],
+                link=Link.POSSIBLE if one.server == other.server else Link.PROVED,  # one server may share on purpose
             )
 
 

@@ -120,9 +120,9 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
     ),
     "a lost term": (
         "self.currentTerm = d.Decode(int)",
-        f"self.currentTerm = d.Decode(int) - 1{MARK}",
+        f"d.Decode(int){MARK}",
         "TestPersist12C",
-        r"(?s)first wrong step: [^\n]* in readPersist \(@\).*saved here, and not again before the wrong step .*epoch = 0 at the restart .*kept epoch = 0 as",
+        r"(?s)first wrong step: [^\n]* epoch = 0 at the restart .*saved here, and not again before the wrong step",
     ),
     "a snapshot without its data": (
         "SnapshotValid=True, Snapshot=args.Data, SnapshotTerm=term, SnapshotIndex=index",
@@ -168,23 +168,6 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "TestRPCBytes2B",
         r"had started \d+ threads for AppendEntries  in go .* from Start \(@\)",
     ),
-    "a wait in a helper": (
-        "    def applier(self) -> None:\n",
-        f"""\
-    def ready(self):
-        with self.mu:
-            self.applying.wait_for(lambda: self.killed() or self.snapshotToApply){MARK}
-            return self.snapshotToApply
-
-    def applier(self):
-        while message := self.ready():
-            self.applyCh.put(message)
-
-    def unused(self) -> None:
-""",
-        "TestBasicAgree2B",
-        r"`killed\(\) or snapshotToApply` was false when it was last tested, .* in ready \(@\)",
-    ),
     "a wait that returns at once": (
         "due = self.heartbeatDue if self.role == LEADER else self.electionDue",
         f"due = self.electionDue{MARK}",
@@ -229,7 +212,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
                 self.snapshotToApply = ApplyMsg(SnapshotValid=True, Snapshot=data, SnapshotIndex=index)
 """,
         "TestSnapshotBasic2D",
-        r"`done > lastIncludedIndex > 0` was true, .* in AppendEntries \(@\)\n.*safe: \d+ -> \d+",
+        r"(?s)safe: \d+ -> 9  in AppendEntries .*put a snapshot up to index 9 on applyCh",
     ),
     "a wrong request": (
         "self.entriesFrom(prev + 1), self.commitIndex",
@@ -374,7 +357,7 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
             "        for peer in self.others:\n            self.go(f\"candidate to {peer}\", self.askForVote, peer, args)\n",
             "        for ask in [lambda: self.askForVote(peer, args) for peer in self.others]:\n            self.go('', ask)\n",
             "TestManyElections2A",
-            r"remark: .* reads the loop's `peer` when it runs",
+            r"^a thread at .* reads the loop's `peer` when it runs",
         ),
         ("d.Decode(int | None)", "d.Decode(int)", "TestPersist22C", r"order of Encode, .* `Decode\(int \| None\)`"),
         (

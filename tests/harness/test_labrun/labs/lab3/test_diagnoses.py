@@ -138,7 +138,7 @@ MISTAKES = {
         r"^Put\('0', ''\) has no effect, though entry \d+ of the log contains it",
     ),
     "shares its data": (
-        {"self.data: dict[str, str] = {}": "self.data = globals().setdefault('DATA', {})"}, "TestBasic3A", r"only entry \d+ of the log contains it; see applier",
+        {"self.data: dict[str, str] = {}": "self.data = globals().setdefault('DATA', {})"}, "TestBasic3A", r"data is the same object as data of server \d",
     ),
     "forgets the result of a repeated Get": (
         {
@@ -180,9 +180,14 @@ MISTAKES = {
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mistake: str) -> None:
     changes, test, said = MISTAKES[mistake]
+    consequences = {"executed twice"} if mistake == "shares its data" else set()
     # A trial may show too little for this diagnosis, and get a more general one.
     for found in itertools.islice(failures(write_service(tmp_path, "kvraft", changes), test), 4):
-        if found.causes and re.search(said, found.causes[0]) and set(found.kinds[1:]) <= {"exception", ORIGIN}:
+        if (
+            found.causes
+            and re.search(said, found.causes[0])
+            and set(found.kinds[1:]) <= {"exception", ORIGIN, *consequences}
+        ):
             return
     pytest.fail(f"none of the first failures has the diagnosis {said!r}")
 

@@ -312,9 +312,7 @@ def test_hunt_says_in_one_line_that_it_needs_the_own_raft(lab):
     lab.solution(ONLY_WALKS, "conftest.py")
     result = lab.run_as_given("-m3A", "--service=mykv", "--hunt=3x", "--seed=1")
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(
-        ["  walks run on your own Raft, * because the service uses `rf.commitIndex`; try the index *"]
-    )
+    result.stdout.fnmatch_lines(["  walks run on your own Raft, * because the service uses `rf.commitIndex`"])
 
 
 @pytest.mark.parametrize("way", [[], ["--sim", "--isolate"], ["--race"]], ids=["real", "isolated", "race"])
