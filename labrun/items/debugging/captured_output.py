@@ -64,8 +64,9 @@ def _without_repeated_log(sections: Sequence[Section]) -> list[Section]:
     printed = "".join(text for title, text in sections if not title.startswith(_LOG))
     kept = []
     for title, text in sections:
-        messages = re.findall(r"\.py:\d+ (.*)", text[:MAX_OUTPUT])[:MAX_COMPARED]
-        if not title.startswith(_LOG) or not all(message in printed for message in messages):
+        messages = re.findall(r"\.py:\d+ (.+)", text[:MAX_OUTPUT])[:MAX_COMPARED]  # none with most --log-formats
+        is_printed = bool(messages) and all(message in printed for message in messages)
+        if not (title.startswith(_LOG) and is_printed):
             kept.append((title, text))
     return kept
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from labrun.items.debugging.captured_output import MAX_OUTPUT, prepare_output
 from labwatch import Journal
 
@@ -36,3 +38,17 @@ def test_long_output_is_cut_around_the_moment_of_the_report():
     assert "earlier lines; -s shows all prints" in rows[0]
     assert "later lines; -s shows all prints" in rows[-1]
     assert sum(map(len, rows[1:-1])) <= MAX_OUTPUT
+
+
+@pytest.mark.parametrize(
+    ("logged", "printed", "is_shown"),
+    [
+        ("INFO     root:my.py:7 elected", "INFO:root:elected", False),
+        ("INFO     root:my.py:7 elected", "", True),
+        ("INFO elected", "", True),
+        ("elected my.py:7 ", "", True),
+    ],
+)
+def test_log_is_left_out_only_if_the_solution_has_printed_it(logged, printed, is_shown):
+    sections = [("Captured stderr call", printed), ("Captured log call", logged)]
+    assert (("Captured log call", logged) in prepare_output(sections, None, None)) == is_shown
