@@ -45,6 +45,7 @@ class Excerpt:
     place: str = ""  # of its main line, such as "myraft.py:234"
     function: str = ""
     time: float | None = None  # s; when its main line ran, if the title says so
+    visit: tuple[int, ...] = ()  # whose values it shows (labwatch.state.visits)
 
 
 @dataclass(frozen=True)

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from labwatch.findings.fact import Fact
     from labwatch.findings.highlights import Highlight
     from labwatch.source import Line, Source
+    from labwatch.state.visits import Visit
 
 CONTEXT = 4  # statements before and after a line
 MAX_STATEMENTS = 14  # before and after a line that stands for its function
@@ -105,7 +106,15 @@ def _make_excerpt(scope: ast.stmt, highlights: Sequence[Highlight], source: Sour
         place=one_line(str(main), MAX_NOTE),
         function=one_line(function, MAX_NOTE),
         time=main_fact.time if main_fact else None,
+        visit=_visit_of(highlights[0], main_fact),
     )
+
+
+def _visit_of(main: Highlight, main_fact: Fact | None) -> Visit:
+    """Return the visit of an excerpt's main line. A fact about another line only tells the call."""
+    if main.fact:
+        return main.fact.visit
+    return main_fact.visit[:1] if main_fact else ()
 
 
 def _below_head(highlight: Highlight, scope: ast.stmt, source: Source) -> Highlight:

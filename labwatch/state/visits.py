@@ -81,9 +81,14 @@ class Visits:
         return begin
 
     def of(self, frame: FrameType) -> Visit:
-        """Return the visit of a frame in an instrumented file. A lambda or a comprehension has its caller's visit."""
-        file = frame.f_code.co_filename
-        caller: FrameType | None = frame
-        while caller and (caller.f_code.co_name.startswith("<") or caller.f_code.co_filename != file):
-            caller = caller.f_back
-        return self._current.get(id(caller), ())
+        """Return the visit of a frame in an instrumented file."""
+        return self._current.get(id(function_around(frame)), ())
+
+
+def function_around(frame: FrameType) -> FrameType | None:
+    """Return the frame itself, or for a lambda or a comprehension the frame of its nearest caller in the same file."""
+    file = frame.f_code.co_filename
+    caller: FrameType | None = frame
+    while caller and (caller.f_code.co_name.startswith("<") or caller.f_code.co_filename != file):
+        caller = caller.f_back
+    return caller

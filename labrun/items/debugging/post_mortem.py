@@ -1,7 +1,7 @@
 """Let --pdb open where the student can inspect her code.
 
 That is the line of her exception. For any other failure in virtual time, and for a wrong step or a broken rule in a
-passing trial, it is the first line that the report shows, at the report's time (see stop_at_line).
+passing trial, it is the first line that the report shows, in the same visit (see stop_at_line).
 """
 
 from __future__ import annotations
@@ -19,12 +19,20 @@ from labrun.command_line import pytest_internals
 from labrun.command_line.settings import terminal_width
 from labrun.items import NOTE_FOR_DEBUGGER
 from labrun.items.debugging.progress import progress_line
-from labrun.items.debugging.stop_at_line import Stop, stop_at
+from labrun.items.debugging.stop_at_line import Closeness, Stop, stop_at
 from labrun.layout.sections import explanation_of, rows_of
 from labrun.layout.wrapping import wrap
 from labrun.record import COSTLY, Record, cause_of
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.virtual_time import VirtualTimeRun
+
+PLACES = {
+    Closeness.VISIT: "the line that the report shows",
+    Closeness.CALL: "the call that the report shows, at another line",
+    Closeness.LINE: "the report's line, but perhaps in another call: the last one before the problem",
+    Closeness.FUNCTION: "one of the last lines of the report's function before the problem",
+    Closeness.ELSEWHERE: "one of your last lines before the problem",
+}
 
 
 @dataclass(frozen=True)
@@ -77,9 +85,9 @@ class PostMortem:
             stop = stop_at(run, self.test(), excerpt, run.moment_of(excerpt, error))
         if stop is None:
             return None
-        place = "the line that the report shows" if stop.is_at_excerpt else "one of your last lines before the problem"
+        server = "" if stop.server is None else f" on server {stop.server}"
         self.item.config.stash[NOTE_FOR_DEBUGGER] = (
-            f"lab: this is {place}, just before it ran at {stop.time:.3f} s. "
+            f"lab: this is {PLACES[stop.closeness]}, just before it ran{server} at {stop.time:.3f} s. "
             "The trial has ended here, and all locks are released. To step through the code, add breakpoint() instead"
         )
         return stop

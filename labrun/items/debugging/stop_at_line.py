@@ -1,31 +1,47 @@
 """Repeat a trial in virtual time up to a line of the solution, so that a debugger can show the values there.
 
 Most failures raise no exception in the solution: the test or a rule notices them later, when the guilty thread has
-gone on. But the seed repeats the trial exactly. A first repetition counts the lines that the solution executes, and
-finds the last visit of the wanted line before the wanted time. A second one ends the world at that visit.
+gone on. But the seed repeats the trial exactly, and so its visits get the same numbers (labwatch.state.visits). A first
+repetition counts the solution's steps, and finds the one that is closest to an excerpt. A second one ends at that step.
 """
 
 from __future__ import annotations
 
 import contextlib
+import enum
 import functools
-import math
 import os
 import sys
 from collections.abc import Callable
 from dataclasses import replace
-from types import FrameType
+from pathlib import Path
+from types import CodeType, FrameType, ModuleType
 from typing import Any, NamedTuple
 
+from labrpc.harness.stacks.threads import server_at
+from labrun import pinned_files
+from labrun.trials.trial_recorder import parse_for_hooks
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.trials.world_run import no_output
 from labrun.worded_finding import Excerpt
+from labsim.race.added_names import add_builtins
 from labsim.scheduler.thread_exit import untraced
+from labwatch.state.visits import Visit, Visits, add_visit_hooks, function_around, hook_name
 
 __tracebackhide__ = True
 
 ROUNDING = 1e-6  # s; of the times in a recording
+
+
+class Closeness(enum.IntEnum):
+    """What a step has in common with an excerpt."""
+
+    ELSEWHERE = enum.auto()
+    FUNCTION = enum.auto()
+    LINE = enum.auto()  # the main line, in any call
+    CALL = enum.auto()  # any line, in the call whose values the excerpt shows
+    VISIT = enum.auto()  # the main line, in that call and that round of its loops
 
 
 class Stop(NamedTuple):
@@ -33,7 +49,17 @@ class Stop(NamedTuple):
 
     frames: list[tuple[FrameType, int]]  # of the solution, each with its line; the innermost one is the last
     time: float  # s
-    is_at_excerpt: bool  # if not, the excerpt's line has never run, or there is no excerpt
+    server: int | None
+    closeness: Closeness
+
+
+class _Step(NamedTuple):
+    """The solution is about to execute a line."""
+
+    number: int
+    time: float  # s
+    frame: FrameType  # for a lambda or a comprehension, that of the function around it
+    visit: Visit
 
 
 class _Arrived(BaseException):
@@ -41,59 +67,91 @@ class _Arrived(BaseException):
 
 
 def stop_at(run: VirtualTimeRun, test: LabTest, excerpt: Excerpt | None, until: float | None) -> Stop | None:
-    """Repeat a trial up to the main line of an excerpt, or else to the last line before it in its function or anywhere.
+    """Repeat a trial up to the last step that is as close to an excerpt as any.
 
-    `until` is the latest time for the stop, in seconds. Return None if the solution has executed no line by then.
+    `until` is the latest time for the stop, in seconds; only the excerpt's own call may reach its main line later.
+    Return None if the solution has executed no line by then.
     """
-    last_visits: dict[int, int] = {}  # by closeness to the excerpt: the number of the last such line
+    last_steps: dict[Closeness, int] = {}
+    time_of_visit = None
 
-    def note_visit(frame: FrameType, number: int, time: float) -> None:
-        if time > (math.inf if until is None else until + ROUNDING):
-            raise _Arrived
-        last_visits[_closeness(frame, excerpt)] = number
+    def note_step(step: _Step) -> None:
+        nonlocal time_of_visit
+        closeness = _closeness(step, excerpt)
+        if until is not None and step.time > until + ROUNDING:
+            if max(last_steps, default=None) is not Closeness.CALL:
+                raise _Arrived
+            if closeness is not Closeness.VISIT:
+                return
+        if closeness is Closeness.VISIT:
+            # A visit returns to its line at the end of a `with` or of a round. Only a wait makes it worth going on.
+            if step.time == time_of_visit:
+                return
+            time_of_visit = step.time
+        last_steps[closeness] = step.number
 
-    _repeat_with_visits(run, test, note_visit)
-    if not last_visits:
+    _repeat_in_steps(run, test, note_step)
+    if not last_steps:
         return None
-    closeness = max(last_visits)
+    closest = max(last_steps)
     stops = []
 
-    def stop_at_last_visit(frame: FrameType, number: int, time: float) -> None:
-        if number == last_visits[closeness]:
-            stops.append(Stop(_frames_of_solution(frame, run), time, closeness == _AT_LINE))
+    def stop_at_closest(step: _Step) -> None:
+        if step.number == last_steps[closest]:
+            stops.append(Stop(_frames_of_solution(step.frame, run), step.time, server_at(step.frame), closest))
             raise _Arrived
 
-    _repeat_with_visits(run, test, stop_at_last_visit)
+    _repeat_in_steps(run, test, stop_at_closest)
     return stops[0] if stops else None
 
 
-_ELSEWHERE, _IN_FUNCTION, _AT_LINE = range(3)
-
-
-def _closeness(frame: FrameType, excerpt: Excerpt | None) -> int:
-    if excerpt is None or frame.f_code.co_name != excerpt.function:
-        return _ELSEWHERE
+def _closeness(step: _Step, excerpt: Excerpt | None) -> Closeness:
+    code = step.frame.f_code
+    if excerpt is None or code.co_name != excerpt.function:
+        return Closeness.ELSEWHERE
     file, _, line = excerpt.place.rpartition(":")
-    if not frame.f_code.co_filename.replace(os.sep, "/").endswith(file.replace(os.sep, "/")):
-        return _ELSEWHERE
-    return _AT_LINE if str(frame.f_lineno) == line else _IN_FUNCTION
+    if not code.co_filename.replace(os.sep, "/").endswith(file.replace(os.sep, "/")):
+        return Closeness.ELSEWHERE
+    is_at_line = str(step.frame.f_lineno) == line
+    if not excerpt.visit or step.visit[:1] != excerpt.visit[:1]:
+        return Closeness.LINE if is_at_line else Closeness.FUNCTION
+    return Closeness.VISIT if is_at_line and step.visit[: len(excerpt.visit)] == excerpt.visit else Closeness.CALL
 
 
-def _repeat_with_visits(run: VirtualTimeRun, test: LabTest, visit: Callable[[FrameType, int, float], None]) -> None:
-    """Repeat a trial without output. Before each line of the solution, pass its frame, number and time to `visit`."""
-    again = replace(run, out=lambda line: None, window=None, sim_check=False, keep_journal=True)
+def _repeat_in_steps(run: VirtualTimeRun, test: LabTest, on_step: Callable[[_Step], None]) -> None:
+    """Repeat a trial without output, and report each step of the solution."""
     is_own = functools.cache(run.is_own)
-    visits = 0
+    visits = Visits()
+    visit_hook = visits.hook().__code__
+    steps = 0
+
+    def compile_with_visits(module: ModuleType, path: str, watched: bool) -> CodeType | None:
+        if not is_own(path):
+            return None
+        add_builtins(module, {hook_name(path): visits.hook()})
+        tree = parse_for_hooks(path, pinned_files.read(Path(path)), watched)
+        add_visit_hooks(tree, path)
+        return compile(tree, path, "exec", dont_inherit=True)
+
+    def step_in(frame: FrameType) -> None:
+        nonlocal steps
+        frame = function_around(frame) or frame
+        if again.journal is not None:
+            steps += 1
+            on_step(_Step(steps, again.journal.now(), frame, visits.of(frame)))
 
     def trace(frame: FrameType, event: str, argument: object) -> Any:
-        nonlocal visits
-        if event == "call":
-            return trace if is_own(frame.f_code.co_filename) else None
-        if event == "line" and again.journal is not None:
-            visits += 1
-            visit(frame, visits, again.journal.now())
+        if frame.f_code is visit_hook:
+            if event == "return" and frame.f_back:  # a visit begins only after the event for its first line
+                step_in(frame.f_back)
+        elif event == "call" and not is_own(frame.f_code.co_filename):
+            return None
+        elif event == "line":
+            step_in(frame)
         return trace
 
+    again = replace(run, out=lambda line: None, window=None, sim_check=False, keep_journal=True)
+    again.compiler = compile_with_visits
     with no_output(), untraced(), contextlib.suppress(Exception, _Arrived):
         earlier = sys.gettrace()
         sys.settrace(trace)

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, needs_fork
-from support.changes import changed, edit
+from support.changes import changed, edit, write_service
 from support.paths import SOLUTIONS, copy_sources
 from test_labrun.items.pseudo_terminal import run_in_terminal
 from tools.correct_rafts import plain_raft
@@ -73,6 +73,22 @@ PROBLEMS = {
         line="            self.waiting[index] = applied\n",
         watched="configs",
     ),
+    "waiting handler of lab 3": Problem(
+        {"may have been replaced\n        return False": "may have been replaced\n        return True"},
+        "-m 3A --service kv -k OnePartition --sim",
+        "in commit, on server",
+        file="kv/server.py",
+        line="        _, term, leads = self.rf.Start(op)\n",
+        watched="data",
+    ),
+    "waiting handler of lab 4": Problem(
+        {"may have been replaced\n        return False": "may have been replaced\n        return True"},
+        "-m 4A --shardctrler ctrler --hunt 60x -p only_generated",
+        "in commit, on server",
+        file="ctrler/server.py",
+        line="        _, term, leads = self.rf.Start(op)\n",
+        watched="configs",
+    ),
 }  # fmt: skip
 
 
@@ -126,6 +142,9 @@ def student_with(found, tmp_path_factory):
             Path("myraft.py").write_text(RAFT)
             Path("only_generated.py").write_text(ONLY_GENERATED)
             copy_sources(SOLUTIONS / "plain_shards/shardctrler", "mine")
+            for folder, package in (("kv", "kvraft"), ("ctrler", "shardctrler")):
+                Path(folder).mkdir()
+                write_service(Path(folder), package, {})
             Path(problem.file).write_text(changed(Path(problem.file).read_text(), problem.edits))
             first = run_in_terminal("--raft", "myraft.py", "--seed", 1, *problem.command.split())
             assert first.status == problem.status
@@ -202,6 +221,28 @@ TOOLS = [with_print, with_print_and_s, with_logging, with_log_file, with_breakpo
 @pytest.mark.parametrize("kind", PROBLEMS)
 def test_printed_command_works_with_the_tool(student_with, kind, tool):
     tool(student_with(kind))
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(
+    "kind", ["test", "wrong step", "fixed", "walk", "waiting handler of lab 3", "waiting handler of lab 4"]
+)
+def test_pdb_opens_in_the_visit_that_the_report_shows(student_with, kind):
+    """The prompt has the excerpt's server and time, and each number or truth value that its main line has read."""
+    student = student_with(kind)
+    excerpt = re.search(
+        r"^-+ \S+\.py:(\d+) in \w+, on server (\d+) at (\S+) s.*?\n(.*?)^--", student.first.screen, re.M | re.S
+    )
+    line, server, time, rows = excerpt.groups()
+    mark = re.search(rf"^ *{line} \|.*\n((?: +\|.*\n)*)", rows, re.MULTILINE)[1]
+    values = dict(re.findall(r"[:,|] +([\w.]+) = (-?\d+|True|False)\b", mark)) | {"me": server}
+    typed = "".join(f"p {name!r}, eval({name!r}, vars(self) | locals())\n" for name in values)
+    text = student.paste("--pdb", typed=f"{typed}continue\n").text
+    assert f"this is the line that the report shows, just before it ran on server {server} at {time} s" in " ".join(
+        text.split()
+    )
+    for name, value in values.items():
+        assert f"(Pdb) ({name!r}, {value})" in text
 
 
 @pytest.mark.release
