@@ -7,6 +7,6 @@ import pytest
 if "labrun.plugin" not in sys.modules:
     activate = r".venv\Scripts\activate" if sys.platform == "win32" else ". .venv/bin/activate"
     raise pytest.UsageError(
-        f"the lab is not installed for this Python: activate its environment ({activate}), or install it "
-        "as README.md says"
+        f"the lab is not installed for this Python: activate its environment ({activate}), choose .venv as your "
+        "editor's interpreter, or install the lab as README.md says"
     )

@@ -7,9 +7,13 @@ pytest's report. The terminal and `report` show all records of a run.
 
 import sys
 
-from labrun import moved_modules
-from labrun.lab_files import HOME, LAB, PACKAGES, TESTS
-from labrun.solution import package_names
+from labrun.check_python import stop_pytest_in_other_environment
+
+stop_pytest_in_other_environment()  # before the imports that would fail there
+
+from labrun import moved_modules  # noqa: E402
+from labrun.lab_files import HOME, LAB, PACKAGES, TESTS  # noqa: E402
+from labrun.solution import package_names  # noqa: E402
 
 __all__ = ["HOME", "LAB", "PACKAGES", "TESTS"]
 

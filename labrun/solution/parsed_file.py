@@ -61,7 +61,7 @@ class ParsedFile:
         whole, nodes = hashlib.sha256(), 0
         while todo:
             node = todo.pop()
-            children = [child for child in ast.iter_child_nodes(node) if not _is_docstring(child)]
+            children = [child for child in ast.iter_child_nodes(node) if not _is_text(child)]
             number = node.value if isinstance(node, ast.Constant) and not isinstance(node.value, str | bytes) else ""
             whole.update(f"{type(node).__name__} {number} {len(children)}\n".encode())
             todo += children
@@ -85,5 +85,11 @@ def encoding_problem(code: bytes) -> str:
     return f"has NUL bytes in line {line}, as a crash or a full disk leaves them: remove them, or restore the file"
 
 
-def _is_docstring(node: ast.AST) -> bool:
-    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
+def _is_text(node: ast.AST) -> bool:
+    """Whether a node is a docstring, or a skeleton's advice for an editor's Run button, which older skeletons lack."""
+    match node:
+        case ast.Expr(ast.Constant()):
+            return True
+        case ast.If(ast.Compare(ast.Name("__name__")), [ast.Raise(ast.Call(ast.Name("SystemExit"), [ast.Constant()]))]):
+            return True
+    return False

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+if __name__ == "__main__":
+    raise SystemExit("The tests start this code. To run them, type: pytest -m 4A --sim")
+
 from dataclasses import dataclass, field
 
 from shardctrler import api

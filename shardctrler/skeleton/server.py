@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+if __name__ == "__main__":
+    raise SystemExit("The tests start this code. To run them, type: pytest -m 4A --sim")
+
 import threading
 from collections.abc import Sequence
 from dataclasses import dataclass
