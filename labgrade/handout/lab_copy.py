@@ -16,6 +16,9 @@ from labrun.version import RELEASE
 
 TEMPLATES = Path(__file__).parent / "templates"
 
+UPPER_BOUNDS = {"pytest": "9.3", "pytest-xdist": "3.10", "pytest-timeout": "2.5"}
+"""The first untested versions of the packages whose private names the lab uses. A copy must work for a whole term."""
+
 
 def write_autograder(to: Path, course_files: Iterable[Path] = ()) -> None:
     """Write the folder that an autograder installs with pip: the lab and its grader. Raises OSError."""
@@ -55,12 +58,17 @@ def write_pyproject(
     text = fill_in(
         "pyproject.toml",
         version=RELEASE,
-        dependencies='", "'.join(needed),
+        dependencies='", "'.join(map(_with_upper_bound, needed)),
         where=packages,
         packages='", "'.join(f"{name}*" for name in (*_packages_without(omitted), "labgrade")),
         tests=tests,
     )
     (to / "pyproject.toml").write_text(text, encoding="utf-8")
+
+
+def _with_upper_bound(requirement: str) -> str:
+    bound = UPPER_BOUNDS.get(requirement.partition(">=")[0])
+    return f"{requirement},<{bound}" if bound else requirement
 
 
 def fill_in(name: str, **values: str) -> str:

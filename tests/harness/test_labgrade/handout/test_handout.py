@@ -27,6 +27,7 @@ from labgrade.handout.readme import Rules, readme_of_project
 from labrun.catalog import DEFAULT_LAB, PARTS
 from labrun.lab_files import SOLUTIONS, starter_code
 from labrun.solution.in_folder import Folder
+from labrun.solution.parsed_file import outline_of
 from labrun.version import RELEASE, lab_version
 from support.fork_server import run_module
 
@@ -268,6 +269,23 @@ def test_readme_says_which_parts_are_graded(tree: Path, tmp_path: Path) -> None:
     assert "The tests of parts 2A to 2C are graded: see [How you are graded](#how-you-are-graded)." in readme
     assert "The lab's tests of part 2C are not in this handout." in readme
     assert "Each test of parts 2A to 2C has 20 trials" in readme
+
+
+def test_handout_admits_no_newer_pytest_than_the_tested_one(tree: Path) -> None:
+    tested = re.findall(
+        r"^(pytest(?:-xdist|-timeout)?)==(\d+)\.(\d+)", (REPOSITORY / ".ci/constraints.txt").read_text(), re.MULTILINE
+    )
+    bounds = re.findall(r'"([\w-]+)>=[\d.]+,<([\d.]+)"', (tree / "pyproject.toml").read_text())
+    assert dict(bounds) == {name: f"{major}.{int(minor) + 1}" for name, major, minor in tested}
+
+
+def test_starter_code_of_earlier_releases_keeps_its_outline() -> None:
+    """Otherwise the grader would take their untouched files for similar submissions."""
+    for name in SOLUTIONS.values():
+        code = (REPOSITORY / name).read_bytes()
+        earlier, count = re.subn(rb"if __name__.*\n.*\n", b"", code)
+        assert count == 1
+        assert outline_of(earlier) == outline_of(code)
 
 
 def test_handout_keeps_project_name_and_dependencies(tree: Path) -> None:
