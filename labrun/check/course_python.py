@@ -1,4 +1,4 @@
-"""Tell a student whose Python is newer than the course's which version grades, and which lines it cannot parse."""
+"""Tell a student whose Python is newer than the course's which version grades, and which lines it cannot load."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterable
 from pathlib import Path
 
+from labrun.check.lazy_annotations import PEP_649, find_lazy_annotation
 from labrun.check.newer_syntax import find_newer_syntax
 from labrun.lab_files import HOME, MANIFEST
 from labrun.version import running_python, version_numbers
@@ -33,18 +34,21 @@ def note_on_python() -> str:
 
 
 def syntax_errors_in_grading(modules: Iterable[Path]) -> list[str]:
-    """Return a message for each module that the running Python can parse and the course's Python cannot."""
+    """Return a message for each module that the running Python can load and the course's Python cannot."""
     python = _older_python()
     if not python:
         return []
     major, minor = version_numbers(python)
+    has_lazy_annotations = (major, minor) < PEP_649 <= version_numbers(running_python())
     messages = []
     for module in sorted(modules):
         try:
             source = importlib.util.decode_source(module.read_bytes())
         except (OSError, SyntaxError, ValueError):  # the trials report an unreadable file
             continue
+        name = module.relative_to(HOME) if module.is_relative_to(HOME) else module
         if found := find_newer_syntax(source, (major, minor)):
-            name = module.relative_to(HOME) if module.is_relative_to(HOME) else module
             messages.append(f"the grader's Python {python} cannot parse {name}:{found.line}: {found.reason}")
+        elif has_lazy_annotations and (found := find_lazy_annotation(source)):
+            messages.append(f"the grader's Python {python} cannot load {name}:{found.line}: {found.reason}")
     return messages

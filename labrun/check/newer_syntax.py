@@ -22,7 +22,7 @@ MAX_FIELD_DEPTH = 2  # before PEP 701: f"{x:{width}}"
 
 
 class NewerSyntax(NamedTuple):
-    """A line that an older Python cannot parse."""
+    """A line that an older Python cannot load."""
 
     line: int
     reason: str

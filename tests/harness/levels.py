@@ -69,6 +69,7 @@ QUICK_FILES = (
     "test_labrun/watchers",
     # scores
     "test_labrun/check/test_estimate.py",
+    "test_labrun/check/test_lazy_annotations.py",
     "test_labrun/check/test_newer_syntax.py",
     "test_labrun/test_scoring.py",
     "test_labrun/test_tally.py",
