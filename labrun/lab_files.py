@@ -27,6 +27,9 @@ LAB = [HOME / package for package in ("labgob", "labrpc", *STUDENT_PACKAGES)]
 MANIFEST = ".lab.json"
 """The file in a handout that describes what was handed out (labgrade.handout)."""
 
+PICTURES = "lab-pictures"
+"""The folder in a handout to which --picture writes."""
+
 TOOLS = "labtools"
 """The folder with the lab's packages in the handout of an instructor's own lab."""
 

@@ -32,7 +32,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
 from labgrade.handout import lab_copy, workflow_files
-from labgrade.handout.editor_settings import write_editor_settings
+from labgrade.handout.editor_settings import add_debug_test, write_editor_settings
 from labgrade.handout.handout_pages import for_handout
 from labgrade.handout.readme import README, Rules, readme_of_own_lab, readme_of_project
 from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manifest
@@ -185,6 +185,7 @@ class Handout:
             with scratch_folder() as scratch:
                 updated._write(scratch / "lab", rules)
                 lines = merge(scratch / "lab", destination, self._manifest, manifest, protected)
+            lines += add_debug_test(destination, is_own_lab=bool(self.syllabus.own_lab))
             if (destination / workflow_files.OLD_CLASSROOM).is_dir():
                 lines.append(f"the workflow in {workflow_files.OLD_CLASSROOM} is not updated: make a new template")
             return lines + updated._describe_strays()
@@ -244,6 +245,8 @@ class Handout:
             if not (to / name).exists():
                 shutil.copyfile(lab_copy.TEMPLATES / template, to / name)
         write_editor_settings(to, self.parts, is_own_lab=bool(self.syllabus.own_lab))
+        if rules.python:  # only uv reads this file. pyenv also obeys .python-version, and fails without that version
+            (to / ".python-versions").write_text(f"{rules.python}\n", encoding="utf-8")
         if self.workflow:
             workflow_files.write_programs(to, rules.workflow_python)
             if self.grading:

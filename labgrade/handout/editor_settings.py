@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Sequence
 from pathlib import Path
 
+from labgrade.base.scratch import replace_file
 from labrun.lab_files import MANIFEST, TOOLS
 
 TOOL_FOLDERS = ("labrun", "labsim", "labwatch", "*/_harness")  # patterns for a handout of this project's labs
 GENERATED = ("**/__pycache__", "**/*.egg-info", ".pytest_cache", MANIFEST)
+LAUNCH = ".vscode/launch.json"
+DEBUG_TEST = "debug-test"  # VS Code's name for the purpose of the configuration that "Debug Test" uses
 
 
 def write_editor_settings(handout: Path, parts: Sequence[str], *, is_own_lab: bool) -> None:
@@ -17,7 +21,7 @@ def write_editor_settings(handout: Path, parts: Sequence[str], *, is_own_lab: bo
     tools = (TOOLS,) if is_own_lab else TOOL_FOLDERS
     files = {
         ".vscode/settings.json": _to_json(_vscode_settings(tools)),
-        ".vscode/launch.json": _to_json(_vscode_launch(tools, parts)),
+        LAUNCH: _to_json(_vscode_launch(tools, parts)),
         ".ignore": "# ripgrep skips the lab's tools. To search them too, pass --no-ignore-dot.\n"
         + "".join(f"/{folder}/\n" for folder in tools),
         ".gitattributes": "# GitHub folds the lab's tools in diffs.\n"
@@ -30,6 +34,25 @@ def write_editor_settings(handout: Path, parts: Sequence[str], *, is_own_lab: bo
             file.write_text(text, encoding="utf-8")
 
 
+def add_debug_test(handout: Path, *, is_own_lab: bool) -> list[str]:
+    """Add the configuration for "Debug Test" to a launch.json of the student's own, and say so. Raises OSError.
+
+    The file may have comments, so this function edits its text.
+    """
+    file = handout / LAUNCH
+    if file.is_symlink() or file.parent.is_symlink() or not file.is_file():
+        return []
+    text = file.read_bytes()
+    start = re.search(rb'^[^/\n]*"configurations"\s*:\s*\[', text, re.MULTILINE)
+    if start is None or DEBUG_TEST.encode() in text:
+        return []
+    before, after = text[: start.end()], text[start.end() :]
+    configuration = json.dumps(_debug_test((TOOLS,) if is_own_lab else TOOL_FOLDERS))
+    comma = "" if after.lstrip().startswith(b"]") else ","
+    replace_file(file, before + f"\n    {configuration}{comma}".encode() + after)
+    return [f'added the configuration for "Debug Test" to {LAUNCH}']
+
+
 def _vscode_settings(tools: Sequence[str]) -> dict[str, object]:
     return {
         "python.testing.pytestEnabled": True,
@@ -39,19 +62,12 @@ def _vscode_settings(tools: Sequence[str]) -> dict[str, object]:
 
 
 def _vscode_launch(tools: Sequence[str], parts: Sequence[str]) -> dict[str, object]:
-    shared = {
-        "type": "debugpy",
-        "request": "launch",
-        "module": "pytest",
-        "cwd": "${workspaceFolder}",
-        "console": "integratedTerminal",
-        # Stepping passes over the simulated locks and the clock, as it does over Python's own.
-        "rules": [{"path": f"**/{folder.removeprefix('*/')}/**", "include": False} for folder in tools],
-    }
+    shared = {**_debugger(tools), "module": "pytest"}
     of_parts = [{"name": f"Part {part}", **shared, "args": ["-m", part, "--sim", "--seed", "1"]} for part in parts]
+    repeat = {"name": "Repeat a failure", **shared, "args": "${input:options}"}
     return {
         "version": "0.2.0",
-        "configurations": [*of_parts, {"name": "Repeat a failure", **shared, "args": "${input:options}"}],
+        "configurations": [*of_parts, repeat, _debug_test(tools)],
         "inputs": [
             {
                 "id": "options",
@@ -60,6 +76,22 @@ def _vscode_launch(tools: Sequence[str], parts: Sequence[str]) -> dict[str, obje
                 "default": f"-m {parts[0]} --sim --seed 1",
             }
         ],
+    }
+
+
+def _debug_test(tools: Sequence[str]) -> dict[str, object]:
+    """VS Code adds the program and its arguments. F5 cannot start this configuration, so its menu hides it."""
+    return {"name": "Debug Test", **_debugger(tools), "purpose": [DEBUG_TEST], "presentation": {"hidden": True}}
+
+
+def _debugger(tools: Sequence[str]) -> dict[str, object]:
+    return {
+        "type": "debugpy",
+        "request": "launch",
+        "cwd": "${workspaceFolder}",
+        "console": "integratedTerminal",
+        # Stepping passes over the simulated locks and the clock, as it does over Python's own.
+        "rules": [{"path": f"**/{folder.removeprefix('*/')}/**", "include": False} for folder in tools],
     }
 
 

@@ -33,9 +33,9 @@ OWN_INTRODUCTION = """# {title}
 The lab runs several copies of your server on a simulated network, which may lose and delay messages, and tests them.
 """
 COURSE_PYTHON = """\
-**Your course grades with Python {python},** so code that needs a newer version fails there. To work with the same
-version, begin the first command with `uv run --python {python}`. Without uv, install that version, and write
-`python{python}` for `python3` below, or on Windows `py -{python}` for the first `python`.
+**Your course grades with Python {python},** so code that needs a newer version fails there. `uv run` installs and uses
+that version by itself. Without uv, install it, and write `python{python}` for `python3` below, or on Windows
+`py -{python}` for the first `python`.
 
 """
 WORKFLOW_PYTHON = "3.12"  # up to version 1.8, every workflow had it. Students may rely on it, so no default is older

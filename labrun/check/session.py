@@ -32,7 +32,7 @@ from labrun.check.workers import Workers
 from labrun.command_line import pytest_internals
 from labrun.command_line.chosen_solutions import own_lab
 from labrun.command_line.collection import is_named, names_in_part
-from labrun.command_line.handout_policy import is_optional, read_policy
+from labrun.command_line.handout import is_optional, read_policy
 from labrun.command_line.options import MAX_CHECK, MAX_FIRST_ROUND, get_option
 from labrun.command_line.pytest_settings import project_words, setting_words, settings_in
 from labrun.command_line.seeds import known_failures

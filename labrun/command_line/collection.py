@@ -15,6 +15,8 @@ from labrun.catalog import DEFAULT_LAB, LABS, PARTS, PIECES
 from labrun.catalog.description import Lab
 from labrun.catalog.own import own_lab_around
 from labrun.command_line.chosen_solutions import is_chosen, own_lab
+from labrun.command_line.editor import is_in_editor
+from labrun.command_line.handout import handout_folder
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE, LAB_TEST, is_saved_scenario
 from labrun.solution import package_names
@@ -89,7 +91,12 @@ def own_packages_of(file: Path, config: pytest.Config) -> list[str]:
 
 
 def wanted_labs(config: pytest.Config) -> list[Lab]:
-    """Return the default lab, and those whose solution an option names or whose parts occur in -m or -k."""
+    """Return the default lab, and those whose solution an option names or whose parts occur in -m or -k.
+
+    An editor lists all tests of a handout.
+    """
+    if is_in_editor(config) and handout_folder(config):
+        return [lab for lab in LABS if (HOME / lab.package).is_dir()]
     text = selecting_text(config).upper()
     return [
         lab

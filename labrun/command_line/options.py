@@ -250,6 +250,11 @@ def get_option(config: pytest.Config, option: str) -> Any:
     return None if value is False else value
 
 
+def set_option(config: pytest.Config, option: str, value: object) -> None:
+    """Act as if the command line had one of the lab's options."""
+    setattr(config.option, _dest(option), value)
+
+
 def words_of(config: pytest.Config, option: str) -> list[str]:
     """The words of one of the lab's options on the command line; empty if it is missing."""
     value = get_option(config, option)

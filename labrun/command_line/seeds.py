@@ -1,7 +1,7 @@
 """The seeds of a run: random, from `--seed S`, or from earlier runs.
 
-`--seed last` and `--seed failed` repeat the last run. With pytest's --lf, --ff and --sw, each trial that has failed in
-any earlier run keeps its seed, until it has passed with that seed.
+`--seed last` and `--seed failed` repeat the last run. With pytest's --lf, --ff and --sw, and in an editor, each trial
+that has failed in any earlier run keeps its seed, until it has passed with that seed.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from labrun.command_line.editor import is_in_editor
 from labrun.command_line.options import get_option
 from labrun.known_failures.old_releases import move_last_run
 from labrun.known_failures.store import KnownFailures
@@ -121,7 +122,7 @@ def read_seeds(config: pytest.Config) -> Seeds:
     seed = get_option(config, "--seed")
     if seed is None:
         new = config.stash.setdefault(_RANDOM_SEED, random.SystemRandom().randrange(MAX_SEED))
-        if not _repeats_failures(config):
+        if not _repeats_failures(config) and not (is_in_editor(config) and hasattr(config, "cache")):
             return Seeds(new)
         # pytest forgets a failure after a pass with any seed, and then runs all tests. The lab still has its seed.
         if config.cache.get(FAILED_SEEDS, None) is None and config.getoption("lf", False) and last_failed(config):

@@ -21,6 +21,7 @@ from labrun import released_names
 from labrun.catalog.description import Lab
 from labrun.command_line import shell
 from labrun.command_line.chosen_solutions import SOLUTION_OPTIONS, ChosenSolutions, main_lab, own_lab
+from labrun.command_line.handout import handout_folder
 from labrun.command_line.options import (
     OPTIONS,
     RACE_SHARE,
@@ -34,7 +35,7 @@ from labrun.command_line.options import (
 )
 from labrun.command_line.pytest_settings import ALREADY_IMPORTED, given_settings, setting_words
 from labrun.command_line.seeds import Seeds, read_seeds
-from labrun.lab_files import has_references
+from labrun.lab_files import PICTURES, has_references
 from labrun.record import Mode
 from labrun.scoring import ExtendedRules
 from labrun.solution import locate
@@ -349,9 +350,18 @@ def report_folder(config: pytest.Config) -> Path | None:
 
 
 def picture_folder(config: pytest.Config) -> Path:
-    """The folder for pictures without `--report`: in pytest's cache, or a new one if there is no cache."""
+    """Return the folder for pictures without `--report`. Raises OSError.
+
+    A handout has a visible one, because a student on a remote machine must fetch the file with her editor. In other
+    projects, it is in pytest's cache, or a new one if there is no cache.
+    """
+    if handout := handout_folder(config):
+        folder = handout / PICTURES
+        folder.mkdir(exist_ok=True)
+        (folder / ".gitignore").write_text("*\n", encoding="utf-8")
+        return folder
     cache = getattr(config, "cache", None)  # None with -p no:cacheprovider
-    return Path(cache.mkdir("lab")) if cache else Path(tempfile.mkdtemp(prefix="raft-lab-"))
+    return Path(cache.mkdir("lab") if cache else tempfile.mkdtemp(prefix="raft-lab-")) / "pictures"
 
 
 if not TYPE_CHECKING:  # mypy would accept any name

@@ -74,6 +74,7 @@ class Terminal:
         self._failure_texts = FailureTexts()
         self._undecided: dict[str, pytest.TestReport] = {}  # passes by node id, which --report does not have yet
         self._last_notes: dict[str, list[str]] = {}  # by test: sentences for the end of the output
+        self._picture_error = ""
         self._shown_kinds: set[Kind] = set()  # of failures, with --no-summary
         self._shown_at_once: dict[str, list[Section]] = {}  # by the node id of a failure: the output below its message
         self._shown_symptoms: set[str] = set()  # of these failures
@@ -251,6 +252,7 @@ class Terminal:
         elif self.report:
             record = self.report.add(self._about_own_run(report, record), record)
         self._selected.add(record)
+        self._picture_error = self._picture_error or details_of(report).picture_error
         if notes := details_of(report).notes:
             self._last_notes[record.test] = list(notes)
         if self._seen_failures and (trial := self._selected.by_nodeid.get(report.nodeid)):
@@ -419,7 +421,8 @@ class Terminal:
         if reported:
             pictures.append(reported.lab.picture)
         pictures += [r.picture for r in sorted(self.records, key=lambda r: (r.passed, self._selected.place_of(r)))]
-        if s.picture and pictures and (any(pictures) or not s.hunt):  # a hunt has a note of its own
+        has_own_note = s.hunt and not any(pictures) and not self._picture_error
+        if s.picture and pictures and not has_own_note:
             rows.append(self._open_picture(pictures))
         return rows
 
@@ -509,7 +512,7 @@ class Terminal:
         """Open the first picture that exists, and return a line with its path."""
         name = next(filter(None, pictures), None)
         if name is None:
-            return "no picture: no test has created its servers"
+            return f"no picture: {self._picture_error or 'no test has created its servers'}"
         picture = ((report_folder(self.config) or Path()) / name).resolve()
         opened = _has_display() and webbrowser.open(picture.as_uri())
         return f"picture: {picture}{'' if opened else ' (no browser found: open this file in one)'}"

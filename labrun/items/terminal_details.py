@@ -20,6 +20,7 @@ class TerminalDetails:
     notes: tuple[str, ...] = ()  # sentences for the end of the output
     note_on_output: str = ""  # says where the user's prints are, if the last screen is about this trial
     note_on_test: str = ""  # says that a failed test is optional, if the last screen is about this trial
+    picture_error: str = ""  # why the lab could not write the picture
     watched: tuple[Section, ...] = ()  # the fields that --watch names
     broken_rule: Record | None = None  # after a pass: the failure that --paper would have reported
 

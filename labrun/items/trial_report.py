@@ -17,7 +17,7 @@ from labrpc.harness.failures import STALLS
 from labrpc.harness.stacks.thread_report import list_blocked
 from labrpc.harness.wording import counted, joined, shown
 from labrun.command_line import shell
-from labrun.command_line.handout_policy import is_optional, read_policy
+from labrun.command_line.handout import is_optional, read_policy
 from labrun.command_line.settings import Settings, is_verbose, picture_folder, report_folder, terminal_width
 from labrun.items.debugging.captured_output import CAPTURED, prepare_output
 from labrun.items.shared_folder import InterruptedTrial
@@ -114,6 +114,7 @@ class TrialReport:
             whole_message=self._whole_message() if report.failed else "",
             note_on_output=note_on_output,
             note_on_test=self._note_on_test() if report.failed else "",
+            picture_error=self._picture_error,
             watched=tuple(self._watched_sections(failed=report.failed)) if self._settings.watch else (),
         )
 
@@ -176,11 +177,11 @@ class TrialReport:
     def _write_picture(self, journal: Journal) -> None:
         from labwatch.picture import page, write
 
-        folder, name = report_folder(self._config), f"pictures/{self._record.file_name}.html"
+        folder, name = report_folder(self._config), f"{self._record.file_name}.html"
         try:
-            path = (folder or picture_folder(self._config)) / name
+            path = (folder / "pictures" if folder else picture_folder(self._config)) / name
             write(path, page(journal.lines(**self._header), self._recording, self._narrator))
-            self._record = self._record.changed(picture=name if folder else str(path))
+            self._record = self._record.changed(picture=f"pictures/{name}" if folder else str(path))
         except Exception as e:
             self._picture_error = _describe_error(e)
 

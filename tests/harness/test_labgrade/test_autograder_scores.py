@@ -19,7 +19,7 @@ from labgrade.running.launch import Processes
 from labrun.check import estimate
 from labrun.check.checks import ISOLATED
 from labrun.check.results import Results
-from labrun.command_line import handout_policy
+from labrun.command_line import handout
 from labrun.record import Record, to_line
 from labrun.report import RECORDS
 from labrun.scoring import Scoring
@@ -68,12 +68,12 @@ def on_github(grading, capsys, records=RECORDED):
 
 
 def in_check(grading, monkeypatch):
-    monkeypatch.setattr(handout_policy, "HOME", Path())
-    Path(handout_policy.MANIFEST).write_text(json.dumps({"grading": asdict(Rules.of(grading, TESTS, None))}))
+    monkeypatch.setattr(handout, "HOME", Path())
+    Path(handout.MANIFEST).write_text(json.dumps({"grading": asdict(Rules.of(grading, TESTS, None))}))
     results = Results("version", 1)
     for record in RECORDED:
         results.tally(ISOLATED).add(record)
-    return estimate.estimate(handout_policy.read_policy(), results, "2A", list(TESTS)).points
+    return estimate.estimate(handout.read_policy(), results, "2A", list(TESTS)).points
 
 
 @pytest.mark.parametrize(

@@ -107,6 +107,8 @@ def test_template_keeps_its_python_in_an_update_without_a_policy(handout, use_py
     use_python("3.15")
     assert Handout("2A").update(handout)[1:] == ["nothing has changed"]
     assert f"grades with Python {key or running}" in (handout / "README.md").read_text()
+    assert (handout / ".python-versions").read_text() == f"{key or running}\n"
+    assert not (handout / ".python-version").exists()  # which pyenv would obey
     assert f'python-version: "{on_github}"' in (handout / JOB).read_text()
 
 
@@ -159,3 +161,13 @@ def test_check_does_not_add_up_trials_of_two_pythons(use_python, monkeypatch):
     before = session.CheckSession._version(check, [])
     use_python("3.13")
     assert session.CheckSession._version(check, []) != before
+
+
+def test_check_names_an_annotation_that_the_courses_python_cannot_evaluate(handout, use_python):
+    (handout / MANIFEST).write_text(json.dumps({"grading": {"python": "3.11"}}))
+    (handout / "timer.py").write_text("class Timer:\n    def copy(self) -> Timer: ...")
+    use_python("3.14")
+    (error,) = course_python.syntax_errors_in_grading([handout / "timer.py"])
+    assert error.startswith("the grader's Python 3.11 cannot load timer.py:2: an annotation needs Timer")
+    use_python("3.13")  # then the trials fail
+    assert not course_python.syntax_errors_in_grading([handout / "timer.py"])

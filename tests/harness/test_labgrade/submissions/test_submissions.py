@@ -107,7 +107,12 @@ def test_single_python_file_is_accepted_under_any_name(tmp_path: Path, name: str
             "mine.py in the folder sub",
         ),
         (
-            {"mine.py": MAKE, ".ipynb_checkpoints/mine-checkpoint.py": MAKE, ".history/mine_20261220.py": MAKE},
+            {
+                "mine.py": MAKE,
+                "lab-pictures/mine.py": MAKE,
+                ".ipynb_checkpoints/mine-checkpoint.py": MAKE,
+                ".history/mine_20261220.py": MAKE,
+            },
             "sub/mine.py",
             "mine.py in the folder sub",
         ),

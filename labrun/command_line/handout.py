@@ -1,16 +1,23 @@
-"""The grading policy that a handout tells its students."""
+"""The handout in which pytest runs: its folder, and the grading policy that it tells its students."""
 
 from __future__ import annotations
 
 import json
 from dataclasses import replace
+from pathlib import Path
 
 import msgspec
+import pytest
 
 from labrun.catalog import with_parts
 from labrun.catalog.description import Lab
 from labrun.lab_files import HOME, MANIFEST
 from labrun.scoring import Policy
+
+
+def handout_folder(config: pytest.Config) -> Path | None:
+    """Return the folder of the project that pytest runs in, if that project is a handout or contains one."""
+    return config.rootpath if HOME.is_relative_to(config.rootpath) and (HOME / MANIFEST).exists() else None
 
 
 def read_policy() -> Policy | None:
