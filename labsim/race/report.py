@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import linecache
 import os
 import re
 from collections import Counter
@@ -105,8 +104,11 @@ class Race:
     def advice(self) -> str:
         """Say how to remove the race."""
         unlocked = [access for access in (self.first, self.second) if not access.locks]
-        if self._is_meant_as_argument:  # with a lock, the thread would get the value of a loop's last round
-            return "The variable changes after the thread has started. Pass its value to the thread as an argument."
+        if self._is_changed_by_its_function:  # with a lock, the thread would get the value of a loop's last round
+            return (
+                "The variable changes after the thread has started. Pass its value to the thread as an argument. "
+                "Use a lock only if the thread must see the change."
+            )
         if any(self._is_sent_by(access) for access in unlocked):
             return "Call uses its arguments and its reply without your lock. Do not share them: copy what you send."
         if len(unlocked) == 1 and (caller := unlocked[0].caller):
@@ -127,15 +129,13 @@ class Race:
         return advice
 
     @property
-    def _is_meant_as_argument(self) -> bool:
-        """Whether a function changes a local variable that its thread only reads, and that is no signal to it."""
-        if not self.variable.startswith(LOCAL_VARIABLE) or self.first.is_write == self.second.is_write:
+    def _is_changed_by_its_function(self) -> bool:
+        """Whether the variable is local, and its own function writes it while a nested function reads it."""
+        writes = [access for access in (self.first, self.second) if access.is_write]
+        if not self.variable.startswith(LOCAL_VARIABLE) or len(writes) != 1:
             return False
-        write, read = (self.first, self.second) if self.first.is_write else (self.second, self.first)
-        name = self.variable.removeprefix(LOCAL_VARIABLE).partition(" ")[0]
-        if re.search(rf"nonlocal .*\b{name}\b", "".join(linecache.getlines(write.place.file))):
-            return False
-        return not (read.source.startswith("while ") or re.match(rf"{name} = (True|False)\b", write.source))
+        function = self.variable.rpartition(" of ")[2]
+        return writes[0].place.function.rpartition(".")[2] == function.rpartition(".")[2]
 
     def _is_sent_by(self, access: RacingAccess) -> bool:
         """Whether an access is made by a Call, and not by the line that names the variable before it calls."""

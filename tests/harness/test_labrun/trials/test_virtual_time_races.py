@@ -343,7 +343,7 @@ def test_report_does_not_advise_to_hold_a_lock_during_a_call(call_writes: bool) 
 def test_race_on_the_receiver_of_a_call_is_not_blamed_on_its_arguments(variable, locks, advice):
     place = Place("client.py", 1, "Clerk.attempt")
     reading = RacingAccess(False, "sender", [place], 'self.servers[target].Call("KV.Get", args, reply)', [], None)
-    writing = RacingAccess(True, "clerk", [place], "target += 1", locks, None)
+    writing = RacingAccess(True, "clerk", [Place("client.py", 2, "Clerk.PutAppend")], "target += 1", locks, None)
     assert advice in Race(variable, "", "variable", 0.0, reading, writing).advice()
 
 
@@ -445,10 +445,18 @@ def test_last_screen_of_a_race_shows_both_lines_with_their_locks(lab: Lab, how: 
     assert "^ write, holding mu" in screen
 
 
+AS_ARGUMENT = (
+    "The variable changes after the thread has started. Pass its value to the thread as an argument. "
+    "Use a lock only if the thread must see the change."
+)
 RACING_LOCALS = {
     "variable of a loop": (
         "with self.mu:\n  for n in range(9): threading.Thread(target=lambda: n).start()",
-        "The variable changes after the thread has started. Pass its value to the thread as an argument.",
+        AS_ARGUMENT,
+    ),
+    "variable of a loop in a retry": (
+        "def ask():\n  nonlocal n\n  while n < 0: pass\nwith self.mu:\n  for n in range(9): threading.Thread(target=ask).start()",
+        AS_ARGUMENT,
     ),
     "shared counter": (
         "n = 0\ndef count():\n  nonlocal n\n  n += 1\nfor _ in range(9): threading.Thread(target=count).start()",
@@ -456,7 +464,7 @@ RACING_LOCALS = {
     ),
     "signal": (
         "done = False\nthreading.Thread(target=lambda: done).start()\ndone = True",
-        "Let both threads hold the same lock.",
+        AS_ARGUMENT,
     ),
     "helper that sleeps": (
         "threading.Thread(target=self.loop).start()",
