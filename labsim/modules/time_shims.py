@@ -44,12 +44,7 @@ def time_replacements(s: Scheduler) -> dict[str, Any]:
         if seconds < 0:
             raise ValueError("sleep length must be non-negative")
         s.point("sleep", seconds)
-        me = s.current
-        me.is_sleeping = seconds > 0
-        try:
-            s.sleep(int(seconds * SECOND))
-        finally:
-            me.is_sleeping = False
+        s.sleep(int(seconds * SECOND))
 
     wall, wall_ns = _clock(s, _WALL_START)
     monotonic, monotonic_ns = _clock(s, _MONOTONIC_START)

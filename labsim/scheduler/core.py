@@ -181,7 +181,7 @@ class Scheduler:
         self.on_busy: Callable[[FrameType], None] | None = None  # receives the frame of a thread that never waits
         self.on_start: Callable[[int], None] | None = None  # receives a new thread's number, in the starting thread
         self.before_acquire: Callable[[Any], None] | None = None  # receives a lock, in the thread that will take it
-        # Receives a thread that begins to wait for a lock, the lock and its holder, if the holder is in `time.sleep`.
+        # Receives a thread that begins to wait for a lock, the lock and its holder, if the holder waits for a timer.
         self.on_sleeping_holder: Callable[[SimThread, Any, SimThread], None] | None = None
         # Whether a frame examines the threads for a report. That takes seconds with thousands, and is no endless loop.
         self.is_examining: Callable[[FrameType], bool] = lambda frame: False

@@ -79,7 +79,7 @@ class Lock:
         if self._waiters is None:
             self._waiters = deque()
         s = self._scheduler
-        if self._holder and self._holder.is_sleeping and s.on_sleeping_holder:
+        if self._holder and self._holder.timer and s.on_sleeping_holder:
             s.on_sleeping_holder(s.current, self, self._holder)
         self._waiters.append(s.current)
         return s.block(self, None if timeout == -1 else int(timeout * SECOND))

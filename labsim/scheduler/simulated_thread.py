@@ -32,7 +32,6 @@ class SimThread:
     timer: int = 0  # the number of its timer, or 0. An entry in the heap of timers with another number is stale
     waits_for: Waitable | None = None
     woken: bool = False  # whether the last wait ended because another thread woke it, not because time ran out
-    is_sleeping: bool = False  # in `time.sleep`
     woke_at: int = 0  # the number of events when its last timer fired: after a sleep, a signal or its start
     clock_offset: Callable[[], int] | None = None  # returns the ns by which its clocks are ahead; inherited
     actor: Any = None  # the data of the world's observer about the thread
