@@ -17,7 +17,8 @@ from labrun.scoring import Policy
 
 def handout_folder(config: pytest.Config) -> Path | None:
     """Return the folder of the project that pytest runs in, if that project is a handout or contains one."""
-    return config.rootpath if HOME.is_relative_to(config.rootpath) and (HOME / MANIFEST).exists() else None
+    folder = config.rootpath.resolve()  # an editor may name it through a link
+    return folder if HOME.is_relative_to(folder) and (HOME / MANIFEST).exists() else None
 
 
 def read_policy() -> Policy | None:

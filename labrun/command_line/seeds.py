@@ -122,7 +122,10 @@ def read_seeds(config: pytest.Config) -> Seeds:
     seed = get_option(config, "--seed")
     if seed is None:
         new = config.stash.setdefault(_RANDOM_SEED, random.SystemRandom().randrange(MAX_SEED))
-        if not _repeats_failures(config) and not (is_in_editor(config) and hasattr(config, "cache")):
+        if is_in_editor(config) and hasattr(config, "cache"):  # a click runs one trial, but any may have failed
+            seeds = _failed_seeds(config.cache)
+            return Seeds(new, failed={f"{_address_in(name)} 0": seed for name, seed in seeds.items()} | seeds)
+        if not _repeats_failures(config):
             return Seeds(new)
         # pytest forgets a failure after a pass with any seed, and then runs all tests. The lab still has its seed.
         if config.cache.get(FAILED_SEEDS, None) is None and config.getoption("lf", False) and last_failed(config):

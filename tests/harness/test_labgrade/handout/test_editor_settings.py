@@ -127,7 +127,9 @@ def solve(handout: Path) -> None:
 @pytest.mark.release
 def test_view_lists_each_part_and_the_students_own_tests(handout: Path) -> None:
     (handout / "tests/test_mine.py").write_text("def test_mine():\n    pass\n")
-    files = set(re.findall(r"^tests/test_(\w+)\.py::", click(handout, "--collect-only", "-q").stdout, re.MULTILINE))
+    link = handout.with_name("link")
+    link.symlink_to(handout)
+    files = set(re.findall(r"test_(\w+)\.py::", click(link, "--collect-only", "-q").stdout))
     assert files == {"2a", "2b", "2c", "2d", "3a", "3b", "4a", "mine"}
     assert "test_3a" not in python_in(handout, "-m", "pytest", "--sim", "--collect-only", "-q").stdout
 
@@ -146,6 +148,13 @@ def test_failure_keeps_its_seed_in_the_view_until_it_passes(handout: Path, lab: 
     solve(handout)
     assert click(handout, test).returncode == 0
     assert "keeps its own seed" not in click(handout, test).stdout
+
+
+@pytest.mark.release
+def test_view_repeats_a_later_trial_that_has_failed_in_the_terminal(handout: Path) -> None:
+    test = CLICKED["raft"][0]
+    python_in(handout, "-m", "pytest", "--sim", "--seed=7", "--trials=2", "-k", "trial1", test)
+    assert seed_in(click(handout, test)) == "8"
 
 
 @pytest.mark.release
