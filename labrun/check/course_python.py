@@ -49,6 +49,6 @@ def syntax_errors_in_grading(modules: Iterable[Path]) -> list[str]:
         name = module.relative_to(HOME) if module.is_relative_to(HOME) else module
         if found := find_newer_syntax(source, (major, minor)):
             messages.append(f"the grader's Python {python} cannot parse {name}:{found.line}: {found.reason}")
-        elif has_lazy_annotations and (found := find_lazy_annotation(source)):
+        elif has_lazy_annotations and (found := find_lazy_annotation(source, (major, minor))):
             messages.append(f"the grader's Python {python} cannot load {name}:{found.line}: {found.reason}")
     return messages

@@ -8,17 +8,19 @@ from __future__ import annotations
 
 import ast
 import builtins
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 
 from labrpc.harness.stacks.source_files import name_of, no_syntax_warnings, parse
 from labrun.check.newer_syntax import NewerSyntax
 
 PEP_649 = (3, 14)
+FUNCTIONS = {"any", "callable", "threading.RLock"}  # that look like types
+LOCK_IS_A_CLASS = (3, 13)
 ADVICE = "begin the file with `from __future__ import annotations`"
 
 
-def find_lazy_annotation(source: str) -> NewerSyntax | None:
-    """Return the first such annotation; None if there is none, or if the source has an error."""
+def find_lazy_annotation(source: str, python: tuple[int, int]) -> NewerSyntax | None:
+    """Return an annotation that the version `python` cannot evaluate; None if there is none, or for a syntax error."""
     try:
         with no_syntax_warnings():
             tree = parse(source)
@@ -32,41 +34,52 @@ def find_lazy_annotation(source: str) -> NewerSyntax | None:
             names = [alias.name for alias in node.names]
             if "*" in names or (node.module == "__future__" and "annotations" in names):
                 return None
-    return next(_in_block(tree.body, defined), None)
+    functions = FUNCTIONS if python >= LOCK_IS_A_CLASS else {*FUNCTIONS, "threading.Lock"}
+    for annotation, known in _annotations_in(tree.body, defined):
+        if problem := _problem_of(annotation, known, functions):
+            return NewerSyntax(annotation.lineno, f"an annotation {problem}; {ADVICE}")
+    return None
 
 
-def _in_block(block: Sequence[ast.stmt], defined: set[str]) -> Iterator[NewerSyntax]:
-    """Check the body of a module or a class, and add its names to `defined`."""
+def _annotations_in(block: Sequence[ast.stmt], defined: set[str]) -> Iterator[tuple[ast.expr, set[str]]]:
+    """Yield each annotation in a module or a class, with the names that are defined by then. Extends `defined`."""
     for statement in block:
         type_parameters = {parameter.name for parameter in getattr(statement, "type_params", ())}
         match statement:
             case ast.If(test=test) if name_of(test) == "TYPE_CHECKING":
-                yield from _in_block(statement.orelse, defined)
+                yield from _annotations_in(statement.orelse, defined)
             case ast.ClassDef():
-                yield from _in_block(statement.body, defined | type_parameters)
+                yield from _annotations_in(statement.body, defined | type_parameters)
                 defined.add(statement.name)
             case ast.FunctionDef():
                 parameters = [node for node in ast.walk(statement.args) if isinstance(node, ast.arg)]
                 for annotation in (*(parameter.annotation for parameter in parameters), statement.returns):
-                    yield from _in_annotation(annotation, defined | type_parameters)
+                    if annotation:
+                        yield annotation, defined | type_parameters
                 defined.add(statement.name)
             case ast.AnnAssign():
                 defined.update(_bound_names(statement) if statement.value else ())
-                yield from _in_annotation(statement.annotation, defined)
+                yield statement.annotation, defined
             case _:
                 defined.update(_bound_names(statement))
 
 
-def _in_annotation(annotation: ast.expr | None, defined: set[str]) -> Iterator[NewerSyntax]:
-    if annotation is None:
-        return
+def _problem_of(annotation: ast.expr, defined: set[str], functions: Container[str]) -> str:
     known = defined.union(_bound_names(annotation))  # such as the parameters of a lambda
     for node in ast.walk(annotation):
         match node:
             case ast.Name() if node.id not in known:
-                yield NewerSyntax(node.lineno, f"an annotation needs {node.id} before it is defined; {ADVICE}")
-            case ast.BinOp(ast.Constant(str()), ast.BitOr(), ast.Constant()):
-                yield NewerSyntax(node.lineno, f"an annotation applies | to a string; {ADVICE}")
+                return f"needs {node.id} before it is defined"
+            case ast.Subscript(value) if ast.unparse(value) in functions:
+                return f"applies [] to the function {ast.unparse(value)}"
+            case ast.BinOp(left, ast.BitOr(), right):
+                for operand, other in ((left, right), (right, left)):
+                    is_string = isinstance(operand, ast.Constant) and isinstance(operand.value, str)
+                    # Any other operand may be a form of `typing`, which accepts everything.
+                    is_plain = isinstance(other, ast.Constant) or ast.unparse(other) in vars(builtins)
+                    if is_plain and (is_string or ast.unparse(operand) in functions):
+                        return f"applies | to {ast.unparse(operand)}, which is no type"
+    return ""
 
 
 def _bound_names(tree: ast.AST) -> Iterator[str]:
