@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Iterator
 from itertools import islice
 from typing import Any
@@ -10,6 +11,8 @@ from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import MAX_FACTS, Fact
 from labwatch.findings.finding import DEFECT, SHARED_OBJECT, STAGE, Finding, Link, detects
 from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
+from labwatch.source import Source
+from labwatch.source.code import CHANGING_METHODS
 from labwatch.state.recording import Alias, Change
 from labwatch.state.values import Path, path_text
 
@@ -29,15 +32,34 @@ def shared_object(trial: AnyModel) -> Iterator[Finding]:
             if alias.is_of_class:
                 text += ", an attribute of the class"
             observation = f"in {other}, {text}, so each change of one also changes the other"
+            fields = [str(path[0]), str(other_path[0])]
+            link = Link.POSSIBLE if one.server == other.server else Link.PROVED  # one server may share on purpose
             yield Finding(
                 observation,
                 blamed=alias.origin.line,
                 places=[alias.origin.line],
                 facts=[Fact.at(alias.origin, other, text)],
                 servers=[] if other.is_client else [other.server],
-                fields=[str(path[0]), str(other_path[0])],
-                link=Link.POSSIBLE if one.server == other.server else Link.PROVED,  # one server may share on purpose
+                fields=fields,
+                link=link if all(_is_read(field, trial.source) for field in fields) else Link.NONE,
             )
+
+
+def _is_read(field: str, source: Source) -> bool:
+    """Whether any line uses a field's value. A counter or a list for debugging is only changed."""
+    for node in source.attributes(field):
+        outermost: ast.AST = node  # of the field, its items and its methods
+        for outer in islice(source.around(node), 1, None):
+            if not (isinstance(outer, ast.Attribute | ast.Subscript) and outer.value is outermost):
+                break
+            outermost = outer
+        is_stored = isinstance(getattr(outermost, "ctx", None), ast.Store | ast.Del)
+        match list(islice(source.around(outermost), 1, 3)):
+            case [ast.Call(func=ast.Attribute(attr=method) as called), ast.Expr()] if called is outermost:
+                is_stored = method in CHANGING_METHODS
+        if not is_stored:
+            return True
+    return False
 
 
 def _was_changed(state: StateIndex[Any], alias: Alias) -> bool:

@@ -7,6 +7,7 @@ the first few.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -149,7 +150,8 @@ def checks_of_the_handlers_between(wrong: Contradiction) -> Iterator[Fact]:
     """
     for action in wrong.between:
         if action.handled:
-            yield from _check_in_handler(wrong.state, action.handled, wrong.main_field)
+            for check in _check_in_handler(wrong.state, action.handled, wrong.main_field):
+                yield replace(check, is_routine=False)
 
 
 def last_changes_of_the_fields(wrong: Contradiction) -> Iterator[Fact]:

@@ -198,7 +198,7 @@ def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation
         fact_ranks=tuple(ranked_facts.index(fact) for fact in facts),
         fact_code=tuple(_code_of(fact, trial) for fact in facts),
         code=quote(main_line, trial, str(main_line)) if main_line else "",
-        highlights=find_highlights(leading, trial),
+        highlights=find_highlights(leading, trial) or find_highlights(_findings_with_excerpts(findings[1:]), trial),
         mistake=_name_mistake(findings, trial),
     )
 

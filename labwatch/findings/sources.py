@@ -42,7 +42,7 @@ def message_built(state: StateIndex[Any], owner: Owner, passed: Origin, message:
     if passed.line and functions_at(passed.line) == functions_at(built.origin.stack[0]):
         return  # the excerpt of the line that passes the message shows this line, too
     numbers = ", ".join(f"{name}={value}" for name, value in _numbers_in(message).items())
-    yield _fact_about(built, f"built {message.cls}({numbers})")
+    yield replace(_fact_about(built, f"built {message.cls}({numbers})"), is_source=True)
 
 
 def _fact_about(built: Message, text: str) -> Fact:

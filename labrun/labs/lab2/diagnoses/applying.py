@@ -114,7 +114,7 @@ def applied_out_of_order(trial: RaftModel) -> Iterator[Finding]:
                 if allowed_indices and (put.index not in allowed_indices or is_overtaken):
                     gap = _describe_gap(trial, put, max({previous_index} | ends), sorted(restored_ends))
                     gap = replace(gap, events=_with_predecessor(trial, put), variables=("applied", "base", "commit"))
-                    yield _with_putting_threads(trial, gap)
+                    yield _with_putting_threads(gap, trial)
                 previous_index = put.index
                 allowed_indices = {put.index + 1}
 
@@ -296,7 +296,7 @@ def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapsho
     return Finding(f"{observation} first, and it must be 1", places=puts)
 
 
-def _with_putting_threads(trial: RaftModel, gap: Finding) -> Finding:
+def _with_putting_threads(gap: Finding, trial: RaftModel) -> Finding:
     """If another thread has put the message before or after a wrong one, without a common lock, show both threads.
 
     Screen: a-thread-for-each-message.

@@ -308,4 +308,8 @@ def applies(phase: LastPhase) -> Iterator[Finding]:
             Doubt("does AppendEntries store the entries and update commitIndex", has_committed, in_handler),
             Doubt("does each commit wake the thread that applies", places=in_handler),
         )
-    yield with_waiting_thread(replace(found, servers=[owner.server]), trial, [owner.server], puts)
+    with_thread = with_waiting_thread(replace(found, servers=[owner.server]), trial, [owner.server], puts)
+    if with_thread.observation != found.observation and facts and not facts[0].has_code:
+        # This commit should have woken the thread.
+        with_thread = replace(with_thread, facts=[replace(facts[0], is_source=True), *with_thread.facts[1:]])
+    yield with_thread

@@ -142,4 +142,5 @@ class StuckRequest:
         if state is None or not decisions:
             return []
         decided = state.decided(decisions[-1], f"got {quote_request(self.call)}; ")
-        return [decided, *state.facts(removals_behind(state, decisions[-1], self.call))]
+        removals = state.facts(removals_behind(state, decisions[-1], self.call))
+        return [decided, *(replace(removal, is_source=True) for removal in removals)]
