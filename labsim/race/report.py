@@ -106,8 +106,8 @@ class Race:
         unlocked = [access for access in (self.first, self.second) if not access.locks]
         if self._is_changed_by_its_function:  # with a lock, the thread would get the value of a loop's last round
             return (
-                "The variable changes after the thread has started. Pass its value to the thread as an argument. "
-                "Use a lock only if the thread must see the change."
+                "The variable changes after the thread has started. If the thread needs the earlier value, as in a "
+                "loop over the peers, pass it as an argument. If it must see the change, hold one lock for both."
             )
         if any(self._is_sent_by(access) for access in unlocked):
             return "Call uses its arguments and its reply without your lock. Do not share them: copy what you send."

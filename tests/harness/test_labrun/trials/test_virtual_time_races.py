@@ -336,7 +336,7 @@ def test_report_does_not_advise_to_hold_a_lock_during_a_call(call_writes: bool) 
 @pytest.mark.parametrize(
     ("variable", "locks", "advice"),
     [
-        ("the variable target of PutAppend", [], "Pass its value to the thread"),
+        ("the variable target of PutAppend", [], "pass it as an argument"),
         ("Clerk.target", ["mu"], "Take the lock for the access in Clerk.attempt"),
     ],
 )
@@ -446,8 +446,8 @@ def test_last_screen_of_a_race_shows_both_lines_with_their_locks(lab: Lab, how: 
 
 
 AS_ARGUMENT = (
-    "The variable changes after the thread has started. Pass its value to the thread as an argument. "
-    "Use a lock only if the thread must see the change."
+    "The variable changes after the thread has started. If the thread needs the earlier value, as in a "
+    "loop over the peers, pass it as an argument. If it must see the change, hold one lock for both."
 )
 RACING_LOCALS = {
     "variable of a loop": (
