@@ -1,4 +1,4 @@
-"""Find a pause with which one of a solution's own threads keeps an RPC handler or the test from a server's lock.
+"""Find a pause with which a solution keeps an RPC handler or the test from a server's lock.
 
 In virtual time, a released lock goes to the thread that has waited longest, so the trial only gets slower. On real
 threads, the sleeper can take the lock again before the others wake up, and they starve.
@@ -42,7 +42,7 @@ class LockedSleeps:
 
     def examine(self, waiter: SimThread, lock: object, sleeper: SimThread) -> None:
         """Examine a thread that begins to wait for a lock whose holder sleeps."""
-        if self.found or not _serves_others(waiter) or _serves_others(sleeper):  # handlers may take turns on purpose
+        if self.found or not (waiter.number == MAIN_THREAD or waiter.name == IDLE_NAME):
             return
         frame, called = sleeper.frame, ""
         while frame is not None and not self._is_own(frame.f_code.co_filename):
@@ -53,8 +53,3 @@ class LockedSleeps:
         drop_copies(frame)
         if of_server:  # a clerk may rightly hold its lock for a whole operation
             self.found = LockedSleep(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name, name)
-
-
-def _serves_others(thread: SimThread) -> bool:
-    """Whether a thread is the test's, or runs RPC handlers."""
-    return thread.number == MAIN_THREAD or thread.name == IDLE_NAME

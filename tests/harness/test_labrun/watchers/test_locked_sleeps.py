@@ -44,14 +44,6 @@ def test_pause_of_the_starter_code_counts_as_a_sleep(tmp_path):
     assert trial.findings.locked_sleep.function == "doze"
 
 
-def test_handlers_may_take_turns(tmp_path):
-    handler = "def RequestVote(self, args, reply):\n  with self.turn:\n    time.sleep(0.05)\n    super().RequestVote(args, reply)\n"
-    boot = "def boot(self):\n  self.turn = threading.Lock()\n  super().boot()\n"
-    trial = trial_of(write_raft(tmp_path, changed(INHERITED, methods=handler + boot)), "TestManyElections2A")
-    trial.run()
-    assert trial.findings.locked_sleep is None
-
-
 def test_lock_that_only_the_solutions_own_threads_need_may_be_held(tmp_path):
     trial, _ = run_with_sleep_under("own_lock", tmp_path)
     assert trial.findings.locked_sleep is None
