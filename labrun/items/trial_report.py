@@ -303,7 +303,7 @@ class TrialReport:
         if blocked and (is_hang or (self._record.cause in WAITS_IN_VAIN and self._record.failure_kind in STALLS)):
             return list(map(short_paths, blocked))
         if is_hang and summaries and not self._record.causes:
-            return [f"    {counted(len(summaries), 'thread')}, of which none waits for a lock; -v lists them"]
+            return [f"    {counted(len(summaries), 'thread')}; -v lists them"]
         return []
 
     def _rule_lines(self) -> list[str]:

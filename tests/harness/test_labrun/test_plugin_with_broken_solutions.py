@@ -153,7 +153,7 @@ def test_timeout_in_deadlocked_getstate_shows_threads(lab: Lab) -> None:
         "the threads at the end:",
         "server * in Raft.GetState, raft.py:*",
         "Stack of server * ticker*",
-        args=["--timeout=300", "-o=timeout_func_only=true"],
+        args=["--timeout=300", "-o=timeout_func_only=true", "-v"],
     )
 
 
