@@ -41,7 +41,7 @@ def shared_object(trial: AnyModel) -> Iterator[Finding]:
                 facts=[Fact.at(alias.origin, other, text)],
                 servers=[] if other.is_client else [other.server],
                 fields=fields,
-                link=link if all(_is_read(field, trial.source) for field in fields) else Link.NONE,
+                link=link if any(_is_read(field, trial.source) for field in fields) else Link.NONE,
             )
 
 

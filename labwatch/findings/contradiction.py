@@ -155,7 +155,7 @@ def checks_of_the_handlers_between(wrong: Contradiction) -> Iterator[Fact]:
 
 
 def last_changes_of_the_fields(wrong: Contradiction) -> Iterator[Fact]:
-    """Yield the changes that gave the fields their values in the last action. Screen: raft-GetState."""
+    """Yield the changes that gave the fields their values in the last action."""
     for change in wrong.last_changes:
         if not is_constant(change):
             yield wrong.state.fact(change)

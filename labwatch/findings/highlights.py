@@ -304,7 +304,7 @@ def _deciding_values(highlights: Sequence[Highlight], trial: AnyModel) -> Iterat
 def _inputs_of(line: Line, trial: AnyModel) -> Iterator[Highlight]:
     """Yield the assignments of the local variables that a line reads, and the last condition before the line.
 
-    Screen: raft-next_message.
+    Screen: applies-the-previous-entry.
     """
     inputs = list(trial.code.local_writers(line))
     guards = trial.code.guards(line)

@@ -198,7 +198,7 @@ def _facts_and_code(findings: Sequence[Finding], trial: AnyModel) -> Explanation
         fact_ranks=tuple(ranked_facts.index(fact) for fact in facts),
         fact_code=tuple(_code_of(fact, trial) for fact in facts),
         code=quote(main_line, trial, str(main_line)) if main_line else "",
-        highlights=find_highlights(leading, trial) or find_highlights(_findings_with_excerpts(findings[1:]), trial),
+        highlights=find_highlights(leading, trial),
         mistake=_name_mistake(findings, trial),
     )
 
@@ -214,10 +214,7 @@ def _all_facts(findings: Sequence[Finding], trial: AnyModel) -> Iterator[Fact]:
 
 
 def _facts_with_heading(findings: Sequence[Finding]) -> Iterator[Fact]:
-    """Yield the first wrong step. An exception is an earlier finding, whose facts would crowd it out.
-
-    Screen: exception-after-a-cut-log.
-    """
+    """Yield the first wrong step. An exception is an earlier finding, whose facts would crowd it out."""
     for finding in findings:
         yield from (fact for fact in finding.facts if fact.heading)
 

@@ -428,7 +428,7 @@ class StateIndex(Generic[CallType]):
         yield from self._inputs_of(decision)
 
     def _inputs_of(self, decision: Decision) -> Iterator[Fact]:
-        """Yield the last changes of the fields that a condition reads, the newest first. Screen: raft-consider."""
+        """Yield the last changes of the fields that a condition reads, the newest first. Screen: raft-is_majority."""
         fields = self.code.variables_read(decision.line)
         changes = self.changes_before(decision.owner, fields, decision.changes)
         for change in sorted(changes, key=lambda change: -change.time):

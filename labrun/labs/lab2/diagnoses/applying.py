@@ -323,6 +323,7 @@ def _with_putting_threads(gap: Finding, trial: RaftModel) -> Finding:
         observation=f"{gap.observation}; several of its threads put messages, so these can overtake each other",
         question="can a single thread put all of them?",
         lines=lines,
+        facts=[fact for fact in trial.action(wrong) if not fact.is_source],  # the message itself is right
     )
 
 

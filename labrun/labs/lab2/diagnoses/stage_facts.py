@@ -64,7 +64,7 @@ class StageFacts:
         return decisions[-1].time if decisions else 0.0
 
     def vote_refused(self, call: RaftCall) -> Iterator[Fact]:
-        """Yield the voter's condition, and the changes that it has read. Screen: raft-consider."""
+        """Yield the voter's condition, and the changes that it has read. Screen: raft-observe-keeps-vote."""
         return islice(self._refusal(call), 4)
 
     def role(self, owner: Owner, until: float = math.inf) -> Iterator[Fact]:
@@ -78,7 +78,7 @@ class StageFacts:
         yield from self.role(self._state.owner_of(event), event.time)
 
     def last_command(self, leader: Owner) -> Iterator[Fact]:
-        """Yield the last change of the leader's log, if Start has accepted a command. Screen: appends-a-no-op."""
+        """Yield the last change of the leader's log, if Start has accepted a command."""
         if self._trial.accepted:
             yield from self._last(leader, "log")
 
@@ -151,7 +151,7 @@ class StageFacts:
         yield from islice(why_not_reached(state, leader, call_sites, arrival + ROUND_TIME, until), 1)
 
     def sends_nothing(self, owner: Owner) -> Iterator[Fact]:
-        """Yield the condition that keeps a leader from sending AppendEntries, and its role. Screen: raft-broadcast."""
+        """Yield the condition that keeps a leader from sending AppendEntries, and its role."""
         yield from islice(why_not_reached(self._state, owner, self._trial.places.call_sites("append"), self._since), 4)
         yield from self._last(owner, "role")
 

@@ -300,13 +300,10 @@ def _describe_loss(name: Name, restart: Restart, after: str, before: str, *, has
             further_lines = [readers[0], *reason.lines]
     elif initial_change and initial_change.old is ABSENT:
         # The solution has read its state, but no line has replaced the constructor's value.
-        explanation = _why_unchanged(restart, initial_change.variable)
-        context.append(explanation)
-        writers = {writer.location for writer in state.code.writers(initial_change.variable)}
-        if explanation and explanation.stack and explanation.stack[0].location in writers:
-            # A line did restore the field, but with the constructor's value.
-            blamed_change = None
-            blamed_line = explanation.stack[0]
+        if obstacle := _why_unchanged(restart, initial_change.variable):
+            context.append(obstacle)
+        if restoring := _restoring_line(server, initial_change, readers):
+            blamed_change, blamed_line = None, restoring  # it has assigned the constructor's value again
 
     loss = wrong_step(
         kind,
@@ -344,8 +341,19 @@ def _save_before_reading(restart: Restart, readers: list[Line]) -> Fact | None:
     return None
 
 
+def _restoring_line(server: Instance, initial_change: Change, readers: list[Line]) -> Line | None:
+    """Return a further line that has assigned a field, in a function that reads or decodes the saved state."""
+    source = server.state.source
+    functions = {(line.file, line.function) for line in (*readers, *source.uses("Decode"), *source.uses("loads"))}
+    for writer in server.state.code.writers(initial_change.variable):
+        is_first = initial_change.origin.line and writer.location == initial_change.origin.line.location
+        if (writer.file, writer.function) in functions and source.has_run(writer) and not is_first:
+            return writer
+    return None
+
+
 def _why_unchanged(restart: Restart, field: Variable) -> Fact | None:
-    """Return the main fact about a field that Make has not changed: an assignment of the old value, or a condition."""
+    """Return the condition that has kept Make from changing a field, if there is one."""
     server = restart.new
     since = restart.start.time
     facts = why_unchanged(server.state, server.owner, field, since, since + MAX_TRANSITION_TIME)

@@ -120,9 +120,9 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
     ),
     "a lost term": (
         "self.currentTerm = d.Decode(int)",
-        f"d.Decode(int){MARK}",
+        f"self.currentTerm = d.Decode(int) - 1{MARK}",
         "TestPersist12C",
-        r"(?s)first wrong step: [^\n]* epoch = 0 at the restart .*saved here, and not again before the wrong step",
+        r"(?s)first wrong step: [^\n]* in readPersist \(@\).*saved here, and not again before the wrong step .*epoch = 0 at the restart",
     ),
     "a snapshot without its data": (
         "SnapshotValid=True, Snapshot=args.Data, SnapshotTerm=term, SnapshotIndex=index",
