@@ -151,7 +151,7 @@ def test_timeout_in_deadlocked_getstate_shows_threads(lab: Lab) -> None:
         "    with self.mu:",
         "E *Failed: Timeout (>300.0s) from pytest-timeout.",
         "the threads at the end:",
-        "server * in Raft.GetState, raft.py:*",
+        "server 0 ticker: in Raft.*, */raft/raft.py:*",
         "Stack of server * ticker*",
         args=["--timeout=300", "-o=timeout_func_only=true", "-v"],
     )

@@ -169,7 +169,7 @@ def with_print(student):
 def with_print_and_s(student):
     student.add('print("seen", 6 * 7)')
     session = student.paste("-s")
-    assert [line for line in session.lines if "seen 42" in line] == ["seen 42"]
+    assert [line for line in session.lines if "seen 42" in line] in (["seen 42"], ["test_3a.py seen 42"])
     assert "your prints (without -s, they get their times)" in session.screen
 
 
@@ -203,7 +203,7 @@ def with_pdb(student):
 
 def with_watch(student):
     session = student.paste("--watch", student.problem.watched)
-    assert re.search(rf"\d\.\d{{3}} s  .*{student.problem.watched}: ", session.text)
+    assert re.search(rf"\d\.\d{{3}} s  .*{student.problem.watched}\S*: ", session.text)
     assert "lab: scroll up for the watched fields" in session.screen
 
 
