@@ -46,7 +46,7 @@ class LockedSleeps:
             return
         frame, called = sleeper.frame, ""
         while frame is not None and not self._is_own(frame.f_code.co_filename):
-            frame, called = frame.f_back, frame.f_code.co_qualname
+            called, frame = frame.f_code.co_qualname, frame.f_back
         if frame is None or not called.endswith(PAUSES):
             return
         name, of_server, _ = "".join(held_at(frame, only=lock)[:1]).partition(" of server ")
