@@ -35,7 +35,7 @@ ROUNDING = 1e-6  # s; of the times in a recording
 
 
 class Closeness(enum.IntEnum):
-    """What a step has in common with an excerpt."""
+    """How closely a line that the solution executes matches the report's excerpt. A higher value is a better match."""
 
     ELSEWHERE = enum.auto()
     FUNCTION = enum.auto()
