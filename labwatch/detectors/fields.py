@@ -34,6 +34,8 @@ def shared_object(trial: AnyModel) -> Iterator[Finding]:
             observation = f"in {other}, {text}, so each change of one also changes the other"
             fields = [str(path[0]), str(other_path[0])]
             link = Link.POSSIBLE if one.server == other.server else Link.PROVED  # one server may share on purpose
+            if not any(_is_read(field, trial.evidence.source) for field in fields):  # in the Raft or in its service
+                link = Link.NONE
             yield Finding(
                 observation,
                 blamed=alias.origin.line,
@@ -41,7 +43,7 @@ def shared_object(trial: AnyModel) -> Iterator[Finding]:
                 facts=[Fact.at(alias.origin, other, text)],
                 servers=[] if other.is_client else [other.server],
                 fields=fields,
-                link=link if any(_is_read(field, trial.source) for field in fields) else Link.NONE,
+                link=link,
             )
 
 

@@ -202,7 +202,7 @@ def test_hunt_of_each_lab_starts_with_the_saved_scenario(tmp_path: Path, release
     [
         ("walk-3B", "3B", "plain.py", ["--service=walkservice"], "ValueError: rare in a walk"),
         ("walk-4B", "4B", "plain.py", ["--shardkv=walkshardkv"], "ValueError: rare in a walk"),
-        ("held", "2B", "stalling.py", [], "before stalling.py:103"),
+        ("held", "2B", "stalling.py", [], "they stalled at stalling.py:103"),
         ("generated-2D", "2D", "myraft.py", [], "ValueError: rare in a generated scenario"),
         *((f"fixed-{part}", part, "myraft.py", [], "ValueError: rare in a fixed") for part in SERVICES),
     ],
@@ -240,7 +240,7 @@ def test_dense_scenario_stalls_the_same_line(tmp_path: Path, release: str, stall
     assert STALL_IN_START.format(seconds=stall) in output
     assert f"cfg.random_commands.start({interval})" in output
     assert "cfg.delays.drop_requests(" in output
-    assert re.search(r"waited [\d.]+ s before stalling.py:103", output)
+    assert re.search("they stalled at .*stalling.py:103", output)
 
 
 @pytest.mark.release

@@ -226,7 +226,7 @@ def test_handout_has_the_skeleton_and_its_own_readme(course, monkeypatch):
     lab = course / "lab"
     assert {name for name in files_in(lab) if not name.startswith("labtools/")} == {
         *("lab.toml", "counter.py", "messages.py", "checks.py", "test_one.py", "task.md"),
-        *("README.md", "pyproject.toml", "conftest.py", ".gitignore"),
+        *("README.md", "pyproject.toml", "conftest.py", ".gitignore", ".python-versions"),
         *(".vscode/settings.json", ".vscode/launch.json", ".ignore", ".gitattributes"),
     }
     assert not [name for name in files_in(lab) if SECRET.encode() in (lab / name).read_bytes()]
