@@ -7,32 +7,53 @@ import sys
 import pytest
 
 from conftest import REPOSITORY
-from support.course.recorded_course import Upload
-from tools.compare_graders.outcomes import LOWER, UNASKED, regressions
+from support.course.recorded_course import Output, Upload
+from tools.compare_graders.intended import Intended, judge
+from tools.compare_graders.outcomes import Kind, Outcome, differences
+
+ASKS = Output("return out", 0, "questions:\n  Ada Bos has no row in the upload: the gradebook has 5\n\nupload")
+SILENT = Output("return out", 0, "upload")
+REFUSES = Output("return out", 2, "labgrade: no")
 
 
-def upload(grade, score, is_asked=False):
-    return Upload({"Ada": grade}, {} if score is None else {"Ada": score}, frozenset(["Ada"] if is_asked else []))
+def upload(**scores):
+    names = {"ada": "Ada Bos", "ben": "Ben Eng"}
+    return Upload({}, {names[name]: score for name, score in scores.items()}, frozenset())
 
 
 @pytest.mark.parametrize(
     ("old", "new", "kinds"),
     [
-        (upload(None, 5), upload(None, 5), []),
-        (upload(None, 5), upload(None, 6), []),
-        (upload(None, 5), upload(None, 4), [LOWER]),
-        (upload(None, 5), upload(None, None, is_asked=True), [LOWER]),
-        (upload(5, 5), upload(5, None), []),
-        (upload(5, 3), upload(5, None, is_asked=True), []),
-        (upload(5, None, is_asked=True), upload(5, 3), [UNASKED]),
-        (upload(5, 3, is_asked=True), upload(5, 3), [UNASKED]),
-        (upload(5, None, is_asked=True), upload(5, 3, is_asked=True), []),
-        (upload(5, None, is_asked=True), upload(5, 6), []),
-        (upload(None, None, is_asked=True), upload(None, 3), []),
+        (upload(ada=5), upload(ada=5), []),
+        (upload(ada=5), upload(ada=6), [Kind.HIGHER]),
+        (upload(ada=5), upload(ada=0), [Kind.LOWER]),
+        (upload(ada=0), upload(ben=0), [Kind.ROW_GONE, Kind.ROW_NEW]),
+        (ASKS, ASKS._replace(text=ASKS.text.replace("no row in the upload", "no row")), []),
+        (ASKS, SILENT, [Kind.QUESTION_GONE]),
+        (SILENT, ASKS, [Kind.QUESTION_NEW]),
+        (ASKS, REFUSES, [Kind.REFUSED]),
+        (REFUSES, SILENT, [Kind.ACCEPTED]),
+        (REFUSES, REFUSES, []),
     ],
 )
-def test_only_a_difference_that_harms_a_student_fails(old, new, kinds):
-    assert [kind for kind, _ in regressions([old], [new])] == kinds
+def test_each_difference_is_reported(old, new, kinds):
+    assert [difference.kind for difference in differences(old, new)] == kinds
+
+
+@pytest.mark.parametrize(
+    ("setting", "end", "failures"),
+    [
+        ("Moodle", "", ["Ada Bos", "Ben Eng"]),
+        ("Moodle", "student", ["Ben Eng"]),
+        ("Moodle", "term", []),
+        ("Gradescope", "term", ["Ada Bos", "Ada Bos", "Ben Eng"]),
+    ],
+)
+def test_intended_difference_excuses_only_what_its_entry_says(setting, end, failures):
+    entry = Intended((1, 12), Kind.QUESTION_NEW, "a conflicting grade", "a reason", "Moodle", end)
+    old = Outcome([], [SILENT, upload(ada=5, ben=5)], [])
+    new = Outcome([], [ASKS, upload(ada=4, ben=4)], [], setting)
+    assert [difference.student for difference, allowed_by in judge(old, new, [entry]) if not allowed_by] == failures
 
 
 @pytest.mark.slow
@@ -46,4 +67,4 @@ def test_each_version_grades_with_its_own_code(tmp_path, penalty, status):
     command = [sys.executable, "-m", "tests.harness.tools.compare_graders", *options]
     done = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (status, "")
-    assert f"{LOWER}: {status} of 1 terms" in done.stdout
+    assert f"{Kind.LOWER.value}: {status} of 1 terms" in done.stdout

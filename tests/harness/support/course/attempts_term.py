@@ -10,7 +10,7 @@ import re
 from dataclasses import replace
 from datetime import timedelta
 
-from support.course.mock_platforms import DAY, DUE, POLICY, GradescopeWithCanvas, Moodle
+from support.course.mock_platforms import DAY, DUE, POLICY, TEAM, GradescopeWithCanvas, Moodle
 from support.course.recorded_course import FURTHER_PART, STUDENTS
 from support.course.term_model import ALL_POINTS, raft
 
@@ -20,7 +20,26 @@ EVENTS = {
     "groups": "two students hand in together on Gradescope, and one of them has an extension",
     "postponement": "Gradescope's deadline is later than `due` in the autograder",
     "reuse": "the assistant grades the next assignment with the same --out, and takes the printed way back",
+    "meanwhile": "before the way back, the staff waives a penalty of the first assignment",
+    "rehearsal": "the first run is never uploaded; the assistant tries `keep` if new files then score less",
+    "spellings": "`due` is written in another form, or in another zone than Moodle's local times",
 }
+CLEAR_DUES = [
+    "2026-12-04 23:59 America/New_York",
+    "2026-12-05 04:59 UTC",
+    "2026-12-05 05:59 Europe/Oslo",
+    "2026-12-04 8:59 PM -08:00",
+    "2026-12-05T10:29+05:30",
+]
+UNCLEAR_DUES = [
+    "12-04-2026 23:59 -05:00",
+    "12/04/2026 23:59 -05:00",
+    "4.12.2026 23:59 -05:00",
+    "2026-12-04 23:59 -04:60",
+]
+"""The grader must refuse these spellings of the deadline."""
+
+ABOUT_ZONE = "time zone of the worksheet"  # the scores must be right without an answer to this question
 KINDS = ["automatically", "Gradescope", "never", "until pass", "Gradescope", "manually"]  # or how Moodle reopens
 ROUNDS = 4
 MAX_STEPS = 8  # commands from a download to the upload
@@ -42,6 +61,16 @@ class Term:
             self.platform = Moodle(course, rng, kind, has_due=has_due, has_edits="edits" in events)
         self.mistakes = self.platform.mistakes
         self.download = ""  # the last one of this assignment's submissions
+        self.due = str(DUE)
+        if has_due and self.happens("spellings", 0.7):
+            self.due = repr(rng.choice([*CLEAR_DUES, *UNCLEAR_DUES]))
+
+    @property
+    def setting(self):
+        """The platform and the policy's deadline, in words."""
+        team = " with a team" if len(self.platform.team_of(TEAM[0])) > 1 else ""
+        due = f"due = {self.due}" if self.platform.has_due else "no due"
+        return f"{type(self.platform).__name__}{team}, {due}"
 
     def happens(self, event, chance):
         return self.rng.random() < chance and event in self.events
@@ -50,7 +79,10 @@ class Term:
         """Return the grader's mistakes. The term goes on after a mistake, so that two versions can be compared."""
         self.write_policy("policy.toml", "2A")
         for number in range(ROUNDS):
-            self.grade_a_download(number)
+            output = self.grade_a_download(number)
+            if number == 0 and self.happens("rehearsal", 0.3):
+                continue
+            self.follow(output)
             if self.rng.random() < 0.3:  # she uploads once more
                 self.follow(self.run("return out"))
             if self.happens("corrections", 0.5):
@@ -64,7 +96,7 @@ class Term:
         lines = ["[tool.labgrade]", f'parts = "{parts}"']
         lines += [f"{key} = {value!r}".replace(":", " =") for key, value in POLICY.items()]
         if self.platform.has_due:
-            lines.append(f"due = {DUE}")
+            lines.append(f"due = {self.due}")
         self.course.write(file, "\n".join(lines))
 
     def run(self, command):
@@ -92,7 +124,12 @@ class Term:
                 platform.hand_in(rng.choice(reopened))
         if number == 0 or rng.random() < 0.7:
             command += f" --roster {platform.download_class_list()}"
-        self.follow(self.run(command))
+        if self.due.strip("'") in UNCLEAR_DUES:
+            if not self.course.run(command).status:
+                self.mistakes.append(f"the grader guesses the meaning of due = {self.due}")
+            self.due = str(DUE)
+            self.write_policy("policy.toml", "2A")
+        return self.run(command)
 
     def correct_a_grade(self):
         platform, rng = self.platform, self.rng
@@ -133,12 +170,22 @@ class Term:
         scores = self.course.scores()
         self.write_policy("next.toml", f"2A or {FURTHER_PART}")
         printed = self.run(f"grade {platform.download_submissions(attempts)} --out out --policy next.toml").text
+        student = self.rng.choice([*attempts])
+        waiver = f"return out --on-time '{student}'"
+        has_waiver = student in scores and self.happens("meanwhile", 0.5)
+        is_waived = has_waiver and not self.course.run(waiver).status
         if way_back := re.search("[Tt]o go back.*?`(python .*?)`", printed):
             output = self.run(way_back[1].replace("SUBMISSIONS", self.download))
         else:  # version 1.10 describes this command in words
             output = self.run(f"grade {self.download} --out out -m 2A")
-        if output.questions or self.course.scores() != scores:
+        if not is_waived and (self.open_question(output) or self.course.scores() != scores):
             self.mistakes.append("the way back does not restore the first assignment's scores and answers")
+        if has_waiver:
+            platform.waived.update(platform.team_of(student))
+            if not is_waived:
+                output = self.run(waiver)
+            elif self.course.scores().get(student) == scores[student] != platform.attempts[student][-1].points:
+                self.mistakes.append(f"the way back discards the waiver of {student}")
         self.follow(output)
 
     def follow(self, output):
@@ -146,10 +193,11 @@ class Term:
         downloads = {"FILE": self.platform.download_class_list, "SUBMISSIONS": self.download_submissions}
         done = set()
         for _ in range(MAX_STEPS):
+            output = self.try_to_keep_higher_score(output)
             commands = [command for command in self.commands_for(output) if done.isdisjoint(command.split())]
             if not commands:
-                if output.questions:
-                    self.mistakes.append(f"a question stays open: {output.questions.strip().splitlines()[0]}")
+                if question := self.open_question(output):
+                    self.mistakes.append(f"a question stays open: {question}")
                 self.platform.upload()
                 return
             command = commands[0]
@@ -162,6 +210,20 @@ class Term:
             output = self.run(command)
         self.mistakes.append("the printed steps do not lead to an upload")
 
+    def try_to_keep_higher_score(self, output):
+        """Run `keep` for a student whose higher score was never uploaded. The grader should refuse."""
+        for student, grade in self.platform.gradebook().items():
+            is_asked = re.search(f"no row for .*{student}.*: the new files score less", output.questions)
+            if is_asked and grade is None and self.happens("rehearsal", 0.5):
+                answer = self.course.run(f"keep out '{student}'")
+                return output if answer.status else answer
+        return output
+
+    def open_question(self, output):
+        """Return the first line of the first question that needs an answer; "" if there is none."""
+        lines = [question.splitlines()[0] for question in output.list_of_questions if ABOUT_ZONE not in question]
+        return lines[0] if lines else ""
+
     def commands_for(self, output):
         """Return the commands that the assistant would run after some output, in that order."""
         kept = [student for student, attempt in self.platform.last_attempts().items() if attempt.is_kept]
@@ -170,7 +232,7 @@ class Term:
             overwritten = [student for student in kept if re.search(f" accept .*{student.replace(' ', '_')}", command)]
             if overwritten:  # as in the question whether a new attempt has the old files
                 commands.append(f"keep out '{overwritten[0]}'")
-            elif not re.search("--on-time|--late", command):  # the grader has all dates, so it can tell who was late
+            elif not re.search("--on-time|--late|--file", command):  # the grader has all dates and the right files
                 commands.append(command)
         reminder = "(?:first|if you have done so,) pass" if self.platform.has_newer_grades else "first pass"
         return commands or re.findall(f"{reminder} a new .*`(.*?)`", output.text)

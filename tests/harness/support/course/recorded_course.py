@@ -39,15 +39,21 @@ class Upload(NamedTuple):
     gradebook: Mapping[str, float | None]  # the grades before the upload, of the students with a submitted attempt
     scores: Mapping[str, float]
     asked: frozenset[str]  # the students about whose grades the grader has asked since the last upload
+    is_from_autograder: bool = False
 
 
 class Output(NamedTuple):
+    command: str
     status: int
     text: str
 
     @property
     def questions(self) -> str:
         return self.text.partition("questions:\n")[2].partition("\n\n")[0]
+
+    @property
+    def list_of_questions(self) -> list[str]:
+        return re.split(r"^  (?=\S)", self.questions, flags=re.MULTILINE)[1:]
 
     def asks_about_grade_of(self, student: str) -> bool:
         return re.search(f"{student}.*: the gradebook has", self.questions) is not None
@@ -72,8 +78,7 @@ class RecordedCourse:
 
     def __init__(self) -> None:
         self.steps: list[Step] = []
-        self.uploads: list[Upload] = []
-        self.statuses: list[int] = []  # of the commands
+        self.results: list[Output | Upload] = []  # of the commands and the uploads, in their order
         self.transcript: list[str] = []
         self._asked: set[str] = set()
 
@@ -94,7 +99,7 @@ class RecordedCourse:
         words = shlex.split(command.removeprefix("python -m labgrade "))
         arguments = [path for word in words for path in (sorted(glob.glob(word)) if "*" in word else [word])]
         output = self._call(command, lambda: main(arguments))
-        self.statuses.append(output.status)
+        self.results.append(output)
         self._asked.update(filter(output.asks_about_grade_of, STUDENTS))
         return output
 
@@ -103,7 +108,9 @@ class RecordedCourse:
         self.steps.append(("run_autograder", (root, students)))
         self._call(f"autograder {root}", lambda: autograder.main(Path(root).absolute()))
         score = json.loads(Path(root, "results/results.json").read_text())["score"]
-        self._note(Upload(dict.fromkeys(students), dict.fromkeys(students, score), frozenset()))
+        self._note(
+            Upload(dict.fromkeys(students), dict.fromkeys(students, score), frozenset(), is_from_autograder=True)
+        )
         return score
 
     def upload(self, gradebook: Mapping[str, float | None]) -> Upload:
@@ -126,8 +133,8 @@ class RecordedCourse:
         return {student: float(row.get("Grade") or row[CANVAS_COLUMN]) for student, row in self.rows().items()}
 
     def _note(self, upload: Upload) -> None:
-        self.uploads.append(upload)
-        self.transcript.append(f"upload {len(self.uploads)}: {upload.scores} into {upload.gradebook}\n")
+        self.results.append(upload)
+        self.transcript.append(f"upload {upload.scores} into {upload.gradebook}\n")
 
     def _call(self, command: str, program: Callable[[], int]) -> Output:
         printed = io.StringIO()
@@ -137,4 +144,4 @@ class RecordedCourse:
             except SystemExit:  # an earlier version may lack an option
                 status = 2
         self.transcript.append(f"$ {command}\n{printed.getvalue()}")
-        return Output(status, printed.getvalue())
+        return Output(command, status, printed.getvalue())

@@ -1,12 +1,13 @@
-"""Run generated terms with two versions of the grader, and list each student who is worse off with the newer one.
+"""Run generated terms with two versions of the grader, and list each difference between them.
 
 The newer version plays each term of support/course/attempts_term.py, which also knows the true scores. The older
 version then gets the same downloads and commands. Each version runs in a process of its own, and starts no trials.
 
-The status is 1 if a student's grade after an upload is lower with the newer version, if a question before a lower grade
-is gone, or if the newer version makes a mistake by the term's own rules.
+A difference is a higher or lower grade, a row or a question that is gone or new, or an input that only one version
+accepts. intended.py lists the differences that a version is meant to have, each with its reason. The status is 1 if
+there is any other difference, or if the newer version makes a mistake by the term's own rules.
 
     python -m tests.harness.tools.compare_graders                                 this checkout, and the last release
-    python -m tests.harness.tools.compare_graders --old d24cef73 --new adf01596 --events edits
+    python -m tests.harness.tools.compare_graders --old adf01596 --new 15d286b2 --events reuse meanwhile
     python -m tests.harness.tools.compare_graders --show 17                       all that both print in term 17
 """

@@ -8,15 +8,17 @@ import pickle
 import subprocess
 import sys
 import tempfile
+import tomllib
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from support.course.attempts_term import EVENTS
 
 from ..public_names import RELEASES
 from . import __doc__ as description
-from .outcomes import LOWER, UNASKED, Outcome, regressions
+from .intended import Intended, intended_between, judge
+from .outcomes import Kind, Outcome
 
 HARNESS = Path(__file__).parents[2]
 MISTAKE = "a mistake of the newer version"
@@ -66,24 +68,35 @@ def run_player(tree: Path, function: str, *arguments: object, file: Path) -> lis
     return pickle.loads(file.read_bytes())
 
 
-def report(terms: Mapping[int, tuple[Outcome, Outcome]]) -> int:
-    """Print the failures in the old and the new outcomes of some terms, and return the exit status."""
+def version_of(tree: Path) -> tuple[int, ...]:
+    version = tomllib.loads((tree / "pyproject.toml").read_text())["project"]["version"]
+    return tuple(map(int, version.split(".")[:2]))
+
+
+def report(terms: Mapping[int, tuple[Outcome, Outcome]], intended: Sequence[Intended]) -> int:
+    """Print the differences between the old and the new outcomes of some terms, and return the exit status."""
     failures: dict[str, dict[int, str]] = defaultdict(dict)  # by kind and term: the first one
-    compared = 0
+    terms_by_intention: dict[Intended, set[int]] = {each: set() for each in intended}
     for seed, (old, new) in terms.items():
         if new.mistakes:
-            failures[MISTAKE][seed] = new.mistakes[0]
-        if old.has_begun:
-            compared += 1
-            for kind, text in regressions(old.uploads, new.uploads):
-                failures[kind].setdefault(seed, text)
-    for kind, total in ((LOWER, compared), (UNASKED, compared), (MISTAKE, len(terms))):
-        print(f"{kind}: {len(failures[kind])} of {total} terms")
+            failures[MISTAKE][seed] = f"({new.setting}): {new.mistakes[0]}"
+        for difference, intention in judge(old, new, intended):
+            if intention:
+                terms_by_intention[intention].add(seed)
+            else:
+                text = f"({new.setting}), {difference.student}: {difference.detail}"
+                failures[difference.kind.value].setdefault(seed, text)
+
+    print("intended differences:")
+    for intention, seeds in terms_by_intention.items():
+        end = f"; it ends the {intention.ends_comparison_of}'s comparison" if intention.ends_comparison_of else ""
+        print(f"  {intention.kind.value} ({len(seeds)} terms{end}): {intention.reason}")
+    print("other differences:")
+    for kind in (*(kind.value for kind in Kind), MISTAKE):
+        print(f"  {kind}: {len(failures[kind])} of {len(terms)} terms")
         for seed, text in list(failures[kind].items())[:MAX_EXAMPLES]:
-            print(f"  term {seed}, {text}")
-    if compared < len(terms):
-        print(f"NOT TESTED: the comparison of {len(terms) - compared} terms, whose policy the older version refuses")
-    return int(any(failures.values()) or not compared)
+            print(f"    term {seed} {text}")
+    return int(any(failures.values()))
 
 
 def main() -> int:
@@ -92,12 +105,13 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         old_tree, new_tree = tree_of(options.old, folder / "old"), tree_of(options.new, folder / "new")
+        intended = intended_between(version_of(old_tree), version_of(new_tree))
         new = run_player(new_tree, "play", seeds, options.events, file=folder / "played")
         old = run_player(old_tree, "repeat", str(folder / "played"), file=folder / "repeated")
     if options.show is not None:
         print(f"=== {options.old}", *old[0].transcript, f"=== {options.new}", *new[0].transcript, sep="\n")
         print(*new[0].mistakes, sep="\n")
-    return report(dict(zip(seeds, zip(old, new, strict=True), strict=True)))
+    return report(dict(zip(seeds, zip(old, new, strict=True), strict=True)), intended)
 
 
 if __name__ == "__main__":

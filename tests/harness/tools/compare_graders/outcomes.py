@@ -1,30 +1,103 @@
-"""The outcome of a term with one version of the grader, and the rules that compare two outcomes."""
+"""The outcome of a term with one version of the grader, and the differences between two outcomes."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Sequence
+from enum import Enum
 from typing import NamedTuple
 
-from support.course.recorded_course import Step, Upload
+from support.course.recorded_course import STUDENTS, Output, Step, Upload
 
-LOWER, UNASKED = "a lower grade", "a question is gone"
+CLASS = "the class"  # takes the place of a student if a difference concerns no particular one
+
+TOPICS = {
+    "the added parts": "the upload waits",
+    "a conflicting grade": "the gradebook has",
+    "a lower score": "the new files score less",
+    "an attempt": "the worksheet has a new attempt|is an old download",
+    "the time zone": "time zone of the worksheet",
+    "lateness": r"\blate\b|deadline",
+}
+"""The patterns that tell what a question is about, in the words of any version. The first match counts."""
+
+
+class Kind(Enum):
+    HIGHER = "a higher grade"
+    LOWER = "a lower grade"
+    ROW_GONE = "a row is gone"
+    ROW_NEW = "a row is new"
+    QUESTION_GONE = "a question is gone"
+    QUESTION_NEW = "a question is new"
+    REFUSED = "only the older version accepts an input"
+    ACCEPTED = "only the newer version accepts an input"
 
 
 class Outcome(NamedTuple):
     steps: list[Step]
-    uploads: list[Upload]
+    results: list[Output | Upload]
     transcript: list[str]
-    has_begun: bool  # whether the version has accepted the term's policy
-    mistakes: list[str]  # by the term's own rules; only the version that plays the term has any
+    setting: str = ""  # `Term.setting`; only the version that plays the term has this field and the next one
+    mistakes: Sequence[str] = ()  # by the term's own rules
 
 
-def regressions(old_uploads: list[Upload], new_uploads: list[Upload]) -> Iterator[tuple[str, str]]:
-    """Yield the kind and the description of each difference that makes a student worse off."""
-    for number, (old, new) in enumerate(zip(old_uploads, new_uploads, strict=True), 1):
-        for student, grade in new.gradebook.items():
-            new_grade = new.scores.get(student, grade)
-            if student in old.scores and (new_grade or 0) < old.scores[student]:
-                yield LOWER, f"upload {number}: {student} has {new_grade}, not {old.scores[student]}"
-            is_lowered = (new_grade or 0) < (grade or 0)
-            if is_lowered and student in old.asked and student not in new.asked:
-                yield UNASKED, f"upload {number}: {student} goes from {grade} to {new_grade}"
+class Difference(NamedTuple):
+    kind: Kind
+    student: str  # or CLASS
+    detail: str  # the two scores, the topic of the question, or the command and its error
+
+
+def differences(old: Output | Upload, new: Output | Upload) -> list[Difference]:
+    """Compare the results that one step of a term has with two versions."""
+    if isinstance(new, Upload):
+        return list(_differences_of_uploads(old, new))
+    if old.status or new.status:
+        return _differences_of_errors(old, new)
+    old_questions, new_questions = _questions_in(old), _questions_in(new)
+    added = [Difference(Kind.QUESTION_NEW, *question) for question in sorted(new_questions - old_questions)]
+    gone = []
+    for student, topic in sorted(old_questions - new_questions):
+        successors = [f", replaced by {each.detail}" for each in added if each.student == student]
+        gone.append(Difference(Kind.QUESTION_GONE, student, topic + "".join(successors)))
+    return gone + added
+
+
+def _differences_of_uploads(old: Upload, new: Upload) -> Iterator[Difference]:
+    for student in STUDENTS:
+        old_score, new_score = old.scores.get(student), new.scores.get(student)
+        if old_score == new_score:
+            continue
+        if new_score is None:
+            kind = Kind.ROW_GONE
+        elif old_score is None:
+            kind = Kind.ROW_NEW
+        else:
+            kind = Kind.HIGHER if new_score > old_score else Kind.LOWER
+        if new.is_from_autograder:
+            yield Difference(kind, student, f"the autograder gives {new_score}, not {old_score}")
+        else:
+            grade = new.gradebook.get(student)
+            yield Difference(kind, student, f"the upload has {new_score}, not {old_score}, for the grade {grade}")
+
+
+def _differences_of_errors(old: Output, new: Output) -> list[Difference]:
+    if old.status and new.status:
+        return []
+    kind, refusal = (Kind.REFUSED, new) if new.status else (Kind.ACCEPTED, old)
+    error = " ".join(refusal.text.split())
+    return [Difference(kind, student, f"`{new.command}`: {error}") for student in _students_in(new.command)]
+
+
+def _questions_in(output: Output) -> set[tuple[str, str]]:
+    """Return the student and the topic of each question. The first line stands for an unknown topic."""
+    questions = set()
+    for question in output.list_of_questions:
+        topics = [topic for topic, pattern in TOPICS.items() if re.search(pattern, question)]
+        topic = topics[0] if topics else question.splitlines()[0]
+        questions.update((student, topic) for student in _students_in(question))
+    return questions
+
+
+def _students_in(text: str) -> list[str]:
+    """Find the students whom a text names, also by their submissions. Without any, the text is about the class."""
+    return [student for student in STUDENTS if student in text.replace("_", " ")] or [CLASS]

@@ -23,7 +23,9 @@ def play(seeds: Sequence[int], events: Sequence[str], file: str) -> None:
     outcomes = []
     for seed in seeds:
         with _new_course() as course:
-            outcomes.append(_outcome_of(course, Term(course, seed, events).play()))
+            term = Term(course, seed, events)
+            mistakes = term.play()
+            outcomes.append(Outcome(course.steps, course.results, course.transcript, term.setting, mistakes))
     Path(file).write_bytes(pickle.dumps(outcomes))
 
 
@@ -32,7 +34,7 @@ def repeat(played: str, file: str) -> None:
     for outcome in pickle.loads(Path(played).read_bytes()):
         with _new_course() as course:
             course.repeat(outcome.steps)
-            outcomes.append(_outcome_of(course, []))
+            outcomes.append(Outcome(course.steps, course.results, course.transcript))
     Path(file).write_bytes(pickle.dumps(outcomes))
 
 
@@ -41,7 +43,3 @@ def _new_course() -> Iterator[RecordedCourse]:
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder), pytest.MonkeyPatch.context() as patch:
         speed_up_grader(patch)
         yield RecordedCourse()
-
-
-def _outcome_of(course: RecordedCourse, mistakes: list[str]) -> Outcome:
-    return Outcome(course.steps, course.uploads, course.transcript, course.statuses[0] == 0, mistakes)
