@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Iterable
-from datetime import date, datetime, timedelta, timezone, tzinfo
+from collections.abc import Iterable, Mapping
+from datetime import UTC, date, datetime, timedelta, timezone, tzinfo
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 
 DATE = re.compile(
     r"(?P<first>\d+)(?P<separator>[-./])(?P<second>\d+)(?P=separator)(?P<third>\d+)"
-    r"(?:[ T,]+(?P<hour>\d+):(?P<minute>\d\d)(?::[\d.]+)?(?: ?(?P<meridiem>[AP])\.?M\b\.?)?)?"
+    r"(?:[ T,]+(?P<hour>\d+):(?P<minute>\d\d)(?::(?P<seconds>\d*)[\d.]*)?(?: ?(?P<meridiem>[AP])\.?M\b\.?)?)?"
     # After a date alone, "+2" may mean two days
     r"(?P<offset>(?(hour) ?| (?![-+]\d\d?$))(?:GMT|UTC|Z|(?=[-+]))"
     r"(?:(?P<sign>[-+])(?P<hours>\d\d?):?(?P<minutes>\d\d)?)?)?"
@@ -20,19 +20,40 @@ DATE = re.compile(
 )
 END_OF_DAY = (23, 59)
 SOON = timedelta(days=90)
+FIRST_ZONE, LAST_ZONE = timezone(timedelta(hours=14)), timezone(timedelta(hours=-12))  # in which a day begins
+NO_SUCH_TIME = "there is no such day, time or zone"
+
+SPREADSHEET_ORDERS = {".": False}
+"""Whether the month comes first, by separator. Spreadsheets write dots only in countries where the day comes first."""
+
+
+class AmbiguousDateError(ValueError):
+    """A date has several readings, and nothing chooses between them."""
+
+    def __init__(self, reason: str, days: Iterable[date]) -> None:
+        super().__init__(reason)
+        self.days = sorted(days)
 
 
 class Dates:
     """Reads the dates of one table.
 
-    All its `cells` together may tell whether 01/02/2026 is in January or February. Otherwise the policy's deadline,
-    `due`, may choose between the readings of a date, also of one such as 12/7/26.
+    All its `cells` together may tell whether 01/02/2026 is in January or February. Otherwise the `usual_orders` may
+    tell, or the policy's deadline, `due`, may choose between the readings of a date, also of one such as 12/7/26.
     """
 
-    def __init__(self, cells: Iterable[str] = (), due: datetime | None = None) -> None:
-        dates = [(int(found[1]), int(found[3])) for found in map(DATE.fullmatch, cells) if found and found[2] == "/"]
-        orders = {second > 12 for first, second in dates if max(first, second) > 12 and first < 32}
-        self._month_first = orders.pop() if len(orders) == 1 else None
+    def __init__(
+        self,
+        cells: Iterable[str] = (),
+        due: datetime | None = None,
+        usual_orders: Mapping[str, bool] = SPREADSHEET_ORDERS,
+    ) -> None:
+        orders: dict[str, set[bool]] = {}  # by separator: whether the month comes first in the dates that show it
+        for found in filter(None, map(DATE.fullmatch, cells)):
+            first, second = int(found["first"]), int(found["second"])
+            if first <= 31 and max(first, second) > 12:
+                orders.setdefault(found["separator"], set()).add(second > 12)
+        self._orders = {separator: {order} for separator, order in usual_orders.items()} | orders
         self._due = due
 
     def read(self, text: str, default: tuple[int, int] = END_OF_DAY, *, may_be_early: bool = False) -> datetime:
@@ -54,12 +75,12 @@ class Dates:
         try:
             return datetime(day.year, day.month, day.day, hour, minute, tzinfo=named_zone or _offset(found))
         except (ValueError, OverflowError):
-            raise ValueError("there is no such day, time or zone") from None
+            raise ValueError(NO_SUCH_TIME) from None
 
     def _choose_day(self, found: re.Match[str], may_be_early: bool) -> date:
         days = self._possible_days(found)
         if not days:
-            raise ValueError("there is no such day, time or zone")
+            raise ValueError(NO_SUCH_TIME)
         if len(days) == 1 and not _has_short_year(found):
             return days.pop()
         if self._due:
@@ -68,8 +89,8 @@ class Dates:
             if len(near_days) == 1:
                 return near_days[0]
         if _has_short_year(found):
-            raise ValueError("its year needs four digits")
-        raise ValueError("nothing shows whether the day or the month comes first")
+            raise AmbiguousDateError("its year needs four digits", days)
+        raise AmbiguousDateError("nothing shows whether the day or the month comes first", days)
 
     def _possible_days(self, found: re.Match[str]) -> set[date]:
         first, second, third = (int(found[name]) for name in ("first", "second", "third"))
@@ -81,16 +102,31 @@ class Dates:
             if _has_short_year(found):
                 year += 2000
                 readings.append((2000 + first, second, third))
-            month_first = self._month_first if found["separator"] == "/" else False
-            if month_first is not False:
-                readings.append((year, first, second))
-            if month_first is not True:
-                readings.append((year, second, first))
+            for is_month_first in self._orders.get(found["separator"], (True, False)):
+                readings.append((year, first, second) if is_month_first else (year, second, first))
         days = set()
         for reading in readings:
             with contextlib.suppress(ValueError, OverflowError):
                 days.add(date(*reading))
         return days
+
+
+def read_due(text: str) -> datetime:
+    """Read the policy's deadline. It applies to the whole class, so it must be certain by itself. Raises ValueError."""
+    time = Dates(usual_orders={}).read(text)
+    offset = time.utcoffset()
+    if offset is None:
+        return time
+    if not LAST_ZONE.utcoffset(None) <= offset <= FIRST_ZONE.utcoffset(None):
+        raise ValueError("no time zone has this offset")
+    if time.astimezone(UTC).astimezone(time.tzinfo).time() != time.time():
+        raise ValueError("the clocks skip this time of day")
+    return time
+
+
+def with_day(text: str, day: date) -> str:
+    """Replace the day in the text of a date with one that has only one reading."""
+    return re.sub(r"^\d+[-./]\d+[-./]\d+", day.isoformat(), text)
 
 
 def write_date(time: datetime) -> str:
@@ -119,9 +155,15 @@ def _has_short_year(found: re.Match[str]) -> bool:
 
 def _time_of_day(found: re.Match[str]) -> tuple[int, int]:
     hour = int(found["hour"])
+    if int(found["seconds"] or 0) > 60:  # a leap second has the number 60
+        raise ValueError(NO_SUCH_TIME)
     if found["meridiem"]:
+        is_afternoon = found["meridiem"].upper() == "P"
+        possible_hours = range(1, 24) if is_afternoon else range(13)  # "23:59 PM" is redundant, but clear
+        if hour not in possible_hours:
+            raise ValueError(NO_SUCH_TIME)
         hour %= 12  # 12:05 AM is 00:05
-        if found["meridiem"].upper() == "P":
+        if is_afternoon:
             hour += 12
     return hour, int(found["minute"])
 
@@ -129,7 +171,10 @@ def _time_of_day(found: re.Match[str]) -> tuple[int, int]:
 def _offset(found: re.Match[str]) -> timezone | None:
     if not found["offset"]:
         return None
-    offset = timedelta(hours=int(found["hours"] or 0), minutes=int(found["minutes"] or 0))
+    minutes = int(found["minutes"] or 0)
+    if minutes >= 60:
+        raise ValueError(NO_SUCH_TIME)
+    offset = timedelta(hours=int(found["hours"] or 0), minutes=minutes)
     return timezone(-offset if found["sign"] == "-" else offset)
 
 

@@ -34,6 +34,7 @@ from __future__ import annotations
 import difflib
 import io
 import os
+import re
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
@@ -45,7 +46,7 @@ import msgspec
 from msgspec import Meta
 
 from labgrade.base.course_files import files_of_tests, read_course_file
-from labgrade.base.dates import Dates, write_date
+from labgrade.base.dates import AmbiguousDateError, Dates, read_due, with_day, write_date
 from labgrade.base.delay import describe_deadline, describe_penalty
 from labgrade.base.errors import GradingError
 from labgrade.base.own_lab_files import public_files
@@ -119,7 +120,10 @@ class Grading:
     @property
     def deadline(self) -> datetime | None:
         """The time in `due`. Raises GradingError if this machine does not know its zone."""
-        return _read_deadline(self.due, "the stored policy") if self.due else None
+        try:
+            return Dates().read(self.due) if self.due else None  # version 1.11 stored some that `read_due` refuses
+        except ValueError as e:
+            raise GradingError(f'the stored policy: due = "{self.due}": {e}') from None
 
     @property
     def syllabus(self) -> Syllabus:
@@ -216,16 +220,17 @@ KEYS = [f.name for f in fields(Grading) if f.name not in ("trusted", "memory_in_
 HINTS = get_type_hints(Grading, include_extras=True)
 
 
-def read(policy: Path | None, kept: Grading | None = None, **given: Any) -> Grading:
+def read(policy: Path | None, kept: Grading | None = None, *, kept_due: str = "", **given: Any) -> Grading:
     """Return the policy file's settings, replaced by those `given` that are not None. Raises GradingError.
 
-    Without a file, the `kept` settings of a grades folder take its place.
+    Without a file, the `kept` settings of a grades folder take its place. `kept_due` replaces the file's `due`.
     """
     values: dict[str, Any] = {}
     own_tests = [Path(name).absolute() for name in given.pop("tests", None) or []]
     lab = given.pop("lab", None)
     if policy is not None:
-        values = {name: _converted(name, value, str(policy)) for name, value in read_table(policy).items()}
+        for name, value in read_table(policy).items():
+            values[name] = kept_due if name == "due" and kept_due else _converted(name, value, str(policy))
         own_tests = [*(policy.absolute().parent / name for name in values.get("tests", [])), *own_tests]
         values["solutions"] = {key: _solution_path(policy, name) for key, name in values.get("solutions", {}).items()}
         if values.get("broken"):
@@ -321,7 +326,7 @@ def _converted(name: str, value: Any, source: str) -> Any:
         instead = f": did you mean {close[0]}?" if close else f"; the keys are {', '.join(KEYS)}"
         raise GradingError(f"{source}: [tool.labgrade] has no key {name}{instead}")
     if name == "due" and value != "":
-        return write_date(_read_deadline(value, source))
+        return write_date(read_deadline(value, source))
     hint = HINTS[name]
     choices = " or ".join(map(repr, get_args(hint))) if get_origin(hint) is Literal else ""
     if name == "solutions":
@@ -342,10 +347,19 @@ def _converted(name: str, value: Any, source: str) -> Any:
     return converted
 
 
-def _read_deadline(value: object, source: str) -> datetime:
-    """Read the key `due`, which is a string or one of TOML's dates and times."""
+def read_deadline(value: object, source: str) -> datetime:
+    """Read the key `due`, which is a string or one of TOML's dates and times. Raises GradingError."""
+    text = " ".join(str(value).split())
     try:
-        return Dates().read(" ".join(str(value).split()))
+        return read_due(text)
+    except AmbiguousDateError as e:
+        lines = [f'{source}: due = "{value}": {e}. Write the year first:']
+        lines += [f'  for {day.day} {day:%B %Y}: due = "{with_day(text, day)}"' for day in e.days]
+        if re.match(r"\d+[-.]\d+[-.]\d{4}", text):
+            lines.append(
+                "Version 1.11 took the day first: replace any autograder or handout that it made with this date"
+            )
+        raise GradingError("\n".join(lines)) from None
     except ValueError as e:
         raise GradingError(
             f'{source}: due = "{value}": {e}. Write the date, the time of day, and the name of the time zone or its '

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from labgrade.base import policy
 from labgrade.base.course_files import read_course_file
+from labgrade.base.delay import describe_deadline
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import BUILT_IN_POLICIES
 from labgrade.base.program import PROGRAM
@@ -92,6 +93,29 @@ class Sources:
                 f"version. Apply the change with `{PROGRAM} {command}`"
             )
         return lines
+
+    def has_applied_due(self, policy_file: Path) -> bool:
+        """Whether the folder has its deadline from the same text as the `due` in a policy."""
+        digest = _digests("--policy", policy_file).get("due")
+        return digest is not None and "--policy" in self.files and digest == self.files["--policy"].digests.get("due")
+
+    def question_about_due(self, out: Path, grading: policy.Grading, submissions: Collection[Submission]) -> str:
+        """Ask about a `due` whose meaning version 1.11 has guessed. Return "" if there is none.
+
+        The folder stores only that version's reading, so the text comes from the policy's file.
+        """
+        file = self.files["--policy"].find(out) if "--policy" in self.files else None
+        if not (file and grading.deadline and self.has_applied_due(file)):
+            return ""
+        try:
+            policy.read_deadline(policy.read_table(file)["due"], whole_path(shown_path(file)))
+        except GradingError as error:
+            command = f"grade {_all_files(submissions, out)} {self._policy_arguments(file, out, set())}"
+            return (
+                f"an earlier version has read the deadline as {describe_deadline([grading.deadline])}, and the scores "
+                f"are still based on this reading. Is it right?\n{error}\nThen apply the policy: `{PROGRAM} {command}`"
+            )
+        return ""
 
     def _policy_arguments(self, file: Path, out: Path, changed_keys: set[str]) -> str:
         folder = shown_path(out) if changed_keys.isdisjoint(FIXED_KEYS) else "NEW_FOLDER"

@@ -28,6 +28,8 @@ from labgrade.base.dates import Dates, write_date
         ("2026-12-04 -05:00", "2026-12-04T23:59:00-05:00"),
         ("12/14/2026 11:59 p.m.", "2026-12-14T23:59:00"),
         ("12/12/2026", "2026-12-12T23:59:00"),
+        ("12-14-2026 23:59 PM", "2026-12-14T23:59:00"),
+        ("14-12-2026", "2026-12-14T23:59:00"),
     ],
 )
 def test_cell_is_read_with_its_time_of_day_and_its_zone(cell, time):
@@ -78,6 +80,22 @@ def test_other_dates_with_slashes_tell_whether_the_month_comes_first(others, mon
 def test_unknown_zone_is_refused(zone, reason):
     with pytest.raises(ValueError, match=reason):
         Dates().read(f"2026-12-04 23:59 {zone}")
+
+
+@pytest.mark.parametrize("time", ["13:00 AM", "0:30 PM", "25:00 PM", "23:59:99", "23:59 +05:99"])
+def test_impossible_time_is_refused(time):
+    with pytest.raises(ValueError, match="no such day, time or zone"):
+        Dates().read(f"2026-12-04 {time}")
+
+
+@pytest.mark.parametrize(
+    ("cell", "other", "month"),
+    [("01-02-2026", "12-13-2026", 1), ("01-02-2026", "13-12-2026", 2), ("01.02.2026", "12.13.2026", 1)],
+)
+def test_only_dates_with_the_same_separator_tell_the_order(cell, other, month):
+    assert Dates([cell, other]).read(cell).month == month
+    with pytest.raises(ValueError, match="day or the month"):
+        Dates(["01-02-2026", other.replace("-", "/")]).read("01-02-2026")
 
 
 def test_machine_without_a_database_of_zones_reads_offsets_and_gets_advice(monkeypatch):
