@@ -2,18 +2,18 @@
 
 A student's own due date replaces the policy's, and an extension counts if it is later. A platform's verdict, such as
 Moodle's status, already includes the student's own dates. If the policy's deadline gives another delay, the shorter
-one counts.
+one counts. Moodle shows local times without their zone, which need not be the zone in which `due` is written.
 """
 
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, tzinfo
 
 from labgrade.base.delay import Delay
 from labgrade.base.spelling import words
 from labgrade.students.matches import Matches
-from labgrade.students.roster_dates import Submitted, in_zone
+from labgrade.students.roster_dates import Submitted, in_zone, zone_of_platform
 from labgrade.students.student import Student
 from labgrade.submissions.submission import Submission, Timing
 
@@ -26,7 +26,7 @@ def rows_of(s: Submission, matches: Matches, due: datetime | None) -> list[Stude
     judged = []
     for row in rows:
         if row.is_judged_by_platform:
-            judged.append(_with_exact_delay(row, due))
+            judged.append(_with_platforms_verdict(row, due))
         elif due and not _keeps_own_deadline(s, row, due):
             judged.append(_with_deadline(row, due))
         else:
@@ -60,18 +60,18 @@ def _keeps_own_deadline(s: Submission, row: Student, due: datetime) -> bool:
     return submitted is None or not known.delay.exceeds(submitted.delay_after([due]))
 
 
-def _deadlines(row: Student, due: datetime | None) -> list[datetime]:
-    """Return the dates of which the latest is a student's deadline. Dates without a zone get the policy's zone."""
+def _deadlines(row: Student, due: datetime | None, zone: tzinfo | None) -> list[datetime]:
+    """Return the dates of which the latest is a student's deadline. Dates without a zone get `zone`."""
     deadlines = list(row.deadlines)
     if row.platform_deadline:
         deadlines.append(row.platform_deadline)
     elif due and not row.has_own_due_date:
         deadlines.append(due)
-    return [in_zone(deadline, due.tzinfo if due else None) for deadline in deadlines]
+    return [in_zone(deadline, zone) for deadline in deadlines]
 
 
 def _with_deadline(row: Student, due: datetime) -> Student:
-    deadlines = tuple(_deadlines(row, due))
+    deadlines = tuple(_deadlines(row, due, due.tzinfo))
     row = replace(row, deadlines=deadlines, has_due_date=True, is_judged_by_policy=deadlines == (due,))
     if not (row.submitted and row.deadlines):
         return row
@@ -79,12 +79,24 @@ def _with_deadline(row: Student, due: datetime) -> Student:
     return replace(row, late=delay.is_late, delay=delay, judged_by=row.deadlines)
 
 
-def _with_exact_delay(row: Student, due: datetime | None) -> Student:
-    """Replace a platform's rounded delay with the one that the dates give, unless that one is longer."""
-    deadlines = _deadlines(row, due)
+def _with_platforms_verdict(row: Student, due: datetime | None) -> Student:
+    """Compare the platform's delay with the dates. The zone in which `due` is written does not affect the result."""
+    in_zone_of_due = _with_exact_delay(row, due, due.tzinfo if due else None)
+    if not (due and due.tzinfo) or row.platform_deadline:  # then all times are local ones
+        return in_zone_of_due
+    if not (row.status and row.submitted) or row.submitted.earliest.tzinfo:  # only Moodle has a status
+        return in_zone_of_due
+    zone = zone_of_platform(row.submitted.earliest, row.delay, due)
+    return replace(_with_exact_delay(row, due, zone), delay_in_zone_of_due=in_zone_of_due.delay)
+
+
+def _with_exact_delay(row: Student, due: datetime | None, zone: tzinfo | None) -> Student:
+    """Replace a platform's rounded delay with the one that the dates in `zone` give, unless that one is longer."""
+    deadlines = _deadlines(row, due, zone)
     if not (row.submitted and deadlines):
         return row
-    by_dates = row.submitted.delay_after(deadlines)
+    submitted = Submitted(in_zone(row.submitted.earliest, zone), in_zone(row.submitted.latest, zone))
+    by_dates = submitted.delay_after(deadlines)
     if by_dates.overlaps(row.delay) and by_dates.least == by_dates.most:
         return replace(row, delay=by_dates, judged_by=tuple(deadlines), is_judged_by_policy=deadlines == [due])
     if row.delay == Delay.exactly(1) and not by_dates.is_late:  # for Moodle, the deadline's own minute is late

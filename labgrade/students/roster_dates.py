@@ -8,11 +8,16 @@ from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta, timezone, tzinfo
 from typing import NamedTuple
 
-from labgrade.base.dates import both_instants
-from labgrade.base.delay import HOUR, ON_TIME, UNKNOWN_DELAY, Delay
+from labgrade.base.dates import FIRST_ZONE, LAST_ZONE, both_instants
+from labgrade.base.delay import DAY, HOUR, ON_TIME, UNKNOWN_DELAY, Delay
 from labgrade.base.spelling import letters
 
-FIRST_ZONE, LAST_ZONE = timezone(timedelta(hours=14)), timezone(timedelta(hours=-12))  # in which a day begins
+ZONES = [
+    timezone(timedelta(hours=hours))
+    for hours in (*range(14, -13, -1), 13.75, 12.75, 10.5, 9.5, 8.75, 6.5, 5.75, 5.5, 4.5, 3.5, -2.5, -3.5, -9.5)
+]
+"""The offsets from UTC that are in use: the whole hours first, and each group from east to west."""
+
 NO_DATE = re.compile(
     "na|nan|nat|null|nil|none|no?|false|never|missing|noextension|nosubmission|notsubmitted|notapplicable|"
     "nein|keine?|falsch|fehlt|nichtabgegeben|non|aucune?|faux|ninguna|nao|nenhuma|nessuna|falso|nee|geen|nej|ingen|なし"
@@ -48,13 +53,35 @@ def minutes_late(time: datetime, deadlines: Sequence[datetime]) -> int:
 
     If only one of two times has a zone, it applies to both.
     """
-    time = time.replace(second=0, microsecond=0)
-    delays = []
-    for deadline in deadlines:
-        earliest_time, _ = both_instants(in_zone(time, deadline.tzinfo))
-        _, latest_deadline = both_instants(in_zone(deadline, time.tzinfo))
-        delays.append(earliest_time - latest_deadline)
-    return max(0, math.ceil(min(delays) / timedelta(minutes=1)))
+    return max(0, min(_minutes_after(time, deadline) for deadline in deadlines))
+
+
+def _minutes_after(time: datetime, deadline: datetime) -> int:
+    """Return the minutes from a deadline to a time, which are negative if the time comes first."""
+    earliest_time, _ = both_instants(in_zone(time.replace(second=0, microsecond=0), deadline.tzinfo))
+    _, latest_deadline = both_instants(in_zone(deadline, time.tzinfo))
+    return math.ceil((earliest_time - latest_deadline) / timedelta(minutes=1))
+
+
+def zone_of_platform(local_time: datetime, delay: Delay, due: datetime) -> tzinfo | None:
+    """Return the zone of a time that a platform shows without one, given the platform's delay for that time.
+
+    The two tell the time of day of the platform's deadline. The result is the zone in which `due` comes closest to that
+    time of day. So it is right if `due` is the same deadline, or differs by whole days or by a few minutes.
+    """
+    if not delay.is_late:  # nothing tells the zone, and this one is the best for the student
+        return FIRST_ZONE
+    if delay.most is None:
+        return due.tzinfo
+    rounding = delay.most - delay.least
+
+    def distance(zone: tzinfo | None) -> tuple[int, int]:
+        """The minutes between the two times of day, and the days between the two deadlines."""
+        excess = _minutes_after(in_zone(local_time, zone), due) - delay.least
+        minutes = excess % DAY
+        return max(0, min(minutes - rounding, DAY - minutes)), abs(round(excess / DAY))
+
+    return min([due.tzinfo, *ZONES], key=distance)  # a rounded delay may fit several zones, and then the first counts
 
 
 def delay_in_any_zone(moment: datetime, deadlines: Sequence[datetime]) -> Delay:

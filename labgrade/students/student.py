@@ -53,6 +53,7 @@ class Student:
     platform_deadline: datetime | None = None  # the student's own due date or extension, if the platform shows one
     judged_by: tuple[datetime, ...] = ()  # the deadlines from which `delay` follows, if they are known
     other_delay: Delay | None = None  # by the earlier deadline, if the policy and the platform disagree
+    delay_in_zone_of_due: Delay | None = None  # if Moodle's local times were in the zone in which `due` is written
 
     @functools.cached_property
     def who(self) -> Person:
