@@ -13,6 +13,7 @@ from labgrade.base.spelling import letters
 from labgrade.commands.grade import return_class
 from labgrade.platforms.common import NOT_HANDED_IN, Status
 from labgrade.platforms.gradescope import Submitter
+from labgrade.results.attempts import way_to_earlier_files
 from labgrade.results.differences import Difference
 from labgrade.results.file_questions import doubtful_work
 from labgrade.results.grades import grade, pieces_in_question, why_withheld
@@ -95,17 +96,36 @@ def keep(folder: GradesFolder, names: Sequence[str]) -> None:
                 f"download it, and run `{PROGRAM} return {shlex.quote(shown_path(folder.out))} --roster FILE`"
             )
         kept |= differences
+    if without_grade := [each for key, each in kept.items() if not history.has_grade_to_keep(key)]:
+        raise GradingError(_no_grade_to_keep(without_grade, folder))
     _store_answer(folder, history, kept, "kept")
     return_class(folder, roster, [folder.submissions[name] for name in named])
 
 
+def _no_grade_to_keep(differences: Sequence[Difference], folder: GradesFolder) -> str:
+    out = shlex.quote(shown_path(folder.out))
+    lines = [
+        f"the class list has no grade to keep for {listed([each.student for each in differences])}",
+        f"If the gradebook has one, pass a new class list that shows it: `{PROGRAM} return {out} --roster FILE`",
+    ]
+    if with_new_files := [each for each in differences if each.state in ("old list", "replaced")]:
+        lines.append(way_to_earlier_files(with_new_files, out))
+    return "\n".join(lines)
+
+
 def answer_listed(folder: GradesFolder, answer: Answer) -> None:
-    """Give one answer for all conflicting grades, except kept or cleared ones."""
+    """Give one answer for all conflicting grades and lower scores, except for kept or cleared grades."""
     read_grading(folder.out)
     history = UploadHistory.read(folder.out)
-    asked = {key: each for key, each in history.open_differences().items() if each.is_listed}
-    if apart := [each.student for each in history.open_differences().values() if not each.is_listed]:
-        folder.news.append(f"--listed skips {listed(apart)}: for a kept or cleared grade, pass the student's NAME")
+    asked: dict[StudentKey, Difference] = {}
+    skipped = []
+    for key, difference in history.open_differences().items():
+        if difference.is_listed and (answer == "replaced" or history.has_grade_to_keep(key)):
+            asked[key] = difference
+        else:
+            skipped.append(difference.student)
+    if skipped:
+        folder.news.append(f"--listed skips {listed(skipped)}: use one of the commands in the question below")
     elif not asked:
         folder.news.append("there are no open questions about grades")
     _store_answer(folder, history, asked, answer)

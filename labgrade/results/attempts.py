@@ -50,11 +50,13 @@ def questions_about_attempts(differences: Sequence[Difference], out: str) -> lis
             f"no row for {listed(_students(asked))}: the class list is an old download, from before the last "
             f"attempt. Pass a new one: {new_list}"
         )
-    if asked := [each for each in differences if each.state == "old list" and each.is_below_last_upload]:
+    if asked := [each for each in differences if each.is_lower_than_unseen_upload]:
         questions.append(
             f"no row for {listed(_students(asked))}: the new files score less than the last scores.csv, which the "
-            f"class list does not show\nIf you have uploaded that file, pass a new class list: {new_list}\n"
-            f"To let the lower score count: `{PROGRAM} accept {out} {' '.join(each.name for each in asked)}`"
+            f"class list does not show\n"
+            f"If you have uploaded that file, pass a new class list that shows the grades: {new_list}\n"
+            f"To let the lower score count: `{PROGRAM} accept {out} {' '.join(each.name for each in asked)}`\n"
+            f"{way_to_earlier_files(asked, out)}"
         )
     if asked := [each for each in differences if each.state == "old files"]:
         names = " ".join(each.name for each in asked)
@@ -68,6 +70,11 @@ def questions_about_attempts(differences: Sequence[Difference], out: str) -> lis
             f"`{PROGRAM} accept {out} {names}`{consequence}"
         )
     return questions
+
+
+def way_to_earlier_files(differences: Sequence[Difference], out: str) -> str:
+    name = differences[0].name if len(differences) == 1 else "NAME"
+    return f"To count the earlier files, pass them as FILE: `{PROGRAM} regrade {out} {name} --file FILE`"
 
 
 def _students(differences: Sequence[Difference]) -> list[str]:

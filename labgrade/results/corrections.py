@@ -72,7 +72,9 @@ def _of_grades(history: UploadHistory, removed: Collection[str], out: str) -> It
             if each.submission in removed:
                 continue
             counts = _describe_accepted(each, history.students[key].offered)
-            if now and now.grade == each.grade:
+            if now and not now.grade and each.shows_no_earlier_score:
+                yield Correction(each.student, counts, f"regrade {out} {now.name} --file FILE")
+            elif now and now.grade == each.grade:
                 yield Correction(each.student, counts, f"keep {out} {now.name}")
             else:  # the upload has arrived
                 counts += "; to undo this, first restore that grade in the gradebook, and download a new CLASS_LIST"

@@ -40,7 +40,24 @@ class Difference:
     def is_listed(self) -> bool:
         """Whether `--listed` answers it. A grade that somebody has kept or cleared needs an answer by name."""
         is_cleared = not self.grade and self.last_grade != "N/A"  # which Canvas removes when it posts an assignment
+        if self.is_lower_than_unseen_upload:
+            return not self.was_kept
         return self.state == "open" and not (is_cleared or self.was_kept)
+
+    @property
+    def is_asked(self) -> bool:
+        """Whether the grader prints a question about it. A reopened attempt gets only a note."""
+        return self.state in ("open", "old files", "old list")
+
+    @property
+    def is_lower_than_unseen_upload(self) -> bool:
+        """Whether the grader asks about new files that score less than an upload which the class list does not show."""
+        return self.state == "old list" and self.is_below_last_upload
+
+    @property
+    def shows_no_earlier_score(self) -> bool:
+        """Whether the last upload had a higher score, and no class list has had a grade."""
+        return self.is_below_last_upload and not (self.grade or self.last_grade)
 
     @property
     def is_waiting(self) -> bool:
@@ -89,24 +106,27 @@ def is_higher(grade: str, score: float) -> bool:
 
 def questions_about(differences: Sequence[Difference], out: str) -> list[str]:
     """Return a question for the open differences that need an answer by name, and then one for the others."""
-    listed = [each for each in differences if each.is_listed]
+    listed = [each for each in differences if each.state == "open" and each.is_listed]
     apart = [each for each in differences if each.state == "open" and not each.is_listed]
     questions = [_question_apart(apart, out)] if apart else []
-    return [*questions, _question_about_list(listed, out)] if listed else questions
+    if listed:
+        is_only_list = len(listed) == sum(each.is_listed for each in differences)
+        questions.append(_question_about_list(listed, out, is_only_list=is_only_list))
+    return questions
 
 
-def _question_about_list(asked: Sequence[Difference], out: str) -> str:
+def _question_about_list(asked: Sequence[Difference], out: str, *, is_only_list: bool) -> str:
+    """`is_only_list` says that `--listed` would answer no other question. A pasted command must answer only its own."""
+    names = "--listed" if len(asked) > 1 and is_only_list else " ".join(each.name for each in asked)
     if len(asked) == 1:
-        names = asked[0].name
         lines = [f"{asked[0].student} has no row in the upload: {asked[0].describe()}"]
     else:
-        names = "--listed"
         lines = [f"{len(asked)} students have no row in the upload, because the gradebook differs from the lab:"]
         lines += [f"  {each.student}: {each.describe()} (NAME: {each.name})" for each in asked]
     lines += _doubts_about_gradebook(asked, out)
     lines.append(f"To upload the lab's score: `{PROGRAM} accept {out} {names}`")
     lines.append(f"To keep the gradebook's grade: `{PROGRAM} keep {out} {names}`")
-    if len(asked) > 1:
+    if names == "--listed":
         lines.append("To answer for some students, pass their NAMEs instead of --listed")
     return "\n".join([*lines, _about_feedback(asked)])
 

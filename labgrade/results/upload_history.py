@@ -3,8 +3,9 @@
 - The upload fills empty grades, and raises a grade that is still the lab's previous score.
 - For each other difference the grader asks, and the upload has no row until the answer.
 - An answer holds until one of the two numbers changes.
-- If new files score less than the last upload, the grader also asks while no gradebook shows that upload. Files that
-  the staff has named with `regrade --file` do not count as new.
+- If new files score less than the last upload, the grader also asks while no class list shows that upload. Files that
+  the staff has named with `regrade --file` do not count as new. The staff cannot keep a score that no list shows,
+  because the upload may never have arrived.
 
 An empty grade is a difference if the student has had a grade. An earlier gradebook shows that, or else the grades of
 other students, who can have got them only from an upload that also had a row for this one.
@@ -264,7 +265,7 @@ class UploadHistory:
             return "open"
         is_outdated = roster.platform.is_attempt_ungraded(roster, student.row)
         state = history.state_of(grade, score, column, is_outdated=is_outdated)
-        if state in ("open", "kept") or is_answered or not column.exists:
+        if state in ("open", "kept") or is_answered:
             return state
         return "old list" if history.may_lower_unseen_grade(submission, score) else state
 
@@ -332,7 +333,17 @@ class UploadHistory:
         return {key: each for key, each in self.differences.items() if each.submission == submission and key in keys}
 
     def open_differences(self) -> dict[StudentKey, Difference]:
-        return {key: each for key, each in self.differences.items() if each.state == "open"}
+        """Return the differences about which the grader prints a question."""
+        return {key: each for key, each in self.differences.items() if each.is_asked}
+
+    def has_grade_to_keep(self, key: StudentKey) -> bool:
+        """Whether `keep` would leave a student with a grade, or with an empty one that the staff has wanted."""
+        difference = self.differences[key]
+        if difference.grade or difference.was_kept or difference.state in ("open", "kept"):
+            return True
+        if difference.is_waiting:
+            return False
+        return not any(each.shows_no_earlier_score for each in self.accepted.get(key, ()))
 
     def answer(self, differences: Mapping[StudentKey, Difference], answer: Answer) -> None:
         """Store the staff's answer to the question about some differences."""

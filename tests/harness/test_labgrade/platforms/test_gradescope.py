@@ -182,6 +182,7 @@ def test_each_unclear_submitter_takes_one_assign_until_the_group_changes(export)
     assert len(export.upload()) == 3
     export.write(METADATA, entry(102, CY, LATER))
     export.grade()
+    export.run("accept", "out", "--listed")  # the lower score
     assert export.upload() == {"Cý Fox": "0"}
 
 
@@ -215,6 +216,7 @@ def test_assign_outlasts_a_new_address(export, number, points):
     export.run("assign", "out", "ada", "102")
     export.write(METADATA, entry(number, ADA.replace("ada@", "abos@"), LATER))
     export.grade()
+    export.run("accept", "out", "--listed")  # a lower score
     assert export.upload() == {"Ben Eng": points}
 
 

@@ -115,6 +115,7 @@ def test_changed_file_has_no_score_until_it_is_graded(graded: SmallCourse) -> No
     assert graded.upload() == {"Ada Bos": "5"}
     assert not Path("out/feedback/ben_eng.html").exists()
     graded.grade()
+    graded.run("accept", "out", "ben_eng")  # the lower score
     assert graded.upload() == {"Ada Bos": "5", "Ben Eng": "0"}
 
 

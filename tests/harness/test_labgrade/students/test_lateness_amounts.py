@@ -120,8 +120,9 @@ def test_delay_belongs_to_the_graded_files(daily):
         assert results() == [("2", "9")]
     daily.write("in/ada.py", f"{PASSES}# better", hours_ago=-1)
     daily.grade()
-    assert "questions" not in daily.run("return", "out", "--roster=class.csv")
+    daily.run("return", "out", "--roster=class.csv")
     assert results() == [("26", "7")]
+    assert "questions" not in daily.run("accept", "out", "ada")  # the lower score
 
 
 def test_new_files_do_not_get_the_delay_in_an_older_list(daily):
