@@ -20,6 +20,7 @@ from labgrade.base.course_solutions import find_solution, named_pieces
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.program import PROGRAM
+from labgrade.base.terminal import show
 from labgrade.platforms.common import HandedInFile
 from labgrade.results.changes import WrittenScores, complete_old_history, open_history, read_scores
 from labgrade.results.grades import read_grades
@@ -76,7 +77,7 @@ def grade_class(
     if is_new_list:
         _trust_class_list(graded_class)
     early_questions = _early_questions(graded_class, folder) if _has_missing_trials(batch) else []
-    print(*notes, *_notes_on_class_list(graded_class), *batch.news(), *early_questions, sep="\n", flush=True)
+    show(*notes, *_notes_on_class_list(graded_class), *batch.news(), *early_questions)
     try:
         run(batch)
     except KeyboardInterrupt:
@@ -91,7 +92,9 @@ def grade_class(
             if submission.name in shown_rows:
                 results.history.confirm_files(student, submission)
     next_steps = return_grades(out, results, scores, shown_rows if folder.anew else ())
-    print(*news, *table, *_notes_on_other_pythons(graded_class), *next_steps, sep="\n")
+    show(*news)
+    print(*table, sep="\n")
+    show(*_notes_on_other_pythons(graded_class), *next_steps)
 
 
 def _notes_on_other_pythons(graded_class: GradedClass) -> list[str]:
@@ -123,6 +126,8 @@ def _has_missing_trials(batch: Batch) -> bool:
 def _early_questions(graded_class: GradedClass, folder: GradesFolder) -> list[str]:
     """Return the questions that the staff can consider while the trials run."""
     if question := question_about_parts(folder, graded_class.grading, graded_class.roster):
+        return [question]
+    if question := folder.sources.question_about_due(folder.out, graded_class.grading, folder.submissions.values()):
         return [question]
     if graded_class.question_about_list:
         return [graded_class.question_about_list]
@@ -163,7 +168,7 @@ def return_class(
         results = _results_of_first_release(out, roster)
         if roster:
             keep_roster(out, roster)
-        print(*return_grades(out, results, scores), sep="\n")
+        show(*return_grades(out, results, scores))
         return
     grading, tests = read_grading(out)
     if roster:
@@ -178,7 +183,7 @@ def return_class(
     answered = [] if is_current else [s.name for s in changed]
     about_list = [] if answered else _notes_on_class_list(graded_class)
     notes = [*graded_class.news, *about_list, *_follow_class_list(graded_class)]
-    print(*notes, *return_grades(out, _publish(graded_class, folder, scores), scores, answered), sep="\n")
+    show(*notes, *return_grades(out, _publish(graded_class, folder, scores), scores, answered))
 
 
 def _results_of_first_release(out: Path, roster: Roster | None) -> ClassResults:
@@ -223,10 +228,12 @@ def _publish(graded_class: GradedClass, folder: GradesFolder, before: WrittenSco
         roster,
         graded_class.matches,
         question_about_export=folder.export_order.question(out),
+        question_about_due=folder.sources.question_about_due(out, grading, folder.submissions.values()),
         question_about_parts=question_about_parts(folder, grading, roster),
         history=history,
         removed=[s for s in folder.submissions.values() if s.decisions.removed],
         changed_sources=folder.sources.changes(out, folder.submissions.values()),
+        is_restored=folder.is_restored,
     )
 
 

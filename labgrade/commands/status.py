@@ -37,6 +37,7 @@ def status(out: Path) -> list[str]:
         return old_releases.first_release_status(out, settings)
     graded_class = peek_at_class(out)
     grading, tests, everybody = graded_class.grading, graded_class.tests, list(graded_class)
+    folder = GradesFolder(out.absolute())
     running = is_locked(out)
     rows, finished = [["submission", "trials", "failed", ""]], 0
     for graded in everybody:
@@ -52,7 +53,8 @@ def status(out: Path) -> list[str]:
         f"{counts_in_words(graded_class.counts(everybody))}; {finished} of {len(everybody)} submissions are done",
         *([] if running else notes_on_results(out)),
         *(["", *table(rows)] if len(rows) > 1 else []),
-        *filter(None, [question_about_parts(GradesFolder(out), grading, load_roster(out))]),
+        *filter(None, [question_about_parts(folder, grading, load_roster(out))]),
+        *filter(None, [folder.sources.question_about_due(folder.out, grading, folder.submissions.values())]),
         *_standing_notes(out, graded_class.pieces),
     ]
 

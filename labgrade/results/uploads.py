@@ -57,10 +57,12 @@ class ClassResults:
     roster: Roster | None
     matches: Matches
     question_about_export: str = ""
+    question_about_due: str = ""
     question_about_parts: str = ""  # while it is open, there is nothing to upload
     history: UploadHistory | None = None  # None in a folder of version 1.0, which cannot store decisions
     removed: Sequence[Submission] = ()
     changed_sources: Sequence[str] = ()  # labgrade.store.sources
+    is_restored: bool = False  # whether the command has begun by restoring the folder's backup
 
     @property
     def differences(self) -> list[Difference]:
@@ -123,6 +125,7 @@ class _Upload:
     notes: list[str] = field(default_factory=list)  # a command prints the new ones, and `status` prints all
     questions: list[str] = field(default_factory=list)
     has_new_list: bool = False  # whether the command has got another class list than the last one
+    platforms: list[Platform] = field(default_factory=list)  # those that get a file of their own, such as canvas.csv
 
 
 def return_grades(
@@ -152,8 +155,7 @@ def return_grades(
             differences[difference.submission].append(difference)
         submissions = [*results.submissions.values(), *results.removed]
         questions = [*matches.questions_for(out), *_questions(out, results), *upload.questions]
-        if results.question_about_parts:
-            questions.insert(0, results.question_about_parts)
+        questions[:0] = filter(None, [results.question_about_parts, results.question_about_due])
         agenda = Agenda(
             questions=[*questions, *_questions_about_grades(out, results)],
             to_contact=ungraded_submissions(grades, matches),
@@ -180,8 +182,9 @@ def return_grades(
     now = read_scores(out, results.roster)
     changes = describe_changes(before, now)
     ending = [
-        f"{_summary_of_changes(before, now, changes)}; the class page is {out / 'index.html'}",
-        *_before_uploading(out, results, agenda, upload),
+        f"{_summary_of_changes(results, before, now, changes)}; the class page is {out / 'index.html'}",
+        *_request_for_answers(out, results, agenda),
+        *_request_for_class_list(out, results, upload, is_first_upload=before is None),
         f"upload {'; then '.join(upload.files)}" if upload.files else "there is nothing to upload",
         *_pointer_to_status(out, agenda, upload),
     ]
@@ -221,39 +224,58 @@ def _keep_notes(out: Path, history: UploadHistory | None, notes: list[str]) -> l
     return new_notes
 
 
-def _summary_of_changes(before: WrittenScores | None, now: WrittenScores | None, changes: Sequence[str]) -> str:
+def _summary_of_changes(
+    results: ClassResults, before: WrittenScores | None, now: WrittenScores | None, changes: Sequence[str]
+) -> str:
     if before is None or now is None:
         return "the results are written"
     if changes:
         return "scores have changed, as listed above"
-    if set(before.without_row) != set(now.without_row):
+    if results.is_restored:
+        return "the earlier scores count again"
+    if before.of_submissions.keys() == now.of_submissions.keys() and before.of_submissions != now.of_submissions:
+        return "only scores that are not in the upload have changed"
+    if set(before.without_row) != set(now.without_row) or (before.of_students is None) != (now.of_students is None):
         return "the upload now has different rows, but the lab's scores are unchanged"
     return "no score has changed"
 
 
-def _before_uploading(out: Path, results: ClassResults, agenda: Agenda, upload: _Upload) -> list[str]:
-    """Return the one line, if there is any, with the step before the upload.
+def _request_for_answers(out: Path, results: ClassResults, agenda: Agenda) -> list[str]:
+    if not agenda.questions:
+        return []
+    folder = shlex.quote(str(out))
+    line = f"answer {counted(len(agenda.questions), 'question')} above before you upload"
+    with_left_out = {name for name, s in results.submissions.items() if question_about_left_out(s, folder)}
+    if len(about_files := with_left_out.union(_questions_about_files(out, results))) > 1:
+        line += f"; `{PROGRAM} accept {folder} --all` confirms the graded files of all {len(about_files)}"
+    return [line]
+
+
+def _request_for_class_list(out: Path, results: ClassResults, upload: _Upload, *, is_first_upload: bool) -> list[str]:
+    """Ask for a new class list if the upload may repeat grades that somebody has changed on the platform since.
 
     A new class list ends an answer that lowers a grade, unless the upload has come first.
     """
-    folder, roster = shlex.quote(str(out)), results.roster
-    if agenda.questions:
-        line = f"answer {counted(len(agenda.questions), 'question')} above before you upload"
-        with_left_out = {name for name, s in results.submissions.items() if question_about_left_out(s, folder)}
-        if len(about_files := with_left_out.union(_questions_about_files(out, results))) > 1:
-            line += f"; `{PROGRAM} accept {folder} --all` confirms the graded files of all {len(about_files)}"
-        return [line]
-    if not (roster and roster.platform) or upload.has_new_list:
+    roster = results.roster
+    if upload.has_new_list or results.question_about_parts:
         return []
-    title, name = roster.platform.title, roster.platform.list_name
-    command = f"{PROGRAM} return {folder} --roster FILE"
+    if upload.platforms and not is_first_upload:
+        platform = upload.platforms[0]
+    elif roster and (roster.platform or ScoreColumn(roster, results.grading.assignment).exists):
+        platform = roster.platform
+    else:  # a list without grades protects none
+        return []
+    name = platform.list_name
+    command = f"{PROGRAM} return {shlex.quote(str(out))} --roster FILE"
     if lowered := [each.student for each in results.differences if each.is_lowered]:
         return [
             f"upload the lower grade of {listed(lowered)} before you pass a new {name}; if you have done so, pass a "
             f"new one now, so that the next upload overwrites nothing: `{command}`"
         ]
-    risk = roster.platform.risk_of_old_list
-    return [f"if a grade has changed on {title}, first pass a new {name}: `{command}`. Otherwise {risk}"]
+    return [
+        f"if a grade has changed on {platform.title or 'your platform'}, first pass a new {name}: `{command}`. "
+        f"Otherwise {platform.risk_of_old_list}"
+    ]
 
 
 def _pointer_to_status(out: Path, agenda: Agenda, upload: _Upload) -> list[str]:
@@ -314,7 +336,9 @@ def _write_scores(out: Path, results: ClassResults, upload: _Upload) -> None:
         platform_grades = [grade for grade in grades if grade.platform == platform.name]
         file = own_file(out, PLATFORM_CSV[platform])
         contents, notes = gradebooks.write_for_platform(file, platform, platform_grades, results.grading)
-        upload.files += [f"{file}: {contents}"] if contents else []
+        if contents:
+            upload.files.append(f"{file}: {contents}")
+            upload.platforms.append(platform)
         upload.notes += notes
 
 
@@ -505,7 +529,8 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
 def _questions_about_grades(out: Path, results: ClassResults) -> list[str]:
     """These come last, because another question may need a new class list, which would end an answer to these."""
     questions = questions_about(results.differences, shlex.quote(str(out)))
-    if any(results.grades[each.submission].penalty for each in results.differences if each.is_listed):
+    asked = [each for each in results.differences if each.state == "open" and each.is_listed]
+    if any(results.grades[each.submission].penalty for each in asked):
         questions[-1] += (
             "\nThe lab's scores include its late penalty: if the platform has one too, students are penalised twice"
         )

@@ -233,6 +233,7 @@ class GradesFolder:
         self.anew = False  # whether `renew` sets aside the results of unchanged submissions, too
         self.has_chosen_files = False  # whether the staff has named the files to grade, which answers for their score
         self.may_add_parts = False  # whether the staff lets further parts change uploaded grades
+        self.is_restored = False  # whether the command has begun by restoring the backup
         self.news: list[str] = []  # changes that a person should know about
         self._unstored: dict[str, Submission] = {}
 

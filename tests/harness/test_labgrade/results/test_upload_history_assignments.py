@@ -128,6 +128,35 @@ def test_way_back_with_the_next_download_uploads_nothing_and_can_be_repeated(can
     assert canvas.scores() == {"bosada_11": 10}
 
 
+@pytest.mark.parametrize(
+    "command",
+    [
+        "return out --late abos",
+        "return out --roster class.csv",
+        "grade next/* --out out --late abos",
+        "grade next/* --out out --roster other.csv",
+        "remove out engben_12",
+        "regrade out abos --file in/bosada_11_5001_raft.py",
+    ],
+)
+def test_folder_that_waits_refuses_a_decision(canvas, monkeypatch, command):
+    grade_next_assignment(canvas, monkeypatch)
+    canvas.write("other.csv", Path("class.csv").read_text().replace("7,", "8,"))
+    before = contents_of_folder(), canvas.run("status", "out")
+    assert "--add-parts" in canvas.follow(command, status=2)
+    assert (contents_of_folder(), canvas.run("status", "out")) == before
+    canvas.run("return", "out", "--add-parts")
+    canvas.follow(command)
+
+
+def test_command_that_added_a_part_can_be_repeated_and_the_way_back_names_its_decision(canvas, monkeypatch):
+    for _ in range(2):
+        add_part(canvas, monkeypatch, "--late=abos")
+    printed = canvas.follow("grade in/* --out out -m 2A")
+    assert "discarded; repeat any that belong to this assignment:\n  Ada Bos: late" in printed
+    assert "no score has changed" not in printed
+
+
 def test_further_part_needs_no_answer_if_it_gets_a_column_of_its_own(course, monkeypatch):
     course.write("in/bosada_11_5001_raft.py", PASSES)
     course.grade()
@@ -261,6 +290,84 @@ def test_class_list_without_the_grade_releases_no_lower_score(course):
     assert not course.upload()
     course.run("accept", "out", "bosada_11")
     assert list(course.upload().values()) == ["0"]
+
+
+@pytest.fixture
+def lower(course):
+    """Ada's first files got 10, which no gradebook shows. Her new files are late, and get 5."""
+    course.write("in/bosada_11_5001_raft.py", PASSES, hours_ago=5)
+    course.grade()
+    pass_gradebook(course, "Elections (1)", ",")
+    course.write("again/bosada_LATE_11_5002_raft-1.py", f"{PASSES}# tidied up")
+    course.grade(files="again/*")
+    return course
+
+
+@pytest.mark.parametrize("is_accepted", [False, True])
+def test_keep_without_a_grade_names_the_way_to_the_earlier_files(lower, is_accepted):
+    if is_accepted:
+        lower.run("accept", "out", "abos")
+        assert [undo for *_, undo in lower.corrections()] == ["regrade out bosada_11 --file FILE"]
+    command = lower.run("keep", "out", "abos", status=2).partition("as FILE: `")[2].partition("`")[0]
+    assert "questions" not in lower.follow(command.replace("FILE", "in/bosada_11_5001_raft.py"))
+    assert lower.upload() == {"Ada Bos": "10"}
+
+
+def test_listed_knows_the_question_about_a_lower_score(lower):
+    assert "--listed skips Ada Bos" in lower.run("keep", "out", "--listed")
+    assert "questions" not in lower.run("accept", "out", "--listed")
+    assert lower.upload() == {"Ada Bos": "5"}
+
+
+def test_command_for_conflicting_grades_answers_no_other_question(lower):
+    for file in "engben_12_5003_raft.py", "foxcy_13_5004_raft.py":
+        lower.write(f"again/{file}", PASSES)
+    lower.write("class.csv", Path("class.csv").read_text() + "\nBen Eng,12,ben,A,3,\nCy Fox,13,cy,A,4,")
+    printed = lower.grade("--roster=class.csv", files="again/*")
+    lower.follow(printed.partition("To upload the lab's score: `")[2].partition("`")[0])
+    assert lower.upload() == {"Ben Eng": "10", "Cy Fox": "10"}
+
+
+@pytest.mark.parametrize("table", ["Name\nAda Bos", "Name,Score\nAda Bos,", "Name,Submitted\nAda Bos,2026-12-01"])
+def test_lower_score_waits_with_any_columns(course, table):
+    course.write("class.csv", table)
+    for code in PASSES, FAILS:
+        course.write("in/ada_bos.py", code)
+        printed = course.grade("--roster=class.csv")
+    assert "score less than the last scores.csv" in printed
+    assert not course.upload()
+    course.run("accept", "out", "ada_bos")
+    assert course.upload() == {"Ada Bos": "0"}
+
+
+@pytest.mark.parametrize(
+    "table",
+    [
+        "Student,ID,SIS User ID,Section,Raft (47)\nPoints Possible,,,,10\nAda Bos,11,9000,A,",
+        "Name,ID,Score\nAda Bos,11,",
+        "",
+    ],
+    ids=["Canvas", "the staff's own list", "no class list"],
+)
+def test_open_question_does_not_hide_the_reminder(course, table):
+    course.write("in/bosada_11_5001_raft.py", PASSES)
+    for file in "5002_one.py", "5003_two.py":
+        course.write(f"in/engben_12_{file}", f"{PASSES}# {file}")
+    course.write("class.csv", table)
+    options = ["--roster=class.csv"] if table else []
+    assert "first pass a new" not in course.grade(*options)
+    printed = course.run("regrade", "out", "bosada_11")
+    assert "above before you upload" in printed
+    assert "first pass a new" in printed
+
+
+def test_changed_score_outside_the_upload_is_not_denied(course):
+    course.write("class.csv", "Name,Score\nAda Bos,EX\nBen Eng,")
+    for name in "ada_bos", "ben_eng":
+        course.write(f"in/{name}.py", PASSES)
+    course.grade("--roster=class.csv")
+    assert "only scores that are not in the upload have changed" in course.run("return", "out", "--late=ada_bos")
+    assert "no score has changed" in course.run("return", "out")
 
 
 def test_same_files_in_a_late_attempt_stay_punctual_after_one_answer(course):

@@ -2,8 +2,9 @@
 
 import json
 import zipfile
-from datetime import datetime
+from datetime import datetime, timedelta
 from pathlib import Path
+from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -32,6 +33,11 @@ def only_grade(course):
     return None if g["withheld"] else g["score"]
 
 
+def worksheet(status, time):
+    titles = "Identifier,Full name,Status,Grade,Maximum grade,Last modified (submission),Last modified (grade)"
+    return f'{titles}\nParticipant 11,Ada Bos,"Submitted for grading{status}",,10,"{time}",-'
+
+
 def export(course, time, students=("Ada Bos",)):
     course.write("in/submission_7/raft.py", PASSES)
     submitters = "".join(f"  - :name: {name}\n" for name in students)
@@ -44,7 +50,7 @@ def export(course, time, students=("Ada Bos",)):
         (f'"{DUE}"', IN_WORDS),
         ("2026-12-04T23:59:59-05:00", IN_WORDS),
         ('"2026-12-04 23:59 UTC-0500"', IN_WORDS),
-        ('"4.12.2026, 11:59 PM GMT-5"', IN_WORDS),
+        ('"2026/12/4, 11:59 PM GMT-5"', IN_WORDS),
         ('"2026-12-04 23:59 America/New_York"', f"{IN_WORDS} (America/New_York)"),
         ("2026-12-04", "Friday, 4 December 2026, 23:59"),
     ],
@@ -54,11 +60,54 @@ def test_students_are_told_the_deadline(course, value, words):
     assert f"The deadline is {words}." in policy.in_words(policy.read(Path("policy.toml")), {"Test2A": "2A"})
 
 
-@pytest.mark.parametrize("value", ['"12/4/2026 23:59Z"', "23:59:00", '"2026-12-04 23:59 EST"', '"2026-02-30 12:00Z"'])
-def test_deadline_must_be_a_certain_date(course, value):
+@pytest.mark.parametrize(
+    "value",
+    [
+        "23:59:00",
+        '"2026-12-04 23:59 EST"',
+        '"2026-02-30 12:00Z"',
+        '"2026-12-04 23:59 -15:00"',
+        '"2026-03-08 02:30 America/New_York"',
+    ],
+)
+def test_deadline_must_be_a_possible_date(course, value):
     course.write("policy.toml", f"{POLICY}due = {value}")
     with pytest.raises(GradingError, match="offset from UTC"):
         policy.read(Path("policy.toml"))
+
+
+@pytest.mark.parametrize("day", ["12/4/2026", "12-04-2026", "4.12.2026"])
+def test_deadline_with_two_readings_is_refused_with_both(course, day):
+    course.write("policy.toml", f'{POLICY}due = "{day} 23:59 Europe/Oslo"')
+    with pytest.raises(GradingError) as error:
+        policy.read(Path("policy.toml"))
+    assert 'for 12 April 2026: due = "2026-04-12 23:59 Europe/Oslo"' in str(error.value)
+    assert 'for 4 December 2026: due = "2026-12-04 23:59 Europe/Oslo"' in str(error.value)
+
+
+@pytest.mark.parametrize(
+    ("due", "guess", "words"),
+    [
+        ("12-04-2026 23:59 -05:00", "2026-04-12 23:59-05:00", "Sunday, 12 April 2026, 23:59 UTC-05:00"),
+        ("2026-12-02 23:59 +20:00", "2026-12-02 23:59+20:00", "Wednesday, 2 December 2026, 23:59 UTC+20:00"),
+    ],
+)
+def test_folder_with_a_guessed_deadline_opens_and_asks(course, monkeypatch, due, guess, words):
+    export(course, "2026-12-04 15:00:00 Z")
+    with monkeypatch.context() as version_1_11:
+        version_1_11.setattr(policy, "read_due", lambda text: datetime.fromisoformat(guess))
+        grade(course, GRADEBOOK, due)
+    for printed in (
+        course.run("return", "out"),
+        course.run("status", "out"),
+        course.grade(),
+        course.follow("grade in/* --out out"),
+    ):
+        assert f"has read the deadline as {words}" in printed
+        assert only_grade(course) == 5
+    course.write("policy.toml", f'{DAILY}due = "{DUE}"')
+    assert "questions" not in course.follow(printed.partition("apply the policy: `")[2].partition("`")[0])
+    assert course.upload() == {"Ada Bos": "10"}
 
 
 @pytest.mark.parametrize("table", [GRADEBOOK, ""], ids=["Canvas", "no class list"])
@@ -187,18 +236,51 @@ def test_gradescopes_table_gives_its_extensions_and_a_warning(course, uploaded):
         (" - 1 day late", "5 December 2026, 11:59 PM", DUE, 9, ""),
         (" - 20 secs late", "4 December 2026, 11:59 PM", DUE, 9, ""),
         (" - 1 day late", "6 December 2026, 12:19 AM", "", None, "add the deadline to the policy"),
-        (" - 1 day late", "6 December 2026, 6:19 AM", DUE, None, "time of submission in row 2"),
+        (" - 1 day late", "6 December 2026, 6:19 AM", DUE, 7, ""),  # in Central European Time
+        (" - 1 day late", "6 December 2026, 6:19 AM", DUE[:16], None, "time of submission in row 2"),
         (" - 1 day late - Extension granted until: 7 December 2026, 9:00 AM", "8 December 2026, 9:05 AM", "", 7, ""),
         (" - Extension granted until: 7 December 2026, 9:00 AM", "6 December 2026, 9:05 AM", DUE, 10, ""),
     ],
 )
 def test_deadline_makes_moodles_delay_exact(course, status, time, due, score, question):
     course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
-    titles = "Identifier,Full name,Status,Grade,Maximum grade,Last modified (submission),Last modified (grade)"
-    printed = grade(course, f'{titles}\nParticipant 11,Ada Bos,"Submitted for grading{status}",,10,"{time}",-', due)
+    printed = grade(course, worksheet(status, time), due)
     assert only_grade(course) == score
     assert question in printed
     assert ("questions" in printed) == bool(question)
+
+
+@pytest.mark.parametrize("zone", ["America/New_York", "UTC", "Asia/Kolkata", "Pacific/Honolulu"])
+@pytest.mark.parametrize(
+    ("postponement", "status", "time", "hours_late"),
+    [
+        (timedelta(), "", "4 December 2026, 11:00 PM", 0),
+        (timedelta(), " - 2 hours 1 min late", "5 December 2026, 2:00 AM", 2.02),
+        (timedelta(), " - 1 day late", "6 December 2026, 12:19 AM", 24.34),
+        (timedelta(minutes=10), " - 8 mins late", "5 December 2026, 12:07 AM", 0),
+        (timedelta(days=2), " - 2 days 3 hours late", "7 December 2026, 2:59 AM", 3),
+    ],
+)
+def test_zone_of_the_deadline_changes_no_delay_on_moodle(course, zone, postponement, status, time, hours_late):
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
+    due = (datetime.fromisoformat(DUE.replace(" -", "-")) + postponement).astimezone(ZoneInfo(zone))
+    grade(course, worksheet(status, time), f"{due:%Y-%m-%d %H:%M} {zone}")
+    (g,) = course.grades().values()
+    assert (g["hours_late"], g["withheld"]) == (hours_late, "")
+
+
+@pytest.mark.parametrize(
+    ("status", "due", "score"),
+    [(" - 2 hours 1 min late", DUE, 9), ("", "2026-12-05 02:59 -05:00", 10)],
+    ids=["the same deadline", "a grace period, now also in Moodle"],
+)
+def test_grader_asks_if_the_deadline_may_be_a_grace_period(course, status, due, score):
+    course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
+    time = "5 December 2026, 2:00 AM"
+    printed = grade(course, worksheet(" - 2 hours 1 min late", time), "2026-12-05 02:59 -05:00")
+    assert "the penalty of Ada_Bos_11 is too high" in printed
+    assert "questions" not in grade(course, worksheet(status, time), due)
+    assert only_grade(course) == score
 
 
 def test_unreadable_date_holds_back_only_its_own_row(course):
@@ -236,8 +318,7 @@ def test_lateness_is_asked_only_if_it_can_change_a_grade(course, file, code, cel
 )
 def test_later_of_two_deadlines_counts_on_moodle(course, status, time, score):
     course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
-    titles = "Identifier,Full name,Status,Grade,Maximum grade,Last modified (submission),Last modified (grade)"
-    printed = grade(course, f'{titles}\nParticipant 11,Ada Bos,"Submitted for grading{status}",,10,"{time}",-')
+    printed = grade(course, worksheet(status, time))
     assert only_grade(course) == score
     assert "disagree about the deadline of Ada_Bos_11, and the later one counts" in printed
     assert "questions" not in printed

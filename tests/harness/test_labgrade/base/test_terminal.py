@@ -1,0 +1,27 @@
+"""The grader's sentences in a terminal."""
+
+import sys
+
+from labgrade.base.terminal import wrap_around_commands
+from support.course.small_course import FAILS, PASSES
+from support.course.small_course import course as course
+
+
+def test_long_command_stays_on_a_line_of_its_own():
+    command = f"`python -m labgrade accept 'my grades' {' '.join(['bosada_11'] * 6)}`"
+    lines = wrap_around_commands(f"  To let the lower score count: {command} and upload", 80).splitlines()
+    assert lines == ["  To let the lower score count:", f"    {command}", "    and upload"]
+
+
+def test_terminal_gets_the_same_words_as_a_pipe_within_its_width(course, monkeypatch):
+    course.write("class.csv", "Name\nAda Bos")
+    for code in PASSES, FAILS:
+        course.write("in/ada_bos.py", code)
+        course.grade("--roster=class.csv")
+    piped = course.run("return", "out")
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    wrapped = course.run("return", "out")
+    assert wrapped.split() == piped.split()
+    assert max(map(len, wrapped.splitlines())) <= 80 < max(map(len, piped.splitlines()))
+    assert "`python -m labgrade regrade out ada_bos --file FILE`" in wrapped
