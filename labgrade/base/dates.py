@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Iterable, Mapping
-from datetime import UTC, date, datetime, timedelta, timezone, tzinfo
+from datetime import date, datetime, timedelta, timezone, tzinfo
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 
 DATE = re.compile(
@@ -21,7 +21,7 @@ DATE = re.compile(
 END_OF_DAY = (23, 59)
 SOON = timedelta(days=90)
 FIRST_ZONE, LAST_ZONE = timezone(timedelta(hours=14)), timezone(timedelta(hours=-12))  # in which a day begins
-NO_SUCH_TIME = "there is no such day, time or zone"
+NO_SUCH_OFFSET = "there is no such offset from UTC"
 
 SPREADSHEET_ORDERS = {".": False}
 """Whether the month comes first, by separator. Spreadsheets write dots only in countries where the day comes first."""
@@ -72,15 +72,12 @@ class Dates:
         day = self._choose_day(found, may_be_early)
         hour, minute = _time_of_day(found) if found["hour"] else default
         named_zone = _zone_called(found["zone_name"]) if found["zone_name"] else None
-        try:
-            return datetime(day.year, day.month, day.day, hour, minute, tzinfo=named_zone or _offset(found))
-        except (ValueError, OverflowError):
-            raise ValueError(NO_SUCH_TIME) from None
+        return datetime(day.year, day.month, day.day, hour, minute, tzinfo=named_zone or _offset(found))
 
     def _choose_day(self, found: re.Match[str], may_be_early: bool) -> date:
         days = self._possible_days(found)
         if not days:
-            raise ValueError(NO_SUCH_TIME)
+            raise ValueError("there is no such day")
         if len(days) == 1 and not _has_short_year(found):
             return days.pop()
         if self._due:
@@ -118,9 +115,10 @@ def read_due(text: str) -> datetime:
     if offset is None:
         return time
     if not LAST_ZONE.utcoffset(None) <= offset <= FIRST_ZONE.utcoffset(None):
-        raise ValueError("no time zone has this offset")
-    if time.astimezone(UTC).astimezone(time.tzinfo).time() != time.time():
-        raise ValueError("the clocks skip this time of day")
+        raise ValueError(NO_SUCH_OFFSET)
+    earlier, later = both_instants(time)
+    if earlier != later:
+        raise ValueError("the clocks change on that day, and skip or repeat this time")
     return time
 
 
@@ -155,13 +153,13 @@ def _has_short_year(found: re.Match[str]) -> bool:
 
 def _time_of_day(found: re.Match[str]) -> tuple[int, int]:
     hour = int(found["hour"])
-    if int(found["seconds"] or 0) > 60:  # a leap second has the number 60
-        raise ValueError(NO_SUCH_TIME)
+    if hour > 23 or int(found["minute"]) > 59 or int(found["seconds"] or 0) > 60:  # a leap second has the number 60
+        raise ValueError("there is no such time of day; a day ends at 23:59")
     if found["meridiem"]:
         is_afternoon = found["meridiem"].upper() == "P"
         possible_hours = range(1, 24) if is_afternoon else range(13)  # "23:59 PM" is redundant, but clear
         if hour not in possible_hours:
-            raise ValueError(NO_SUCH_TIME)
+            raise ValueError(f"there is no such time of day: the hour {hour} contradicts {found['meridiem'].upper()}M")
         hour %= 12  # 12:05 AM is 00:05
         if is_afternoon:
             hour += 12
@@ -171,10 +169,10 @@ def _time_of_day(found: re.Match[str]) -> tuple[int, int]:
 def _offset(found: re.Match[str]) -> timezone | None:
     if not found["offset"]:
         return None
-    minutes = int(found["minutes"] or 0)
-    if minutes >= 60:
-        raise ValueError(NO_SUCH_TIME)
-    offset = timedelta(hours=int(found["hours"] or 0), minutes=minutes)
+    hours, minutes = int(found["hours"] or 0), int(found["minutes"] or 0)
+    if hours > 23 or minutes > 59:
+        raise ValueError(NO_SUCH_OFFSET)
+    offset = timedelta(hours=hours, minutes=minutes)
     return timezone(-offset if found["sign"] == "-" else offset)
 
 

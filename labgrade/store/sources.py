@@ -113,7 +113,8 @@ class Sources:
             command = f"grade {_all_files(submissions, out)} {self._policy_arguments(file, out, set())}"
             return (
                 f"an earlier version has read the deadline as {describe_deadline([grading.deadline])}, and the scores "
-                f"are still based on this reading. Is it right?\n{error}\nThen apply the policy: `{PROGRAM} {command}`"
+                f"are still based on this reading. Is it right?\n{error}\n"
+                f"When you have corrected `due`, apply the policy: `{PROGRAM} {command}`"
             )
         return ""
 

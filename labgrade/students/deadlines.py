@@ -8,12 +8,12 @@ one counts. Moodle shows local times without their zone, which need not be the z
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import datetime, tzinfo
+from datetime import datetime, timedelta, tzinfo
 
 from labgrade.base.delay import Delay
 from labgrade.base.spelling import words
 from labgrade.students.matches import Matches
-from labgrade.students.roster_dates import Submitted, in_zone, zone_of_platform
+from labgrade.students.roster_dates import Submitted, in_zone, minutes_late, zone_of_platform
 from labgrade.students.student import Student
 from labgrade.submissions.submission import Submission, Timing
 
@@ -80,14 +80,14 @@ def _with_deadline(row: Student, due: datetime) -> Student:
 
 
 def _with_platforms_verdict(row: Student, due: datetime | None) -> Student:
-    """Compare the platform's delay with the dates. The zone in which `due` is written does not affect the result."""
+    """Compare the platform's delay with the dates. Moodle's local times are read in `zone_of_platform`."""
     in_zone_of_due = _with_exact_delay(row, due, due.tzinfo if due else None)
     if not (due and due.tzinfo) or row.platform_deadline:  # then all times are local ones
         return in_zone_of_due
     if not (row.status and row.submitted) or row.submitted.earliest.tzinfo:  # only Moodle has a status
         return in_zone_of_due
     zone = zone_of_platform(row.submitted.earliest, row.delay, due)
-    return replace(_with_exact_delay(row, due, zone), delay_in_zone_of_due=in_zone_of_due.delay)
+    return replace(_with_exact_delay(row, due, zone), zone_of_platform=zone, delay_in_zone_of_due=in_zone_of_due.delay)
 
 
 def _with_exact_delay(row: Student, due: datetime | None, zone: tzinfo | None) -> Student:
@@ -99,7 +99,8 @@ def _with_exact_delay(row: Student, due: datetime | None, zone: tzinfo | None) -
     by_dates = submitted.delay_after(deadlines)
     if by_dates.overlaps(row.delay) and by_dates.least == by_dates.most:
         return replace(row, delay=by_dates, judged_by=tuple(deadlines), is_judged_by_policy=deadlines == [due])
-    if row.delay == Delay.exactly(1) and not by_dates.is_late:  # for Moodle, the deadline's own minute is late
+    is_in_last_minute = minutes_late(submitted.earliest + timedelta(minutes=1), deadlines) == 1
+    if row.delay == Delay.exactly(1) and is_in_last_minute:  # for Moodle, the deadline's own minute is late
         return replace(row, judged_by=tuple(deadlines))
     if not due or row.platform_deadline:
         return row

@@ -66,22 +66,30 @@ def _minutes_after(time: datetime, deadline: datetime) -> int:
 def zone_of_platform(local_time: datetime, delay: Delay, due: datetime) -> tzinfo | None:
     """Return the zone of a time that a platform shows without one, given the platform's delay for that time.
 
-    The two tell the time of day of the platform's deadline. The result is the zone in which `due` comes closest to that
-    time of day. So it is right if `due` is the same deadline, or differs by whole days or by a few minutes.
+    The two tell the platform's deadline in local time. If `due` is that same deadline in some zone, return that zone.
+    Otherwise the deadlines differ, and the zone of `due` applies. But courses anywhere write UTC, so in its place comes
+    the zone in which the two deadlines have most nearly the same time of day.
     """
     if not delay.is_late:  # nothing tells the zone, and this one is the best for the student
         return FIRST_ZONE
     if delay.most is None:
         return due.tzinfo
-    rounding = delay.most - delay.least
+    least = 0 if delay.least == 1 else delay.least  # for Moodle, the deadline's own minute is late
+    rounding = delay.most - least
 
-    def distance(zone: tzinfo | None) -> tuple[int, int]:
-        """The minutes between the two times of day, and the days between the two deadlines."""
-        excess = _minutes_after(in_zone(local_time, zone), due) - delay.least
-        minutes = excess % DAY
-        return max(0, min(minutes - rounding, DAY - minutes)), abs(round(excess / DAY))
+    # A rounded delay may fit several zones, and then the first one counts.
+    excess_by_zone = {zone: _minutes_after(in_zone(local_time, zone), due) - least for zone in (due.tzinfo, *ZONES)}
+    for zone, excess in excess_by_zone.items():
+        if 0 <= excess <= rounding:
+            return zone
+    if due.tzinfo != UTC:
+        return due.tzinfo
 
-    return min([due.tzinfo, *ZONES], key=distance)  # a rounded delay may fit several zones, and then the first counts
+    def minutes_between_times_of_day(zone: tzinfo | None) -> int:
+        minutes = excess_by_zone[zone] % DAY
+        return max(0, min(minutes - rounding, DAY - minutes))
+
+    return min(excess_by_zone, key=minutes_between_times_of_day)
 
 
 def delay_in_any_zone(moment: datetime, deadlines: Sequence[datetime]) -> Delay:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import re
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, tzinfo
 from typing import NamedTuple
 
 from labgrade.base.dates import DATE
@@ -53,7 +53,8 @@ class Student:
     platform_deadline: datetime | None = None  # the student's own due date or extension, if the platform shows one
     judged_by: tuple[datetime, ...] = ()  # the deadlines from which `delay` follows, if they are known
     other_delay: Delay | None = None  # by the earlier deadline, if the policy and the platform disagree
-    delay_in_zone_of_due: Delay | None = None  # if Moodle's local times were in the zone in which `due` is written
+    zone_of_platform: tzinfo | None = None  # of Moodle's local times, as far as the status and `due` tell it
+    delay_in_zone_of_due: Delay | None = None  # if these times were in the zone in which `due` is written
 
     @functools.cached_property
     def who(self) -> Person:

@@ -18,7 +18,7 @@ EVENTS = {
     "edits": "a student changes a Moodle attempt that has its grade",
     "corrections": "the staff keeps a grade of its own, waives a penalty, or grades a mailed file",
     "groups": "two students hand in together on Gradescope, and one of them has an extension",
-    "postponement": "Gradescope's deadline is later than `due` in the autograder",
+    "postponement": "Gradescope's deadline is later than `due` in the autograder, or `due` is later than Moodle's",
     "reuse": "the assistant grades the next assignment with the same --out, and takes the printed way back",
     "meanwhile": "before the way back, the staff waives a penalty of the first assignment",
     "rehearsal": "the first run is never uploaded; the assistant tries `keep` if new files then score less",
@@ -39,7 +39,7 @@ UNCLEAR_DUES = [
 ]
 """The grader must refuse these spellings of the deadline."""
 
-ABOUT_ZONE = "time zone of the worksheet"  # the scores must be right without an answer to this question
+ABOUT_ZONE = "the worksheet's times are in"  # the scores must be right without an answer to this question
 KINDS = ["automatically", "Gradescope", "never", "until pass", "Gradescope", "manually"]  # or how Moodle reopens
 ROUNDS = 4
 MAX_STEPS = 8  # commands from a download to the upload
@@ -64,6 +64,9 @@ class Term:
         self.due = str(DUE)
         if has_due and self.happens("spellings", 0.7):
             self.due = repr(rng.choice([*CLEAR_DUES, *UNCLEAR_DUES]))
+        elif has_due and kind != "Gradescope" and self.happens("postponement", 0.5):
+            self.platform.postponement = timedelta(hours=rng.choice([8, 24, 36]))
+            self.due = str(DUE + self.platform.postponement)
 
     @property
     def setting(self):

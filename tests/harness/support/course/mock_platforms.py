@@ -128,10 +128,14 @@ class Moodle(Platform):
     def __init__(self, course, rng, reopening, *, has_due, has_edits):
         """With `has_edits`, students may change an attempt that has a grade."""
         super().__init__(course, rng, has_due=has_due)
+        self.postponement = timedelta()  # of the deadline in the policy, but not in Moodle
         self.reopening = reopening
         self.has_edits = has_edits
         self.max_attempts = rng.choice([2, 3, 9])
         self.gets_feedback = rng.random() < 0.7
+
+    def deadline_of(self, student):
+        return DUE + self.postponement
 
     def hand_in(self, student):
         attempts = self.attempts[student]

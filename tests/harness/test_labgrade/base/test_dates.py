@@ -41,7 +41,7 @@ def test_cell_is_read_with_its_time_of_day_and_its_zone(cell, time):
     "cell", ["Friday", "1.2.26", "1.2.99", "2026-13-01", "2026-12-01 24:00", "12/14/2026 +2", "1.2.99999999999999"]
 )
 def test_cell_that_is_no_certain_date_is_refused(cell):
-    with pytest.raises(ValueError, match="not a date|four digits|no such day|no time of day"):
+    with pytest.raises(ValueError, match="not a date|four digits|no such|no time of day"):
         Dates([cell]).read(cell)
 
 
@@ -74,7 +74,7 @@ def test_other_dates_with_slashes_tell_whether_the_month_comes_first(others, mon
         ("EST", "'EST' is no time of day, and no time zone"),
         ("America/New York", "'York' is no time"),
         ("-05:00 Europe/Oslo", "no time zone"),
-        ("+25:00", "no such day, time or zone"),
+        ("+25:00", "no such offset"),
     ],
 )
 def test_unknown_zone_is_refused(zone, reason):
@@ -84,7 +84,7 @@ def test_unknown_zone_is_refused(zone, reason):
 
 @pytest.mark.parametrize("time", ["13:00 AM", "0:30 PM", "25:00 PM", "23:59:99", "23:59 +05:99"])
 def test_impossible_time_is_refused(time):
-    with pytest.raises(ValueError, match="no such day, time or zone"):
+    with pytest.raises(ValueError, match="no such (time of day|offset)"):
         Dates().read(f"2026-12-04 {time}")
 
 

@@ -68,6 +68,7 @@ def test_students_are_told_the_deadline(course, value, words):
         '"2026-02-30 12:00Z"',
         '"2026-12-04 23:59 -15:00"',
         '"2026-03-08 02:30 America/New_York"',
+        '"2026-11-01 01:30 America/New_York"',
     ],
 )
 def test_deadline_must_be_a_possible_date(course, value):
@@ -250,35 +251,62 @@ def test_deadline_makes_moodles_delay_exact(course, status, time, due, score, qu
     assert ("questions" in printed) == bool(question)
 
 
-@pytest.mark.parametrize("zone", ["America/New_York", "UTC", "Asia/Kolkata", "Pacific/Honolulu"])
-@pytest.mark.parametrize(
-    ("postponement", "status", "time", "hours_late"),
-    [
-        (timedelta(), "", "4 December 2026, 11:00 PM", 0),
-        (timedelta(), " - 2 hours 1 min late", "5 December 2026, 2:00 AM", 2.02),
-        (timedelta(), " - 1 day late", "6 December 2026, 12:19 AM", 24.34),
-        (timedelta(minutes=10), " - 8 mins late", "5 December 2026, 12:07 AM", 0),
-        (timedelta(days=2), " - 2 days 3 hours late", "7 December 2026, 2:59 AM", 3),
-    ],
-)
-def test_zone_of_the_deadline_changes_no_delay_on_moodle(course, zone, postponement, status, time, hours_late):
+def grade_in_new_york(course, status, time, zone, postponement=timedelta()):
+    """Grade a row of Moodle, whose deadline is DUE. Return the hours late, and whether the grader asks."""
     course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
     due = (datetime.fromisoformat(DUE.replace(" -", "-")) + postponement).astimezone(ZoneInfo(zone))
-    grade(course, worksheet(status, time), f"{due:%Y-%m-%d %H:%M} {zone}")
+    printed = grade(course, worksheet(status, time), f"{due:%Y-%m-%d %H:%M} {zone}")
     (g,) = course.grades().values()
-    assert (g["hours_late"], g["withheld"]) == (hours_late, "")
+    assert not g["withheld"]
+    return g["hours_late"], "questions" in printed
+
+
+@pytest.mark.parametrize("zone", ["America/New_York", "UTC", "Asia/Kolkata", "Pacific/Honolulu"])
+@pytest.mark.parametrize(
+    ("status", "time", "hours_late"),
+    [
+        ("", "4 December 2026, 11:00 PM", 0),
+        (" - 20 secs late", "4 December 2026, 11:59 PM", 0.02),
+        (" - 2 hours 1 min late", "5 December 2026, 2:00 AM", 2.02),
+        (" - 1 day late", "6 December 2026, 12:19 AM", 24.34),
+    ],
+)
+def test_zone_of_the_deadline_changes_no_delay_on_moodle(course, zone, status, time, hours_late):
+    assert grade_in_new_york(course, status, time, zone)[0] == hours_late
+
+
+@pytest.mark.parametrize(
+    ("zone", "hours", "status", "time", "result"),
+    [
+        ("America/New_York", 0.25, " - 8 mins late", "5 December 2026, 12:07 AM", (0, False)),
+        ("America/New_York", 8, " - 23 hours 30 mins late", "5 December 2026, 11:29 PM", (15.5, False)),
+        ("America/New_York", 24, " - 36 secs late", "4 December 2026, 11:59 PM", (0, False)),
+        ("America/New_York", 36, " - 1 day 23 hours late", "6 December 2026, 11:29 PM", (11.5, False)),
+        ("UTC", 48, " - 2 days 3 hours late", "7 December 2026, 2:59 AM", (3, True)),
+        (
+            "UTC",
+            36,
+            " - 1 day 23 hours late",
+            "6 December 2026, 11:29 PM",
+            (0, True),
+        ),  # a wrong guess, but no silent one
+    ],
+)
+def test_deadline_that_only_the_policy_postpones(course, zone, hours, status, time, result):
+    assert grade_in_new_york(course, status, time, zone, timedelta(hours=hours)) == result
 
 
 @pytest.mark.parametrize(
     ("status", "due", "score"),
-    [(" - 2 hours 1 min late", DUE, 9), ("", "2026-12-05 02:59 -05:00", 10)],
+    [(" - 2 hours 1 min late", "2026-12-04 23:59-08:00", 9), ("", "2026-12-05 02:59 -05:00", 10)],
     ids=["the same deadline", "a grace period, now also in Moodle"],
 )
 def test_grader_asks_if_the_deadline_may_be_a_grace_period(course, status, due, score):
     course.write("in/Ada Bos_11_assignsubmission_file/raft.py", PASSES)
     time = "5 December 2026, 2:00 AM"
     printed = grade(course, worksheet(" - 2 hours 1 min late", time), "2026-12-05 02:59 -05:00")
-    assert "the penalty of Ada_Bos_11 is too high" in printed
+    assert "the worksheet's times are in UTC-08:00, where `due` is at 23:59" in printed
+    assert 'due = "2026-12-04 23:59-08:00"' in printed
     assert "questions" not in grade(course, worksheet(status, time), due)
     assert only_grade(course) == score
 

@@ -6,9 +6,13 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple
 
+from support.course.attempts_term import UNCLEAR_DUES
+
 from .outcomes import Difference, Kind, Outcome, differences
 
-OTHER_ZONE = r"Moodle, due = .*(UTC|Oslo|-08:00|\+05:30)"
+EASTERN_ZONE = r"Moodle, due = .*(UTC|Oslo|\+05:30)"
+OTHER_ZONE = f"{EASTERN_ZONE}|Moodle, due = .*-08:00"
+POSTPONED = "Moodle, due = 2026-12-0[56] .*-05:00"
 
 
 class Intended(NamedTuple):
@@ -48,6 +52,14 @@ INTENDED = [
     ),
     Intended(
         (1, 11),
+        Kind.QUESTION_GONE,
+        "^lateness",
+        "if `due` is later than Moodle's deadline, `due` counts",
+        setting=POSTPONED,
+        ends_comparison_of="student",
+    ),
+    Intended(
+        (1, 11),
         Kind.QUESTION_NEW,
         "a conflicting grade",
         "on Moodle, edited files neither lower a grade nor replace a kept one without a question",
@@ -73,7 +85,7 @@ INTENDED = [
     Intended(
         (1, 12),
         Kind.REFUSED,
-        "due = .*(the day or the month|no such day, time or zone)",
+        "|".join(re.escape(f'due = "{due}"') for due in UNCLEAR_DUES),
         "`due` must have one reading, and a possible time",
         ends_comparison_of="term",
     ),
@@ -89,8 +101,15 @@ INTENDED = [
         (1, 12),
         Kind.QUESTION_NEW,
         "the time zone",
-        "`due` in another zone cancels no late penalty, and the grader asks whether it is a later deadline",
+        "`due` in another zone may also be a later deadline",
         setting=OTHER_ZONE,
+    ),
+    Intended(
+        (1, 12),
+        Kind.LOWER,
+        "the upload",
+        "`due` in a zone east of the worksheet's no longer cancels a late penalty",
+        setting=EASTERN_ZONE,
         ends_comparison_of="student",
     ),
     Intended(

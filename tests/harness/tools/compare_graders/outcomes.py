@@ -16,7 +16,7 @@ TOPICS = {
     "a conflicting grade": "the gradebook has",
     "a lower score": "the new files score less",
     "an attempt": "the worksheet has a new attempt|is an old download",
-    "the time zone": "time zone of the worksheet",
+    "the time zone": "the worksheet's times are in",
     "lateness": r"\blate\b|deadline",
 }
 """The patterns that tell what a question is about, in the words of any version. The first match counts."""
