@@ -26,5 +26,8 @@ def show(*paragraphs: str, file: TextIO | None = None) -> None:
 
 def wrap_around_commands(text: str, width: int) -> str:
     """Wrap a text between words. A command stays on one line, even if that line is too long."""
-    glued = PASTED.sub(lambda pasted: pasted[0].replace(" ", GLUE), text)
-    return "\n".join(wrap(glued, width)).replace(GLUE, " ")
+    rows = []
+    for line in text.split("\n"):
+        glued = PASTED.sub(lambda pasted: pasted[0].replace(" ", GLUE), line)
+        rows += wrap(glued, width) if " " in glued.strip() else [line]  # `wrap` would drop a long word's indentation
+    return "\n".join(rows).replace(GLUE, " ")

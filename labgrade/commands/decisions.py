@@ -13,7 +13,7 @@ from labgrade.base.spelling import letters
 from labgrade.commands.grade import return_class
 from labgrade.platforms.common import NOT_HANDED_IN, Status
 from labgrade.platforms.gradescope import Submitter
-from labgrade.results.attempts import way_to_earlier_files
+from labgrade.results.attempts import ways_to_earlier_score
 from labgrade.results.differences import Difference
 from labgrade.results.file_questions import doubtful_work
 from labgrade.results.grades import grade, pieces_in_question, why_withheld
@@ -106,10 +106,10 @@ def _no_grade_to_keep(differences: Sequence[Difference], folder: GradesFolder) -
     out = shlex.quote(shown_path(folder.out))
     lines = [
         f"the class list has no grade to keep for {listed([each.student for each in differences])}",
-        f"If the gradebook has one, pass a new class list that shows it: `{PROGRAM} return {out} --roster FILE`",
+        f"If you have uploaded a grade, pass a new class list that shows it: `{PROGRAM} return {out} --roster FILE`",
     ]
     if with_new_files := [each for each in differences if each.state in ("old list", "replaced")]:
-        lines.append(way_to_earlier_files(with_new_files, out))
+        lines.append(ways_to_earlier_score(with_new_files, folder.submissions, out))
     return "\n".join(lines)
 
 

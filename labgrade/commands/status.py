@@ -62,13 +62,14 @@ def status(out: Path) -> list[str]:
 def _standing_notes(out: Path, pieces: Sequence[Piece]) -> list[str]:
     """The grades in question, the notes on the upload, the corrections, and the files whose changes are not applied."""
     out = out.absolute()
-    submissions, roster = read_submissions(out).values(), load_roster(out)
+    by_name = read_submissions(out)
+    submissions, roster = by_name.values(), load_roster(out)
     matches = match([s for s in submissions if not s.decisions.removed], roster)
     history = UploadHistory.read(out)
     differences = list(history.differences.values())
     lines = []
     folder = shlex.quote(shown_path(out))
-    for question in (*questions_about_attempts(differences, folder), *questions_about(differences, folder)):
+    for question in (*questions_about_attempts(differences, by_name, folder), *questions_about(differences, folder)):
         lines += ["", question]
     if replaced := replacements(differences):
         lines += ["", "the upload replaces these grades:", *(f"  {line}" for line in replaced)]

@@ -40,7 +40,7 @@ def take_way_back(out: Path, grading: Grading, inputs: Sequence[Path]) -> Droppe
     dropped = drop_further_parts(out, grading, inputs)
     if not dropped:
         return None
-    lines = [f"{shown_path(out)} has its earlier files, class list, scores and answers again"]
+    lines = [f"{shown_path(out)} has its earlier files, policy, class list, scores and answers again"]
     restored = _stored_corrections(out)
     if discarded := [each for each in corrections if each not in restored]:
         lines.append("these later corrections are discarded; repeat any that belong to this assignment:")

@@ -7,10 +7,11 @@ mod/assign/locallib.php). So a score for older files would cost the student an a
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from labgrade.base.program import PROGRAM
 from labgrade.results.differences import Difference
+from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed
 
 
@@ -41,7 +42,9 @@ def notes_on_reopened(differences: Sequence[Difference], out: str) -> list[str]:
     return notes
 
 
-def questions_about_attempts(differences: Sequence[Difference], out: str) -> list[str]:
+def questions_about_attempts(
+    differences: Sequence[Difference], submissions: Mapping[str, Submission], out: str
+) -> list[str]:
     """Ask for the worksheet or the files of the students' last attempts."""
     questions = []
     new_list = f"`{PROGRAM} return {out} --roster FILE`"
@@ -56,7 +59,7 @@ def questions_about_attempts(differences: Sequence[Difference], out: str) -> lis
             f"class list does not show\n"
             f"If you have uploaded that file, pass a new class list that shows the grades: {new_list}\n"
             f"To let the lower score count: `{PROGRAM} accept {out} {' '.join(each.name for each in asked)}`\n"
-            f"{way_to_earlier_files(asked, out)}"
+            f"{ways_to_earlier_score(asked, submissions, out)}"
         )
     if asked := [each for each in differences if each.state == "old files"]:
         names = " ".join(each.name for each in asked)
@@ -72,9 +75,13 @@ def questions_about_attempts(differences: Sequence[Difference], out: str) -> lis
     return questions
 
 
-def way_to_earlier_files(differences: Sequence[Difference], out: str) -> str:
+def ways_to_earlier_score(differences: Sequence[Difference], submissions: Mapping[str, Submission], out: str) -> str:
+    """Return the lines that say how students whose new files score less can get their earlier score."""
     name = differences[0].name if len(differences) == 1 else "NAME"
-    return f"To count the earlier files, pass them as FILE: `{PROGRAM} regrade {out} {name} --file FILE`"
+    lines = [f"To count the earlier files, pass them as FILE: `{PROGRAM} regrade {out} {name} --file FILE`"]
+    if any(submissions[each.submission].late for each in differences if each.submission in submissions):
+        lines.append(f"To count late files as on time: `{PROGRAM} return {out} --on-time {name}`")
+    return "\n".join(lines)
 
 
 def _students(differences: Sequence[Difference]) -> list[str]:

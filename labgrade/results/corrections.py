@@ -71,10 +71,13 @@ def _of_grades(history: UploadHistory, removed: Collection[str], out: str) -> It
         for each in accepted:
             if each.submission in removed:
                 continue
+            if each.shows_no_earlier_score:  # it has replaced no grade that the staff could restore
+                if now and now.shows_no_earlier_score:
+                    counts = f"the accepted score {now.score}, in place of {now.grade_to_replace}"
+                    yield Correction(each.student, counts, f"regrade {out} {now.name} --file FILE")
+                continue
             counts = _describe_accepted(each, history.students[key].offered)
-            if now and not now.grade and each.shows_no_earlier_score:
-                yield Correction(each.student, counts, f"regrade {out} {now.name} --file FILE")
-            elif now and now.grade == each.grade:
+            if now and now.grade == each.grade:
                 yield Correction(each.student, counts, f"keep {out} {now.name}")
             else:  # the upload has arrived
                 counts += "; to undo this, first restore that grade in the gradebook, and download a new CLASS_LIST"

@@ -80,6 +80,8 @@ class Difference:
 
     @property
     def grade_to_replace(self) -> str:
+        if self.shows_no_earlier_score:
+            return "the earlier upload's higher score"
         return one_line(self.grade) or "the empty grade"
 
     @property

@@ -153,7 +153,9 @@ class UploadHistory:
                 self.differences[key_of(student)] = self._difference(student, score, state, column, matches)
             if state in (None, "replaced"):
                 uploaded[student] = cell
-                self.confirm_files(student, submissions[student])
+                # A newer class list may show that these files are late, and then they still count as new.
+                if not (submissions[student].is_newer_than_list and self.students[key_of(student)].files):
+                    self.confirm_files(student, submissions[student])
         self._note_old_answers()  # version 1.6 stored no difference for an accepted score
         self._note_upload(uploaded, column)
         self.gradebook = _digest_of(roster)
@@ -279,6 +281,9 @@ class UploadHistory:
         last_grade = ""
         if history.newest_grade != grade:
             last_grade = history.newest_grade or "no grade"
+        is_below_last_upload = bool(history.offered) and history.offered[-1] > score
+        if state == "replaced":  # the last upload may have the accepted score by now
+            is_below_last_upload |= any(each.shows_no_earlier_score for each in self.accepted.get(key_of(student), ()))
         return Difference(
             student.label,
             submission,
@@ -291,7 +296,7 @@ class UploadHistory:
             was_kept=history.has_kept(grade) or (state in get_args(Waiting) and history.previous.was_kept),
             was_offered=score in (*history.previous.scores, *history.offered) or column.is_equal(grade, score),
             other_scores=tuple(other for other in history.previous.scores if other != score),
-            is_below_last_upload=bool(history.offered) and history.offered[-1] > score,
+            is_below_last_upload=is_below_last_upload,
             why_skipped=column.why_skipped(student, score),
         )
 
@@ -341,9 +346,7 @@ class UploadHistory:
         difference = self.differences[key]
         if difference.grade or difference.was_kept or difference.state in ("open", "kept"):
             return True
-        if difference.is_waiting:
-            return False
-        return not any(each.shows_no_earlier_score for each in self.accepted.get(key, ()))
+        return not (difference.is_waiting or difference.shows_no_earlier_score)
 
     def answer(self, differences: Mapping[StudentKey, Difference], answer: Answer) -> None:
         """Store the staff's answer to the question about some differences."""

@@ -500,7 +500,7 @@ def _questions(out: Path, results: ClassResults) -> Iterator[str]:
     """Ask about submissions whose score is missing from the uploads, or may be wrong."""
     if results.question_about_export:
         yield results.question_about_export
-    yield from questions_about_attempts(results.differences, shlex.quote(str(out)))
+    yield from questions_about_attempts(results.differences, results.submissions, shlex.quote(str(out)))
     unfinished = [name for name, grade in results.grades.items() if not is_finished(grade)]
     if unfinished:
         yield f"left out of the files to upload, because trials are missing: {listed(unfinished)}. `grade` them again"

@@ -11,6 +11,7 @@ def test_long_command_stays_on_a_line_of_its_own():
     command = f"`python -m labgrade accept 'my grades' {' '.join(['bosada_11'] * 6)}`"
     lines = wrap_around_commands(f"  To let the lower score count: {command} and upload", 80).splitlines()
     assert lines == ["  To let the lower score count:", f"    {command}", "    and upload"]
+    assert wrap_around_commands(f"      {command.strip('`')}", 80) == f"      {command.strip('`')}"
 
 
 def test_terminal_gets_the_same_words_as_a_pipe_within_its_width(course, monkeypatch):

@@ -311,6 +311,20 @@ def test_keep_without_a_grade_names_the_way_to_the_earlier_files(lower, is_accep
     command = lower.run("keep", "out", "abos", status=2).partition("as FILE: `")[2].partition("`")[0]
     assert "questions" not in lower.follow(command.replace("FILE", "in/bosada_11_5001_raft.py"))
     assert lower.upload() == {"Ada Bos": "10"}
+    assert "accepted" not in lower.run("status", "out")
+
+
+def test_lower_score_waits_if_only_the_next_class_list_shows_the_lateness(course):
+    course.write("policy.toml", f'{POLICY}due = "2026-12-04"')
+    course.write("class.csv", "Name,Submitted\nAda Bos,2026-12-01")
+    for comment in "", "# notes":
+        course.write("in/ada_bos.py", PASSES + comment)
+        course.grade("--roster=class.csv")
+    course.write("class.csv", "Name,Submitted\nAda Bos,2026-12-07")
+    printed = course.run("return", "out", "--roster=class.csv")
+    assert not course.upload()
+    assert "questions" not in course.follow(printed.partition("as on time: `")[2].partition("`")[0])
+    assert course.upload() == {"Ada Bos": "10"}
 
 
 def test_listed_knows_the_question_about_a_lower_score(lower):
