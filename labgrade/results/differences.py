@@ -81,7 +81,7 @@ class Difference:
     @property
     def grade_to_replace(self) -> str:
         if self.shows_no_earlier_score:
-            return "the earlier upload's higher score"
+            return "the earlier upload's grade"
         return one_line(self.grade) or "the empty grade"
 
     @property

@@ -10,10 +10,11 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import datetime, timedelta, tzinfo
 
+from labgrade.base.dates import FIRST_ZONE, LAST_ZONE
 from labgrade.base.delay import Delay
 from labgrade.base.spelling import words
 from labgrade.students.matches import Matches
-from labgrade.students.roster_dates import Submitted, in_zone, minutes_late, zone_of_platform
+from labgrade.students.roster_dates import Submitted, in_zone, minutes_late
 from labgrade.students.student import Student
 from labgrade.submissions.submission import Submission, Timing
 
@@ -80,14 +81,22 @@ def _with_deadline(row: Student, due: datetime) -> Student:
 
 
 def _with_platforms_verdict(row: Student, due: datetime | None) -> Student:
-    """Compare the platform's delay with the dates. Moodle's local times are read in `zone_of_platform`."""
-    in_zone_of_due = _with_exact_delay(row, due, due.tzinfo if due else None)
-    if not (due and due.tzinfo) or row.platform_deadline:  # then all times are local ones
-        return in_zone_of_due
-    if not (row.status and row.submitted) or row.submitted.earliest.tzinfo:  # only Moodle has a status
-        return in_zone_of_due
-    zone = zone_of_platform(row.submitted.earliest, row.delay, due)
-    return replace(_with_exact_delay(row, due, zone), zone_of_platform=zone, delay_in_zone_of_due=in_zone_of_due.delay)
+    """Compare the platform's delay with the dates. labgrade.students.local_times has the zone of Moodle's times."""
+    if not (due and due.tzinfo and row.local_time):
+        return _with_exact_delay(row, due, due.tzinfo if due else None)
+    if row.worksheet_zone is None:  # the first zone is the best one for a punctual student
+        return _with_exact_delay(row, due, due.tzinfo if row.late else FIRST_ZONE)
+
+    zone, source = row.worksheet_zone
+    if source == "same deadline" and row.late_row:  # the clocks may have changed since the deadline
+        zone = row.late_row.fitting_zone(due, preferred=zone) or zone
+    other_zones: list[tzinfo] = []
+    if source == "guess":
+        other_zones = [FIRST_ZONE, LAST_ZONE]
+    elif row.worksheet_zone.zone != due.tzinfo:
+        other_zones = [due.tzinfo]
+    other_delays = tuple(_with_exact_delay(row, due, other).delay for other in other_zones)
+    return replace(_with_exact_delay(row, due, zone), delays_in_other_zones=other_delays)
 
 
 def _with_exact_delay(row: Student, due: datetime | None, zone: tzinfo | None) -> Student:

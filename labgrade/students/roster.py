@@ -14,6 +14,7 @@ import itertools
 import re
 from collections import Counter
 from collections.abc import Mapping
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
@@ -24,6 +25,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.spelling import letters, words
 from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import NO_PLATFORM, Status
+from labgrade.students.local_times import find_zone
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.students.no_group import means_no_group
 from labgrade.students.roster_columns import EMAIL, IDENTIFYING, IGNORE, UNDERSTOOD, find_header
@@ -80,7 +82,10 @@ class Roster:
         self._has_platforms_groups = self.platform.lists_groups or is_group_set
         rows = range(self.header + 1, len(self.rows))
         self._dates = Dates((cell for row in rows for cell in self.cells(row, "submitted", "due", "extension")), due)
-        self.set_students([student for row in rows if (student := self._student(row))])
+        students = [student for row in rows if (student := self._student(row))]
+        if due and due.tzinfo and (zone := find_zone(filter(None, (x.late_row for x in students)), due)):
+            students = [replace(student, worksheet_zone=zone) for student in students]
+        self.set_students(students)
         if not self.students:
             raise GradingError(f"{self.file} has a header but no students")
         self.notes += [*self._notes_on_groups(), *self._notes_on_similar_rows(), *self._notes_on_dates()]

@@ -5,18 +5,12 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Sequence
-from datetime import UTC, datetime, timedelta, timezone, tzinfo
+from datetime import UTC, datetime, timedelta, tzinfo
 from typing import NamedTuple
 
 from labgrade.base.dates import FIRST_ZONE, LAST_ZONE, both_instants
-from labgrade.base.delay import DAY, HOUR, ON_TIME, UNKNOWN_DELAY, Delay
+from labgrade.base.delay import HOUR, ON_TIME, UNKNOWN_DELAY, Delay
 from labgrade.base.spelling import letters
-
-ZONES = [
-    timezone(timedelta(hours=hours))
-    for hours in (*range(14, -13, -1), 13.75, 12.75, 10.5, 9.5, 8.75, 6.5, 5.75, 5.5, 4.5, 3.5, -2.5, -3.5, -9.5)
-]
-"""The offsets from UTC that are in use: the whole hours first, and each group from east to west."""
 
 NO_DATE = re.compile(
     "na|nan|nat|null|nil|none|no?|false|never|missing|noextension|nosubmission|notsubmitted|notapplicable|"
@@ -53,43 +47,14 @@ def minutes_late(time: datetime, deadlines: Sequence[datetime]) -> int:
 
     If only one of two times has a zone, it applies to both.
     """
-    return max(0, min(_minutes_after(time, deadline) for deadline in deadlines))
+    return max(0, min(minutes_after(time, deadline) for deadline in deadlines))
 
 
-def _minutes_after(time: datetime, deadline: datetime) -> int:
+def minutes_after(time: datetime, deadline: datetime) -> int:
     """Return the minutes from a deadline to a time, which are negative if the time comes first."""
     earliest_time, _ = both_instants(in_zone(time.replace(second=0, microsecond=0), deadline.tzinfo))
     _, latest_deadline = both_instants(in_zone(deadline, time.tzinfo))
     return math.ceil((earliest_time - latest_deadline) / timedelta(minutes=1))
-
-
-def zone_of_platform(local_time: datetime, delay: Delay, due: datetime) -> tzinfo | None:
-    """Return the zone of a time that a platform shows without one, given the platform's delay for that time.
-
-    The two tell the platform's deadline in local time. If `due` is that same deadline in some zone, return that zone.
-    Otherwise the deadlines differ, and the zone of `due` applies. But courses anywhere write UTC, so in its place comes
-    the zone in which the two deadlines have most nearly the same time of day.
-    """
-    if not delay.is_late:  # nothing tells the zone, and this one is the best for the student
-        return FIRST_ZONE
-    if delay.most is None:
-        return due.tzinfo
-    least = 0 if delay.least == 1 else delay.least  # for Moodle, the deadline's own minute is late
-    rounding = delay.most - least
-
-    # A rounded delay may fit several zones, and then the first one counts.
-    excess_by_zone = {zone: _minutes_after(in_zone(local_time, zone), due) - least for zone in (due.tzinfo, *ZONES)}
-    for zone, excess in excess_by_zone.items():
-        if 0 <= excess <= rounding:
-            return zone
-    if due.tzinfo != UTC:
-        return due.tzinfo
-
-    def minutes_between_times_of_day(zone: tzinfo | None) -> int:
-        minutes = excess_by_zone[zone] % DAY
-        return max(0, min(minutes - rounding, DAY - minutes))
-
-    return min(excess_by_zone, key=minutes_between_times_of_day)
 
 
 def delay_in_any_zone(moment: datetime, deadlines: Sequence[datetime]) -> Delay:

@@ -5,13 +5,14 @@ from __future__ import annotations
 import functools
 import re
 from dataclasses import dataclass
-from datetime import datetime, tzinfo
+from datetime import datetime
 from typing import NamedTuple
 
 from labgrade.base.dates import DATE
 from labgrade.base.delay import UNKNOWN_DELAY, Delay
 from labgrade.base.spelling import words
 from labgrade.platforms.common import Status
+from labgrade.students.local_times import LateRow, WorksheetZone
 from labgrade.students.roster_dates import Submitted
 
 
@@ -53,8 +54,8 @@ class Student:
     platform_deadline: datetime | None = None  # the student's own due date or extension, if the platform shows one
     judged_by: tuple[datetime, ...] = ()  # the deadlines from which `delay` follows, if they are known
     other_delay: Delay | None = None  # by the earlier deadline, if the policy and the platform disagree
-    zone_of_platform: tzinfo | None = None  # of Moodle's local times, as far as the status and `due` tell it
-    delay_in_zone_of_due: Delay | None = None  # if these times were in the zone in which `due` is written
+    worksheet_zone: WorksheetZone | None = None  # of Moodle's local times, if a late row and `due` tell it
+    delays_in_other_zones: tuple[Delay, ...] = ()  # which the worksheet may have instead
 
     @functools.cached_property
     def who(self) -> Person:
@@ -69,6 +70,20 @@ class Student:
     def needs_zone(self) -> bool:
         """Whether the row has a time and a deadline, and the lateness depends on the deadline's time zone."""
         return self.late is None and bool(self.deadlines) and DATE.fullmatch(self.time) is not None
+
+    @property
+    def local_time(self) -> datetime | None:
+        """The time of submission in Moodle's worksheet, unless the row has its own deadline, which is local, too."""
+        if not (self.status and self.submitted) or self.submitted.earliest.tzinfo or self.platform_deadline:
+            return None
+        return self.submitted.earliest
+
+    @property
+    def late_row(self) -> LateRow | None:
+        """The `local_time` with Moodle's delay, if the student has submitted late by a known amount."""
+        if self.local_time and self.status == "submitted" and self.delay.is_late and self.delay.most is not None:
+            return LateRow(self.local_time, self.delay)
+        return None
 
     @property
     def label(self) -> str:

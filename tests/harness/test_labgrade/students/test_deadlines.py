@@ -311,6 +311,25 @@ def test_grader_asks_if_the_deadline_may_be_a_grace_period(course, status, due, 
     assert only_grade(course) == score
 
 
+@pytest.mark.parametrize(
+    ("due", "first_day", "second_row", "scores"),
+    [
+        ("2026-12-05 00:29 America/New_York", "5 December", "6 December 2026, 12:11 AM", [9, 9]),
+        ("2026-11-01 03:59 UTC", "1 November", "1 November 2026, 11:11 PM", [9, 7]),
+    ],
+    ids=["half an hour of grace", "the same deadline, before the clocks change"],
+)
+def test_exact_row_tells_the_zone_of_a_rounded_one(course, due, first_day, second_row, scores):
+    for student in "Ada Bos_11", "Ben Eng_12":
+        course.write(f"in/{student}_assignsubmission_file/raft.py", PASSES)
+    table = worksheet(" - 41 mins late", f"{first_day} 2026, 12:40 AM")
+    printed = grade(
+        course, f'{table}\nParticipant 12,Ben Eng,Submitted for grading - 1 day late,,10,"{second_row}",-', due
+    )
+    assert list(course.scores().values()) == scores
+    assert printed.count("the worksheet's times are in") == ("UTC" in due)
+
+
 def test_unreadable_date_holds_back_only_its_own_row(course):
     course.write("in/ada_bos.py", PASSES)
     course.write("in/ben_eng.py", PASSES)
