@@ -44,6 +44,14 @@ INTENDED = [
     ),
     Intended(
         (1, 11),
+        Kind.HIGHER,
+        "the upload",
+        "the latest deadline of a group on Gradescope counts",
+        setting="Gradescope.* with a team",
+        ends_comparison_of="student",
+    ),
+    Intended(
+        (1, 11),
         Kind.QUESTION_GONE,
         "^lateness$",
         "an extension covers the whole group on Gradescope",
@@ -111,6 +119,13 @@ INTENDED = [
         "`due` in a zone east of the worksheet's no longer cancels a late penalty",
         setting=EASTERN_ZONE,
         ends_comparison_of="student",
+    ),
+    Intended(
+        (1, 12),
+        Kind.QUESTION_NEW,
+        "a conflicting grade",
+        "with that penalty, new files may score less than the grade",
+        setting=EASTERN_ZONE,
     ),
     Intended(
         (1, 12),
