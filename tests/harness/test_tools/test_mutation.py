@@ -200,7 +200,7 @@ EXPLAINED = [
     ("raft", "followNewerTerm | self.stepDown()", "delete", "TestRejoin2B", "acted as its leader"),
     ("raft", "stillLeading | self.followNewerTerm", "delete", "TestManyElections2A", "after a reply of term"),
     ("raft", "advanceCommitIndex | self.commitIndex", "delete", "TestBasicAgree2B", "LeaderCommit was still 0"),
-    ("raft", "boot | self.go('applier'", "twice", "TestCount2B", "put at the same time"),
+    ("raft", "boot | self.go('applier'", "twice", "TestCount2B", "several of its threads put messages"),
     ("raft", "Start | self.persist()", "delete", "TestPersist32C", "with no Save since it changed log"),
     ("raft", "Snapshot | if", "index <= self.lastApplied: <", "TestSnapshotSize3B", "does Snapshot discard the log"),
     ("kvraft", "client.Put | self.PutAppend", "delete", "TestOnePartition3A", "its clerk had sent no request"),

@@ -314,14 +314,22 @@ def _with_putting_threads(gap: Finding, trial: RaftModel) -> Finding:
     if len(origins) == 1 or is_locked:
         return gap
 
-    # A line that starts several of the threads is to blame. Otherwise each thread has its own `put`.
+    # A line that starts several of the threads is to blame. Otherwise each thread usually has its own `put`.
     threads_by_start = Counter(start.stack for start in map(state.start_of, origins) if start)
     lines = [stack[0] for stack, threads in threads_by_start.items() if threads > 1]
+    places = list(gap.places)
+    if not lines and len({origin.line for origin in origins}) == 1:  # two lines have started the same function
+        for calls in zip(*threads_by_start, strict=False):  # both lines may use one helper, so go up to their calls
+            if len(set(calls)) > 1:
+                lines = list(calls)
+                break
+        places += lines
     lines += [origin.line for origin in origins if origin.line]
     return replace(
         gap,
         observation=f"{gap.observation}; several of its threads put messages, so these can overtake each other",
         question="can a single thread put all of them?",
+        places=places,
         lines=lines,
         facts=[fact for fact in trial.action(wrong) if not fact.is_source],  # the message itself is right
     )
