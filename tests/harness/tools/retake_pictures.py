@@ -37,8 +37,8 @@ HALF_THE_VOTES = {"if self.votes > len(self.peers) // 2:": "if self.votes >= len
 FAILING_TRIAL = "pytest -m 2A -k TestReElection2A --raft myraft.py --sim --seed 1"
 SHOWN_TIMES = (1_000_000, 2_500_000)  # us; from the last check that passes until both servers lead term 3
 # Width and height in px. The failure's message just fits into one line, and the code stays legible if a page shrinks the
-# picture to 800 px. In a much lower window, the code would move into the narrow panel at the side.
-TRIAL_WINDOW = (980, 790)
+# picture to 800 px. In a lower window, the code would move into the narrow panel at the side.
+TRIAL_WINDOW = (980, 860)
 CLASS_PAGE_WIDTH = 1100  # px
 MIN_COLOUR_DISTANCE = 8  # in RGB; chosen by eye
 
