@@ -406,7 +406,7 @@ class StateIndex(Generic[CallType]):
         )
 
     def is_exit_not_taken(self, decision: Decision) -> bool:
-        """Whether a thread has passed an early `return`, as most threads do. Screen: raft-take_entries-3."""
+        """Whether a thread has passed an early `return`, as most threads do. Screen: raft-lead."""
         return not decision.outcome and self.code.leaves(decision.line)
 
     def _values_behind(self, decision: Decision) -> tuple[list[str], list[str]]:
