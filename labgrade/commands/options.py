@@ -201,7 +201,7 @@ def _add_commands_for_corrections(commands: Commands) -> None:
         "--listed",
         action="store_true",
         help="overwrite all conflicting grades with the lab's scores, except grades that you preserved with "
-        "`keep` or that were deleted from the gradebook",
+        "`keep` or that were deleted from the gradebook; also accept new files that score less",
     )
 
     add = _add_command(commands, "keep", "keep the gradebook's grade where it conflicts with the lab's score")

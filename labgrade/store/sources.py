@@ -96,8 +96,10 @@ class Sources:
 
     def has_applied_due(self, policy_file: Path) -> bool:
         """Whether the folder has its deadline from the same text as the `due` in a policy."""
-        digest = _digests("--policy", policy_file).get("due")
-        return digest is not None and "--policy" in self.files and digest == self.files["--policy"].digests.get("due")
+        applied = self.files["--policy"].digests.get("due") if "--policy" in self.files else None
+        if applied is None or not policy_file.is_file():  # a pipe cannot be read twice
+            return False
+        return applied == _digests("--policy", policy_file).get("due")
 
     def question_about_due(self, out: Path, grading: policy.Grading, submissions: Collection[Submission]) -> str:
         """Ask about a `due` whose meaning version 1.11 has guessed. Return "" if there is none.

@@ -1,6 +1,7 @@
 """The policy's key `due`, and the questions that the grader does not need to ask."""
 
 import json
+import os
 import zipfile
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -109,6 +110,17 @@ def test_folder_with_a_guessed_deadline_opens_and_asks(course, monkeypatch, due,
     course.write("policy.toml", f'{DAILY}due = "{DUE}"')
     assert "questions" not in course.follow(printed.partition("apply the policy: `")[2].partition("`")[0])
     assert course.upload() == {"Ada Bos": "10"}
+
+
+def test_policy_from_a_pipe_replaces_the_deadline(course):
+    export(course, "2026-12-06 05:19:00 Z")
+    grade(course, GRADEBOOK)
+    reader, writer = os.pipe()
+    with open(reader, "rb"):
+        with open(writer, "w") as pipe:
+            pipe.write(f'{DAILY}due = "2026-12-08 23:59 -05:00"')
+        course.follow(f"grade in/* --out out --policy /dev/fd/{reader}")
+    assert only_grade(course) == 10
 
 
 @pytest.mark.parametrize("table", [GRADEBOOK, ""], ids=["Canvas", "no class list"])
