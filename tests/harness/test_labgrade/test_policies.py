@@ -44,7 +44,7 @@ def test_built_in_policy_is_as_documented_and_fits_a_slow_container(part: str) -
     parts = " or ".join(BUILT_IN[part])
     assert read_built_in(part) == Grading(parts=parts, mode="sim", trials=int(trials), not_run="leave out")
     processors = 0.5
-    margin = 0.75  # for a container that is slower than the page's machine, which is an old one
+    margin = 0.375  # an old machine has half the speed of the page's, and a container may be slower still
     assert total < autograder.SECONDS * (1 - autograder.RESERVE) * processors * margin
 
 
