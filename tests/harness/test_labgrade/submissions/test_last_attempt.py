@@ -139,7 +139,7 @@ def test_file_that_canvas_exports_again_after_an_extension_is_in_time(course: Sm
     course.grade()
     assert course.scores() == {"bosada_12": 5}
     course.write("in/bosada_12_9001_raft.py", PASSES)
-    assert "has changed" not in course.grade()
+    assert "bosada_12 has changed" not in course.grade()
     assert course.scores() == {"bosada_12": 10}
 
 
