@@ -36,7 +36,10 @@ def check_not_waiting(folder: GradesFolder) -> None:
 
 def take_way_back(out: Path, grading: Grading, inputs: Sequence[Path]) -> Dropped | None:
     """Restore the backup if a policy lacks the added parts, and print what this has undone. Raises GradingError."""
-    corrections = _stored_corrections(out)
+    try:
+        corrections = _stored_corrections(out)
+    except GradingError:  # a restoration that was stopped has left half a file, and must be repeated
+        corrections = []
     dropped = drop_further_parts(out, grading, inputs)
     if not dropped:
         return None

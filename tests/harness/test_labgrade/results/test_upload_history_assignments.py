@@ -111,6 +111,13 @@ def test_way_back_restores_files_scores_and_answers(canvas, monkeypatch):
     assert canvas.upload() == {}  # her 7 is still kept
 
 
+def test_way_back_repeats_a_restoration_that_a_full_disk_has_stopped(canvas, monkeypatch):
+    way_back = grade_next_assignment(canvas, monkeypatch)
+    Path("out/roster.csv").write_text("")
+    canvas.follow(way_back.replace("SUBMISSIONS", "in/*"))
+    assert canvas.scores() == {"bosada_11": 10}
+
+
 def test_way_back_keeps_the_files_of_the_staff_and_needs_a_download(canvas, monkeypatch):
     way_back = grade_next_assignment(canvas, monkeypatch)
     Path("out/notes.txt").write_text("ask Ada")
