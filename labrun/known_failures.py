@@ -17,7 +17,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol, TypeVar
 
 import msgspec
 import pytest
@@ -25,9 +25,10 @@ import pytest
 from labrun import pinned_files
 from labrun.lab_files import HOME, SOLUTIONS
 from labrun.record import without_numbers
+from labrun.scenario import Scenario
 
-FORMAT = 2
-"""Raise this number if a stored failure, step or seed would mean something else. A run ignores other formats."""
+FORMAT = 3
+"""Raise this number if a stored failure, scenario or seed would mean something else. A run ignores other formats."""
 
 FOLDER = f"lab-failures-{FORMAT}"
 LAST_RUN = "last-run"  # the file for `--seed failed`
@@ -59,22 +60,11 @@ def digest(value: object) -> str:
 
 @dataclass(frozen=True)
 class SavedScenario:
-    """A scenario of a hunt (labrun.hunt.steps). The command `--hunt NUMBERx --seed HUNT_SEED` begins with it."""
+    """A run of a hunt's scenario."""
 
-    servers: int
-    steps: tuple[tuple[Any, ...], ...]
+    scenario: Scenario
     seed: int  # of its world
-    checks_duties: bool = False
-    hunt_seed: int = 0
-    number: int = 0  # 0 if no printed command names it
-    is_shrunk: bool = False
-    is_listed: bool = False  # whether --check has shown it
-    reported_rules: tuple[str, ...] = ()  # as in its Outcome
-
-    @property
-    def is_fixed(self) -> bool:
-        """Whether it only names a fixed scenario, as `Scenario.of_fixed` does."""
-        return bool(self.steps) and self.steps[0][0] == "fixed"
+    reported_rules: tuple[str, ...] = ()  # past which it has continued
 
 
 class FailedTrial(NamedTuple):

@@ -27,6 +27,7 @@ MANIFEST = ".lab.json"
 """The file in a handout that describes what was handed out (labgrade.handout)."""
 
 PICTURES = "lab-pictures"
+SCENARIOS = "lab-scenarios"
 """The folder in a handout to which --picture writes."""
 
 TOOLS = "labtools"

@@ -107,7 +107,7 @@ class Record:
     mistake_place: str = ""  # its second part, such as "myraft.py:169"
     shown_code: ShownCode | None = None  # for the report; its fields may change in any release
     similar: Record | None = None  # after a failure on real threads: a trial in virtual time that fails in the same way
-    situation: str = ""  # of the fixed scenario in which a hunt has found this
+    situation: str = ""  # of the written scenario in which a hunt has found this
     cause_period: tuple[float, float] | None = None  # s; the times of the first and last event of the first cause
     failure_kind: str = ""  # of a check that has failed, such as "wrong result"; the words may change in any release
     groups: tuple[str, ...] = ()  # after a hang in part 4B: a row with the state of each group

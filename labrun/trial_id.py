@@ -37,6 +37,11 @@ class TrialId:
     is_marked: bool = False  # whether -m selects the test by its part
     is_found_by_function: bool = True  # whether -k selects only this test by the name of its function
     is_scenario: bool = False  # whether --hunt has written the test. Its marker then has the seed of trial 0
+    is_hunt: bool = False  # whether it is an item of a hunt: a written scenario, or the walks of a part
+
+    @property
+    def is_walks(self) -> bool:
+        return self.is_hunt and self.function == hunt_of(self.part)
 
     @property
     def key(self) -> Key:
@@ -73,7 +78,7 @@ def id_of_trial(trial: int) -> str:
 
 
 def hunt_of(part: str) -> str:
-    """Return the name under which a part's hunt runs as a test."""
+    """Return the name under which a part's walks, or its whole hunt, run as a test."""
     return f"TestHunt{part}"
 
 

@@ -55,6 +55,7 @@ from raft._harness.scenarios.duties import Duties
 from raft._harness.scenarios.random_commands import RandomCommands
 from raft._harness.scenarios.snapshot_arrival import FollowerState, SnapshotArrival
 from raft._harness.scenarios.steering import RaftSteering
+from raft._harness.scenarios.walk import RaftWalk
 from raft._harness.services import Services, equal
 from raft._harness.without_kill import RaftWithoutKill
 from raft.api import ApplyCh, MakeRaft
@@ -331,8 +332,13 @@ class Config(shared.Config, RaftGroup):
 
     @functools.cached_property
     def scenario(self) -> RaftSteering:
-        """The waits that steer the servers into the situation of a fixed scenario."""
+        """The waits that steer the servers into the situation of a written scenario."""
         return RaftSteering(self, self.delays, self._services, self.duties)
+
+    @functools.cached_property
+    def walk(self) -> RaftWalk:
+        """The steps of a hunt's walks."""
+        return RaftWalk(self)
 
     def snapshot_arrival(
         self, has: str, snapshot: int, committed: int, last: int, service: str = "idle"

@@ -27,7 +27,7 @@ from labrpc.harness.trial import Figures
 from shardctrler import api
 from shardctrler._harness.client import ControllerClient, ControllerOperation
 from shardctrler._harness.invariants import describe_configs
-from shardctrler._harness.scenarios.random_clients import RandomChanges, check_all_configs
+from shardctrler._harness.scenarios.all_configs import check_all_configs
 from shardctrler._harness.scenarios.steering import ControllerSteering
 from shardctrler._harness.scenarios.walk import ControllerWalk
 
@@ -140,18 +140,10 @@ class Config(ServiceConfig):
 
     @functools.cached_property
     def scenario(self) -> ControllerSteering:  # type: ignore[override]
-        """The waits that steer the servers into the situation of a fixed scenario."""
+        """The waits that steer the servers into the situation of a written scenario."""
         return ControllerSteering(self, self.delays, lambda: self.makeClient(self.All()))
 
     @functools.cached_property
-    def walk(self) -> ControllerWalk:
+    def walk(self) -> ControllerWalk:  # type: ignore[override]
         """The steps of a hunt's walks."""
         return ControllerWalk(self, self.scenario, [self])
-
-    def start_clients(self, count: int) -> None:
-        """Start clients that make random changes and Queries until `finish_clients` is called."""
-        self._random_changes = RandomChanges(self, count, lambda: self.makeClient(self.All()))
-
-    def finish_clients(self) -> None:
-        """Stop the clients, and check the invariants of their history. All servers must be up and connected."""
-        self._random_changes.finish(self)

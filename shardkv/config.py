@@ -32,14 +32,12 @@ from kvraft._harness.operation import Operation
 from labrpc.harness.instance import Instance
 from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.trial import Figures
-from raft._harness.scenarios.crashes import Crashes
 from raft._harness.scenarios.delays import Delays, Message
 from shardctrler.config import ControllerClient
 from shardkv import api
 from shardkv._harness.ends import MortalEnd, NamedEnds
 from shardkv._harness.groups import ControllerGroup, ShardGroup
 from shardkv._harness.hangs import Hang, describe_hang, describe_threads
-from shardkv._harness.scenarios.random_clients import RandomClients
 from shardkv._harness.scenarios.steering import ShardSteering
 from shardkv._harness.scenarios.walk import ShardWalk
 
@@ -100,7 +98,6 @@ class Config(ClerkConfig):
         self._prepare_clerks()
         self.maxraftstate = maxraftstate
         self.delays = Delays(self.net, self._routes, self._note, trial.seed)
-        self._random_clients: RandomClients | None = None
         trial.servers_of_groups = self._numbers_of_groups
         api.use_controller(trial.makers["controller clerk"])
         with self._starting():
@@ -120,8 +117,6 @@ class Config(ClerkConfig):
     def _release_threads(self) -> None:
         super()._release_threads()
         self.delays.close()
-        if self._random_clients:
-            self._random_clients.close()
 
     # --- servers ---
 
@@ -272,25 +267,14 @@ class Config(ClerkConfig):
     # --- for the scenarios of hunts; the lab's tests do not use these ---
 
     @functools.cached_property
-    def crashes(self) -> Crashes:
-        """Crashes that an event triggers."""
-        return Crashes(self, self.delays)
-
-    @functools.cached_property
     def scenario(self) -> ShardSteering:
-        """The waits that steer the servers into the situation of a fixed scenario."""
+        """The waits that steer the servers into the situation of a written scenario."""
         return ShardSteering(self, self.delays, self.groups, self.mck, self.makeClient)
 
     @functools.cached_property
     def walk(self) -> ShardWalk:
         """The steps of a hunt's walks."""
         return ShardWalk(self, self.scenario, self.controller, self.groups, self.mck)
-
-    @property
-    def random_clients(self) -> RandomClients:
-        """The clients of a hunt, which are made at the first use."""
-        self._random_clients = self._random_clients or RandomClients(self, self.makeClient, self.mck)
-        return self._random_clients
 
 
 def _endname(sender: Instance, receiver: int | None = None) -> str:

@@ -141,7 +141,6 @@ class ClerkConfig(Cluster):
         self._paces_only_retries = False
         self._main = threading.current_thread()
         self._awaited: set[threading.Thread] = set()  # by calls of `_call_wait_for_client`
-        self._stopping_clients: Sequence[CheckedClient] = ()  # each wait checks their progress, too
         self._clerks: list[Any] = []
         self._clerk_users: list[ClerkUser[Any]] = []
         self._threads_of_clerks: set[threading.Thread] = set()  # those that were started while a clerk was made
@@ -187,10 +186,7 @@ class ClerkConfig(Cluster):
         with self._checks.step(f"wait for {thread.name}"):
             while thread.is_alive():
                 self.wait_for(thread, 0.05)
-                for worker in self._stopping_clients:
-                    worker.check_progress()
-                if client not in self._stopping_clients:
-                    client.check_progress()
+                client.check_progress()
 
     def _call_wait_for_client(self, thread: threading.Thread, client: CheckedClient) -> None:
         """Call `wait_for_client`, unless a subclass uses this name for a purpose of its own.

@@ -34,11 +34,11 @@ class ServiceConfig(ServiceGroup, ClerkConfig, raft.config.Config):
 
     @functools.cached_property
     def scenario(self) -> ServiceSteering:  # type: ignore[override]
-        """The waits with which a fixed scenario of a hunt reaches its situation."""
+        """The waits with which a written scenario of a hunt reaches its situation."""
         return ServiceSteering(self, self.delays, lambda: self.makeClient(self.All()))
 
     @functools.cached_property
-    def walk(self) -> Walk:
+    def walk(self) -> Walk:  # type: ignore[override]
         """The steps of a hunt's walks."""
         return Walk(self, self.scenario, [self])
 

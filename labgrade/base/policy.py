@@ -58,7 +58,7 @@ from labrun import PACKAGES
 from labrun.catalog import DEFAULT_LAB
 from labrun.catalog.description import Lab, Piece
 from labrun.catalog.own import FILE_NAME, LabError, own_lab_around
-from labrun.hunt.search import MAX_DENSE_SHRINK_RUNS
+from labrun.hunt.search import MAX_SHRINK_RUNS
 from labrun.lab_files import MANIFEST, TOOLS
 from labrun.scoring import DEFAULT_PAPER, NotRun, PaperRules, Policy, Rule, Scoring
 from labrun.solution.lab_of_tests import lab_of_name
@@ -199,7 +199,7 @@ class Grading:
         A hunt reports progress only at its end. So it has one more second for each scenario, and for each run that
         tries to shrink a failing scenario.
         """
-        return self.limit + (self.hunt + MAX_DENSE_SHRINK_RUNS if stage == "hunt" else 0)
+        return self.limit + (self.hunt + MAX_SHRINK_RUNS if stage == "hunt" else 0)
 
     @property
     def scoring(self) -> Scoring:

@@ -282,7 +282,7 @@ def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> N
     A hunt does not find mistakes that only cost time or messages, because it heals the network and waits before it
     checks the result. The other pieces of a bug's lab are the reference solutions.
     """
-    rows = [("bug", "part", "found", "scenarios", "CPU s", "steps")]
+    rows = [("bug", "part", "found", "walks", "CPU s", "lines")]
     context = multiprocessing.get_context("spawn")
     with ProcessPoolExecutor(processes, mp_context=context, max_tasks_per_child=1) as pool:
         for bug, hunts in zip(bugs, pool.map(partial(_hunt, seeds=seeds), bugs), strict=True):
@@ -292,7 +292,7 @@ def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> N
             if found:
                 scenarios = f"{statistics.median(hunt.number for hunt in found):.0f}"
                 seconds = f"{statistics.median(hunt.cpu for hunt in found):.1f}"
-                steps = f"{statistics.median(hunt.outcome.steps for hunt in found):g}"
+                steps = f"{statistics.median(len(hunt.outcome.lines) for hunt in found):g}"
             else:
                 scenarios, seconds, steps = f">{MAX_SCENARIOS}", "", ""
             rows.append((bug.name, bug.part, share, scenarios, seconds, steps))

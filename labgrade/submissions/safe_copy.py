@@ -20,7 +20,7 @@ from typing import IO, Protocol
 from labrpc.harness.wording import one_line
 from labrun.catalog.description import Piece
 from labrun.isolated.protocol.machine_errors import is_machine_error
-from labrun.lab_files import PICTURES
+from labrun.lab_files import PICTURES, SCENARIOS
 from labrun.solution.in_folder import Folder, parts_of_environment
 
 MEGABYTE = 1_000_000
@@ -45,6 +45,7 @@ IGNORED = {  # folders and files that tools leave behind
     ".ruff_cache",
     ".hypothesis",
     PICTURES,
+    SCENARIOS,
     ".DS_Store",
     "__MACOSX",
     ".ipynb_checkpoints",  # JupyterLab's earlier versions of files

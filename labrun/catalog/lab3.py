@@ -55,7 +55,6 @@ LAB = Lab(
     harness_modules=(*lab2.LAB.harness_modules, "kvraft.api", "kvraft.config", "kvraft.workload"),
     tools="labrun.labs.lab3.tools:ServiceTools",
     has_hunts=True,
-    sign_of_tests=sign_of_saved_scenario("3[AB]")
-    + r"|kvraft\.workload|\.(makeClient|start_clients|make_partition|ShutdownServer)\(",
+    sign_of_tests=sign_of_saved_scenario("3[AB]") + r"|kvraft\.workload|\.(makeClient|make_partition|ShutdownServer)\(",
     sign_of_package="def use_raft(",
 )

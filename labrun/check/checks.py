@@ -95,7 +95,7 @@ class Part:
     has_rules: bool = True  # whether the lab has rules for --paper
     joint_rules: frozenset[str] = frozenset()  # as in RuleSet
     weight: int = 2  # its share of the time after the first round
-    fixed: tuple[str, ...] = ()  # the situations of its hunt's fixed scenarios
+    checklist: tuple[str, ...] = ()  # the names of its hunt's written scenarios
     broad_tests: tuple[str, ...] = ()  # as in the catalog
     spared: frozenset[str] = frozenset()  # the lab's other tests, if there are broad ones
 

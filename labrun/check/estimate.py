@@ -42,8 +42,8 @@ def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) 
     shares = {test: _share(policy, results, test) for test in graded}
     points = sum(policy.score(test, share or 0) for test, share in shares.items())
     hunt = results.tally(HUNT).count(hunt_of(part))
-    fixed = results.parts[part].fixed.values() if part in results.parts else ()
-    has_failed_scenario = hunt.failed or any(tries.has_failed for tries in fixed)
+    cases = results.parts[part].tried.values() if part in results.parts else ()
+    has_failed_scenario = hunt.failed or any(tries.has_failed for tries in cases)
     cost = cost_of_hunt(points, policy.hunt_cost) if has_failed_scenario else 0
     return Estimate(
         round(points - cost, 2),

@@ -45,9 +45,9 @@ class Job:
     seconds: float  # the estimated duration; for a hunt's search, the time limit
     repeats: KnownFailure | None = None  # the earlier failure that this job runs again
     scenarios: tuple[SavedScenario, ...] = ()  # a hunt runs these stored scenarios in place of a search
-    fixed: tuple[str, ...] = ()  # a hunt runs the fixed scenarios with these situations in place of a search
+    checklist: Mapping[str, list[str]] = field(default_factory=dict)  # the same for written scenarios; see Task
     is_retry: bool = False  # whether these trials run again, because their first process ended too early
-    is_first_hunt: bool = False  # whether the hunt ends before `seconds` once it has tried each situation
+    is_first_hunt: bool = False  # whether the hunt ends before `seconds` once it has the walks that "Done" needs
     # Earlier jobs have recorded these symptoms already, so this job need not record them again.
     recorded: Mapping[str, Answer] = field(default_factory=dict)
     settings: tuple[str, ...] = ()  # the options of pytest and of the project, such as ("-W", "error")
@@ -121,7 +121,7 @@ class RunningJob:
             recorded=dict(job.recorded),
             reported_rules=job.reported_rules,
             scenarios=job.scenarios,
-            fixed=job.fixed,
+            written=dict(job.checklist),
         ).write(self._folder)
         self._outcomes = (self._folder / OUTCOMES).open("w+b")
         self._unread = b""

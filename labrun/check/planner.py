@@ -9,11 +9,11 @@ failures of earlier runs, and then the planner.
 The *first round* has the trials that the verdict "Done" needs. It has three stages, so that a short check or a busy
 machine still reaches the most telling trials:
 
-1. Each part's first test, the fixed scenarios that no earlier part of this check has, and one test with the race
+1. Each part's first test, the written scenarios that no earlier part of this check has, and one test with the race
    detector.
 2. Each check once on each test. The job goes to the check that has had the least of its share of the time. The race
    detector and isolated servers cost three times as much as a plain trial, so they need only a part's broad tests.
-3. The fixed scenarios that a part repeats from earlier ones.
+3. The written scenarios that a part repeats from earlier ones.
 
 If the user has given enough time, the trials that these two checks were spared come next. Otherwise a core for which
 the first round has no job runs *further trials* with new seeds. The weights of the checks and of the parts divide that
@@ -111,7 +111,7 @@ class Planner:
         return (
             self._opening_job(time_left)
             or self._first_job(checks, time_left)
-            or self._remaining_fixed_job(time_left)
+            or self._remaining_checklist_job(time_left)
             or self._spared_job(time_left)
             or self._further_job(checks, time_left)
         )
@@ -120,29 +120,29 @@ class Planner:
         """Return whether a running job still matters. The runner stops the others."""
         if any(test in self._due(job.part, job.check) for test, _ in self.busy[job]):
             return True
-        if job.repeats or job.fixed:
+        if job.repeats or job.checklist:
             return job.part in self.results.reached(self.parts) and not self.results.is_unwritten(job.part)
         if job.is_real:  # its time does not count, so it must not prolong the check
             return job.part in self._worth_more_time() and not self.results.has_failed(*self.parts)
         return not any(map(self.results.is_unwritten, self.parts))
 
-    # --- the fixed scenarios ---
+    # --- the written scenarios ---
 
-    def missing_fixed(self, part: Part) -> list[str]:
-        """Return the situations of the fixed scenarios that must still run."""
+    def missing_cases(self, part: Part) -> list[str]:
+        """Return the cases of the written scenarios that must still run, as `Results.all_cases` names them."""
         is_written = part in self.results.reached(self.parts) and not self.results.is_unwritten(part)
         if not (is_written and self._possible(part, HUNT)):
             return []
-        return [situation for situation in self.results.all_fixed(part) if situation not in self.results.fixed_in(part)]
+        return [situation for situation in self.results.all_cases(part) if situation not in self.results.tried_in(part)]
 
-    def missing_own_fixed(self, part: Part) -> list[str]:
-        """Like `missing_fixed`, but without the situations that an earlier part of this check has, too."""
+    def missing_own_cases(self, part: Part) -> list[str]:
+        """Like `missing_cases`, but without the situations that an earlier part of this check has, too."""
         hunted = (other for other in self.parts[: self.parts.index(part)] if other.tests_of(HUNT))
-        earlier = {situation for other in hunted for situation in other.fixed}
-        return [situation for situation in self.missing_fixed(part) if situation not in earlier]
+        earlier = {situation for other in hunted for situation in other.checklist}
+        return [situation for situation in self.missing_cases(part) if situation not in earlier]
 
-    def _is_running_fixed(self, part: Part) -> bool:
-        return any(job.fixed and job.part == part for job in self.busy)
+    def _is_running_checklist(self, part: Part) -> bool:
+        return any(job.checklist and job.part == part for job in self.busy)
 
     def _opening_job(self, time_left: float) -> Job | None:
         """Plan a part's first test, which shows whether the part is written, and then what finds most per second."""
@@ -151,7 +151,7 @@ class Planner:
             first = part.tests[0]
             if first in self._due(part, TESTS) and not running[TESTS, first]:
                 return self._job(part, TESTS, [first], self.cost(part, TESTS, first))
-            if job := self._fixed_job(part, self.missing_own_fixed(part), time_left) or self._first_race_job(part):
+            if job := self._checklist_job(part, self.missing_own_cases(part), time_left) or self._first_race_job(part):
                 return job
         return None
 
@@ -164,17 +164,22 @@ class Planner:
             return self._job(part, race, [test], self.cost(part, race, test))
         return None
 
-    def _remaining_fixed_job(self, time_left: float) -> Job | None:
-        jobs = (self._fixed_job(part, self.missing_fixed(part), time_left) for part in self.parts)
+    def _remaining_checklist_job(self, time_left: float) -> Job | None:
+        jobs = (self._checklist_job(part, self.missing_cases(part), time_left) for part in self.parts)
         return next(filter(None, jobs), None)
 
-    def _fixed_job(self, part: Part, situations: Sequence[str], time_left: float) -> Job | None:
-        is_ready = part.tests[0] not in self.untried(part, TESTS) and not self._is_running_fixed(part)
+    def _checklist_job(self, part: Part, situations: Sequence[str], time_left: float) -> Job | None:
+        is_ready = part.tests[0] not in self.untried(part, TESTS) and not self._is_running_checklist(part)
         if not (situations and is_ready and time_left >= MIN_HUNT):
             return None
         trial = Key(hunt_of(part.name), self.results.first_seed)
         recorded = self.results.of_part(part).recorded
-        return Job(part, HUNT, (trial,), time_left, fixed=tuple(situations), recorded=recorded)
+        checklist = {}
+        for name in part.checklist:
+            cases = [case for case in self.results.of_part(part).cases.get(name, ()) if case in situations]
+            if cases or name in situations:
+                checklist[name] = cases
+        return Job(part, HUNT, (trial,), time_left, checklist=checklist, recorded=recorded)
 
     # --- the first round ---
 
@@ -199,7 +204,7 @@ class Planner:
     def seconds_needed(self, *, with_real: bool) -> float:
         """Estimate how long the rest of the first round takes. The result is 0 only if the round is over."""
         costs = [self.cost(*trial) for trial in self._due_trials()]
-        costs += [len(self.missing_fixed(part)) * self.cost_of_scenario(part) for part in self.parts]
+        costs += [len(self.missing_cases(part)) * self.cost_of_scenario(part) for part in self.parts]
         real = [self.cost(part, self._real, test) for part in self.parts for test in self._due(part, self._real)]
         if not with_real:
             real = []
@@ -209,7 +214,7 @@ class Planner:
         """Whether all its trials in virtual time have begun, and with `is_real` also those on real threads."""
         running = self._running()
         checks = [check for check in self.checks if is_real or not check.is_real]
-        if any(self.missing_fixed(part) and not self._is_running_fixed(part) for part in self.parts):
+        if any(self.missing_cases(part) and not self._is_running_checklist(part) for part in self.parts):
             return False
         return all(running[check, test] for part in self.parts for check in checks for test in self._due(part, check))
 
@@ -248,8 +253,8 @@ class Planner:
     def _can_begin(self, part: Part, check: Check, test: str, time_left: float) -> bool:
         """Return whether a trial may begin. A slow check waits for the test's plain trial, which shows the cost."""
         if not check.waits_for_tests:
-            waits_for_fixed = self.missing_own_fixed(part) and not self._is_running_fixed(part)
-            return check != HUNT or (time_left >= MIN_HUNT and not waits_for_fixed)
+            waits_for_checklist = self.missing_own_cases(part) and not self._is_running_checklist(part)
+            return check != HUNT or (time_left >= MIN_HUNT and not waits_for_checklist)
         return self.results.trials(TESTS, test) > 0 and self.cost(part, check, test) <= time_left
 
     def _is_urgent(self, longest: float, total: float, time_left: float) -> bool:
@@ -448,8 +453,8 @@ class Planner:
         return slowed / plain if plain >= MIN_TIME_FOR_SLOWDOWN else check.slowdown
 
     def _busy_with_trials(self) -> list[tuple[Job, list[Key]]]:
-        """Return the running jobs, without those for fixed scenarios, which are no search."""
-        return [(job, trials) for job, trials in self.busy.items() if not job.fixed]
+        """Return the running jobs, without those for written scenarios, which are no search."""
+        return [(job, trials) for job, trials in self.busy.items() if not job.checklist]
 
     def _running(self) -> Counter[tuple[Check, str]]:
         return Counter((job.check, test) for job, trials in self._busy_with_trials() for test, _ in trials)

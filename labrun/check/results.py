@@ -15,9 +15,9 @@ import pytest
 
 from labrun.check.checks import HUNT, ORDER, TESTS, Check, Part
 from labrun.check.entries import Entry, entries_of, group_entries
-from labrun.hunt.rounds import Tries
 from labrun.items.lifecycle.claims import Answer
 from labrun.mistakes import Level
+from labrun.scenario import Tries
 from labrun.tally import FAILURES, Tally, Verdict
 from labrun.trial_id import hunt_of
 from labrun.watchers.polling import Polling
@@ -66,18 +66,10 @@ class CheckResults:
 class PartResults:
     """The situations that the hunts of one part have tried, and the rules that its trials could not check."""
 
-    generated: dict[Situation, Tries] = field(default_factory=dict)  # summed over all hunts
-    fixed: dict[Situation, Tries] = field(default_factory=dict)  # of the fixed scenarios that have run
-    cases: dict[Situation, list[Situation]] = field(default_factory=dict)  # of each sweep, once a hunt has listed them
+    tried: dict[Situation, Tries] = field(default_factory=dict)  # the cases of written scenarios that have run
+    cases: dict[str, list[Situation]] = field(default_factory=dict)  # by a scenario's name, once a hunt has listed them
     unchecked_rules: list[str] = field(default_factory=list)  # each with its reason
     recorded: dict[str, Answer] = field(default_factory=dict)  # for Job.recorded; the cache does not keep it
-
-    def add_tries(self, coverage: Mapping[Situation, Tries]) -> None:
-        for situation, tries in coverage.items():
-            total = self.generated.setdefault(situation, Tries())
-            total.count += tries.count
-            if tries.is_reached:
-                total.is_reached = True
 
     def add_unchecked_rules(self, rules: Iterable[str]) -> None:
         for rule in rules:
@@ -143,47 +135,44 @@ class Results:
             effort.duration = max(effort.duration, record.seconds or 0.0)
             effort.scenarios += outcome.scenarios
             effort.failures += outcome.failures
-            self.of_part(part).add_tries(outcome.coverage)
             self._add_limits(part, outcome)
             if not record.passed:  # so the withdrawn failures count again
                 tally.verdicts[record.test] = effort.withdrawn | tally.verdicts[record.test]
                 effort.withdrawn = {}
 
-    def fixed_in(self, part: Part) -> dict[Situation, Tries]:
-        return self.of_part(part).fixed
+    def tried_in(self, part: Part) -> dict[Situation, Tries]:
+        return self.of_part(part).tried
 
-    def all_fixed(self, part: Part) -> list[Situation]:
-        """Return the situations of a part's fixed scenarios. Only a hunt knows the cases of a sweep."""
+    def all_cases(self, part: Part) -> list[Situation]:
+        """Return the situations of a part's written scenarios. A name stands for cases that no hunt has listed."""
         cases = self.of_part(part).cases
-        return [case for situation in part.fixed for case in cases.get(situation, [situation])]
+        return [case for name in part.checklist for case in cases.get(name, [name])]
 
-    def count_fixed(self, part: Part, outcome: Outcome) -> None:
-        """Note the fixed scenarios that a job has run."""
-        self._add_fixed(part, outcome.coverage, outcome.cases)
+    def count_checklist(self, part: Part, outcome: Outcome) -> None:
+        """Note the written scenarios that a job has run."""
+        self._add_cases(part, outcome.written, outcome.cases)
         self._add_limits(part, outcome)
 
     def count_stopped_hunt(self, part: Part, progress: Progress) -> None:
         """Count the scenarios of a hunt that has no outcome. They do not replace the part's first hunt."""
-        self._add_fixed(part, progress.fixed, progress.cases)
+        self._add_cases(part, progress.written, progress.cases)
         if progress.scenarios:
             effort = self.effort(HUNT, hunt_of(part.name))
             effort.seconds += progress.seconds
             effort.scenarios += progress.scenarios
             effort.failures += progress.failures
 
-    def _add_fixed(
-        self, part: Part, coverage: Mapping[Situation, Tries], cases: Mapping[Situation, list[Situation]]
-    ) -> None:
+    def _add_cases(self, part: Part, coverage: Mapping[Situation, Tries], cases: Mapping[str, list[Situation]]) -> None:
         self.of_part(part).cases.update(cases)
-        situations = self.all_fixed(part)
+        situations = self.all_cases(part)
         for situation, tries in coverage.items():
             if tries.count and situation in situations:
-                self.fixed_in(part)[situation] = tries
+                self.tried_in(part)[situation] = tries
 
-    def withdraw_fixed(self, part: Part) -> None:
-        """Let the fixed scenarios that have failed in an earlier check run again."""
-        self.of_part(part).fixed = {
-            situation: tries for situation, tries in self.fixed_in(part).items() if not tries.has_failed
+    def withdraw_cases(self, part: Part) -> None:
+        """Let the written scenarios that have failed in an earlier check run again."""
+        self.of_part(part).tried = {
+            situation: tries for situation, tries in self.tried_in(part).items() if not tries.has_failed
         }
 
     def _is_reported(self, part: Part, check: Check, outcome: Outcome) -> bool:

@@ -38,7 +38,7 @@ from labrun.command_line.pytest_settings import project_words, setting_words, se
 from labrun.command_line.seeds import known_failures
 from labrun.command_line.settings import get_settings, terminal_width
 from labrun.cores import usable_cores
-from labrun.hunt.plan import hunts_of, situation_of
+from labrun.hunt.plan import hunts_of
 from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.known_failures import StoredSolution, digest
 from labrun.lab_files import HOME, MANIFEST
@@ -315,7 +315,7 @@ def _part(name: str, items: Sequence[pytest.Item]) -> Part:
         has_rules=rules is not None,
         joint_rules=rules.joint if rules else frozenset(),
         weight=described.weight if described else Part.weight,
-        fixed=tuple(map(situation_of, hunts_of(lab)[name].fixed)) if has_hunt else (),
+        checklist=tuple(hunts_of(lab)[name].written) if has_hunt else (),
         broad_tests=broad_tests,
         spared=frozenset(of_lab.difference(broad_tests) if broad_tests else ()),
     )

@@ -23,13 +23,19 @@ from labrun.solution import package_names
 from labrun.solution.lab_of_tests import replaces_lab, uses_harness_of
 from labrun.solution.needed_files import imported_by
 
+HUNTS = HOME / "labrun" / "items" / "hunt_items.py"  # the file in which pytest collects the items of hunts
 _NEGATED = re.compile(r"\bnot \w+")  # in the value of -k or -m
 
 
 def is_lab_file(file: Path) -> bool:
     """Whether a file is a test file with lab tests: a function has the parameter `make_config`, and calls it."""
-    source = _read(file) if re.fullmatch(r"test_.*|.*_test\.py", file.name) else ""
+    source = _read(file) if re.fullmatch(r"test_.*|.*_test\.py|walk_\d[A-D]_.*", file.name) else ""
     return f"{FIXTURE}(" in source and LAB_TEST.search(source) is not None
+
+
+def is_of_hunts(path: str) -> bool:
+    """Whether a path of the command line is the node id of a hunt's item, as an editor passes it."""
+    return Path(path.partition("::")[0]).absolute() == HUNTS
 
 
 def mentions_fixture(file: Path) -> bool:
@@ -97,12 +103,31 @@ def wanted_labs(config: pytest.Config) -> list[Lab]:
     """
     if is_in_editor(config) and handout_folder(config):
         return [lab for lab in LABS if (HOME / lab.package).is_dir()]
-    text = selecting_text(config).upper()
-    return [
+    ids = (path.partition("::")[2] for path in config.args if is_of_hunts(path))
+    text = " ".join([selecting_text(config), *ids]).upper()
+    labs = [
         lab
         for lab in LABS
         if lab is DEFAULT_LAB or is_chosen(config, lab.subject) or any(part.name in text for part in lab.parts)
     ]
+    number = lab_of_named_scenario(config)
+    return [lab for lab in LABS if lab in labs or (lab.number == number > labs[-1].number)]
+
+
+def lab_of_named_scenario(config: pytest.Config) -> int:
+    """Return the number of the lab that has a written scenario whose whole name is in -k, or 0. It imports nothing."""
+    names = [word for word in _selecting_words(config.option.keyword) if word.count("_") >= 2]
+    for file in sorted(HOME.glob("labrun/labs/lab?/scenarios/*.py")) if names else ():
+        if any(re.search(rf"^(@.*|\))\ndef {name}\(", _read(file), re.MULTILINE) for name in names):
+            return int(file.parent.parent.name.removeprefix("lab"))
+    return 0
+
+
+def hunted_parts(config: pytest.Config, lab: Lab) -> list[str]:
+    """Return the parts of a lab that -m or -k names, or else those whose tests this copy of the lab has."""
+    text = selecting_text(config).upper()
+    named = [part.name for part in lab.parts if part.name in text]
+    return named or [part.name for part in lab.parts if (lab.tests / part.file).exists()]
 
 
 def selecting_text(config: pytest.Config) -> str:
@@ -253,8 +278,7 @@ def explain_empty_selection(config: pytest.Config) -> list[str]:
     listed = ", ".join(part.name for part in present)
     known = [part for part in present if part.name in parts]
     if get_option(config, "--hunt") and keyword:
-        example = present[1] if len(present) > 1 else every[0]
-        return [f"--hunt runs none of the lab's tests: remove -k, and choose a part, as in -m {example.name}"]
+        return [f"-k {keyword!r} selects no scenario of the hunt. To see their names, replace -k by --collect-only -q"]
     if parts and not known:
         meant = next((part for part in every if part.name in parts.upper()), None)
         if meant is None:
@@ -268,6 +292,8 @@ def explain_empty_selection(config: pytest.Config) -> list[str]:
     for part in known or (lab or DEFAULT_LAB).parts:
         if part in present:
             lines.append(f"  {part.name}: {', '.join(names_in_file(folder / part.file))}")
+    if not lab:
+        lines.append("To select a hunt's scenarios by a part of their names, add --hunt")
     return lines
 
 

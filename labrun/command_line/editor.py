@@ -20,6 +20,11 @@ def is_in_editor(config: pytest.Config) -> bool:
     return any(plugin.startswith(EDITOR_PLUGINS) for plugin in config.option.plugins)
 
 
+def is_listing_tests(config: pytest.Config) -> bool:
+    """Whether an editor collects the tests for its list. That list also has the written scenarios of the hunts."""
+    return is_in_editor(config) and bool(config.option.collectonly)
+
+
 def follow_policy(config: pytest.Config) -> None:
     """In an editor, add --race to --sim if the handout's policy grades with the race detector."""
     policy = read_policy() if is_in_editor(config) and get_option(config, "--sim") and handout_folder(config) else None

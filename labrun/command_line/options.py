@@ -61,7 +61,7 @@ class Amount(NamedTuple):
 
     seconds: float | None = None  # of real time
     scenarios: int | None = None
-    is_one_round: bool = False  # whether it ends earlier, as soon as it has tried each situation
+    is_one_round: bool = False  # whether it ends earlier, after the walks that --check needs
 
     @property
     def word(self) -> str:
@@ -174,9 +174,14 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "metavar": "LIMIT",
         "nargs": "?",
         "const": DEFAULT_AMOUNT,
-        "help": "instead of the lab's tests, run fixed and generated fault scenarios in virtual time, and shrink the "
-        "first one that fails. '--hunt 500' runs for 500 seconds; '--hunt 500x' runs the fixed scenarios and 500 "
-        f"generated ones (default: {DEFAULT_AMOUNT} seconds). Implies --paper",
+        "help": "instead of the lab's tests, run the checklist of written scenarios and then random walks, in virtual "
+        "time. '--hunt 500' runs for 500 seconds; '--hunt 500x' runs the whole checklist and 500 walks (default: "
+        f"{DEFAULT_AMOUNT} seconds). -k selects scenarios by their names. Implies --paper",
+    },
+    "--ignore-rules": {
+        "metavar": "RULES",
+        "help": "let a run continue past these broken rules of the paper, to show a later mistake. --check prints "
+        "this option where a command needs it, as in '--ignore-rules two-votes,older-term'",
     },
     "--picture": {
         **FLAG,

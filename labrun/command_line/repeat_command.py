@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import get_args
 
 import pytest
@@ -24,15 +25,18 @@ OPTIONS_OF_TRIAL = ("--race", "--race-share", "--isolate", "--sim-check", "--sim
 def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId, cause: Cause = "") -> str:
     """The command that repeats one trial. `cause` is that of its failure, if it is known."""
     words = ["pytest"]
-    words += ["-m", trial.part, "--hunt", settings.hunt.word] if settings.hunt else _selecting_words(config, trial)
-    words += settings.repeatable
+    if settings.hunt:
+        words += ["-m", trial.part, "--hunt", settings.hunt.word, "-k", trial.function]
+    else:
+        words += _selecting_words(config, trial)
+    words += [*settings.repeatable, *_ignoring_words(settings)]
     omitted = {"--sim"} if settings.hunt else set()  # it implies virtual time
     if settings.sim_check or settings.race_share is not None:  # they imply virtual time
         omitted.add("--sim")
     if not settings.sim:  # it has no effect on real threads
         omitted.add("--schedule")
     words += [word for option in OPTIONS_OF_TRIAL if option not in omitted for word in words_of(config, option)]
-    if settings.sim and not get_settings(config).sim:  # a trial that fails like one on real threads
+    if settings.sim and not (settings.hunt or get_settings(config).sim):  # a trial that fails like one on real threads
         words += ["--sim"]
     if not settings.hunt:  # which always fails for a broken rule
         words += _paper_words(config, cause)
@@ -44,6 +48,19 @@ def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId, ca
         words += ["--trials", "1"]
     words += ["--seed", str(settings.seeds.of(trial.trial))]
     return shell.join(words)
+
+
+def command_for_file(config: pytest.Config, settings: Settings, file: Path) -> str:
+    """The command that runs a file with a hunt's scenario. Its marker has the seed and the way to run."""
+    path = relative_path(file.absolute(), config.invocation_params.dir)
+    return shell.join(
+        ["pytest", path, *settings.repeatable, *_ignoring_words(settings), *words_of(config, "--inspect")]
+    )
+
+
+def _ignoring_words(settings: Settings) -> list[str]:
+    rules = ",".join(rule.replace(" ", "-") for rule in sorted(settings.reported_rules))
+    return ["--ignore-rules", rules] if rules else []
 
 
 def _paper_words(config: pytest.Config, cause: Cause) -> list[str]:

@@ -33,7 +33,7 @@ from labrun.command_line.options import (
 )
 from labrun.command_line.pytest_settings import ALREADY_IMPORTED, given_settings, setting_words
 from labrun.command_line.seeds import Seeds, read_seeds
-from labrun.lab_files import PICTURES, has_references
+from labrun.lab_files import PICTURES, SCENARIOS, has_references
 from labrun.record import Mode
 from labrun.scoring import PaperRules
 from labrun.solution import locate
@@ -77,7 +77,7 @@ class Settings:
     inspect: bool = False  # repeat each trial with a recording, and run the lab's inspections
     has_only_scenarios: bool = False  # whether the command line names only files that --hunt has written
     of_pytest: tuple[str, ...] = ()  # see pytest_settings.given_settings
-    reported_rules: frozenset[str] = frozenset()  # in a job of --check: the rules that it has reported already
+    reported_rules: frozenset[str] = frozenset()  # of --ignore-rules; in a job of --check, those that it has reported
 
     def for_trial(self, trial: TrialId) -> Settings:
         return replace(self, seeds=self.seeds.for_trial(trial)) if self.seeds.failed else self
@@ -275,7 +275,14 @@ def _read(config: pytest.Config) -> Settings:
         repeatable=[*solutions.words(), *setting_words(config)],
         of_pytest=given_settings(config),
         check=check,
+        reported_rules=_ignored_rules(config),
     )
+
+
+def _ignored_rules(config: pytest.Config) -> frozenset[str]:
+    """Read --ignore-rules, which has hyphens in place of the spaces in a rule's name."""
+    words = get_option(config, "--ignore-rules")
+    return frozenset(word.replace("-", " ") for word in words.split(",")) if words else frozenset()
 
 
 def _count_trials(config: pytest.Config, seeds: Seeds, *, plans_own_trials: bool) -> int:
@@ -345,9 +352,17 @@ def picture_folder(config: pytest.Config) -> Path:
     projects, it is in pytest's cache, or a new one if there is no cache.
     """
     if handout := handout_folder(config):
-        folder = handout / PICTURES
-        folder.mkdir(exist_ok=True)
-        (folder / ".gitignore").write_text("*\n", encoding="utf-8")
-        return folder
+        return _ignored_by_git(handout / PICTURES)
     cache = getattr(config, "cache", None)  # None with -p no:cacheprovider
     return Path(cache.mkdir("lab") if cache else tempfile.mkdtemp(prefix="raft-lab-")) / "pictures"
+
+
+def scenario_folder(config: pytest.Config) -> Path:
+    """Return the folder for the walks that printed commands name. Raises OSError."""
+    return _ignored_by_git((handout_folder(config) or config.invocation_params.dir) / SCENARIOS)
+
+
+def _ignored_by_git(folder: Path) -> Path:
+    folder.mkdir(exist_ok=True)
+    (folder / ".gitignore").write_text("*\n", encoding="utf-8")
+    return folder

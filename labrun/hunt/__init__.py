@@ -1,24 +1,20 @@
 """`--hunt`: search for a short scenario that breaks a solution, and print it as a lab test.
 
-A scenario is a number of servers and a list of calls of the harness (`disconnect`, `crash1`, ...) with pauses.
-Each runs in its own simulated world, and is checked against the lab's checks and rules. The first scenario
-that fails is shrunk for as long as it keeps its failure. If none fails, the first one with a warning is shrunk.
-`search` and `shrink` explain the design, the invariants and the limits.
+A scenario is test code. A *written* scenario is a function that tests one rule. A *walk* is a list of lines that the
+lab's generator has drawn. Each runs in its own simulated world, under the lab's checks and the paper's rules.
 
-    steps         scenarios and their steps, as data
-    plan          what a lab provides for the hunt of one part (`HuntTools.hunts`)
-    fixed         scenarios that are written as lab tests, for the traps of an assignment
-    stall_sweep   a fixed scenario for each line at which a thread can stall
-    activity      the solution's lines and kinds of messages, at which stalls and dense faults aim
-    execute       run one scenario in one simulated world
-    rounds        the order of the patterns, and which of them have reached their situations
-    shrink        the smaller variants of a failing scenario, and their order
-    search        the hunt: generate scenarios until one fails, then shrink it
+    written    written scenarios, their subjects and their sweeps
+    walks      what a lab's generator provides, and how it makes lines
+    activity   the solution's lines and kinds of messages, at which walks aim their faults
+    plan       the written scenarios and the generator of one part (`HuntTools.hunts`)
+    bodies     the code that each kind of scenario runs in its world
+    execute    run one scenario in one simulated world
+    search     the hunt: run scenarios until one fails
+    shrink     make a failing walk shorter
+    as_test    print a scenario as a file with a lab test
 
-`labrun.items.hunt_items` runs the hunt as a test of pytest, and reports it.
+`labrun.items.hunt_items` makes an item of pytest for each written scenario, and one for a part's walks.
 
-**A hunt can be repeated.** The seed of the hunt and the solution determine the scenarios and the seeds of their
-worlds. With a number of scenarios (`--hunt 500x`), a hunt gives the same result on each machine with the same version
-of Python. With a number of seconds (`--hunt 60`), a faster machine runs more scenarios, and may print a shorter one. A
-hunt starts with the scenario that failed in the previous hunt. With `-n`, each process has its own seed.
+**A seed is enough to repeat a scenario,** with the same solution and version. No scenario depends on an earlier one,
+and each has a seed with which a hunt begins with it (`Target.seed_for`). The clock decides only when a hunt stops.
 """

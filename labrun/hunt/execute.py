@@ -1,7 +1,4 @@
-"""Run one scenario in one simulated world, and describe how it failed.
-
-A scenario that fails only in the last check runs a second time, with a pause before that check, because a Call to a
-disconnected server may take seconds, and so may a series of transfers.
+"""Run one scenario in one simulated world, and describe how it has ended.
 
 `execute` raises SolutionError and labsim.Unsupported, because no scenario can run then, and exceptions that end a run,
 such as KeyboardInterrupt.
@@ -11,24 +8,29 @@ from __future__ import annotations
 
 import functools
 import time
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Literal
+from random import Random
+from typing import Any, Literal
 
-from labrpc.harness.failures import kind_of
+from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.hunt.activity import Activity
-from labrun.hunt.fixed import FixedScenarioRun
-from labrun.hunt.plan import Outcome, Pattern, Plan, Profile, ScenarioRun, Sweep, hunts_of
-from labrun.hunt.steps import Scenario
-from labrun.record import cause_of, message_of, without_numbers
+from labrun.hunt.bodies import ScenarioBody, WalkBody, WrittenBody
+from labrun.hunt.plan import Plan, hunts_of
+from labrun.hunt.walks import FINISH, tidy
+from labrun.hunt.written import Learned, Written
+from labrun.record import Cause, cause_of, message_of, without_numbers
+from labrun.scenario import Scenario
 from labrun.solution.locate import SolutionError
 from labrun.solution.solutions import Solutions
 from labrun.trial_id import hunt_of
 from labrun.trials.examination import Examination
 from labrun.trials.similar_failure import symptom_of
+from labrun.trials.stalls import StallLine
+from labrun.trials.tools import tools_of
 from labrun.trials.trial_run import MAX_FILES
-from labrun.trials.virtual_time import Window
+from labrun.trials.virtual_time import VirtualTimeRun, Window
 from labrun.watchers.rule_check import PaperBroken
 from labsim import Unsupported
 from labsim.scheduler.core import Schedule
@@ -36,10 +38,35 @@ from labwatch.source import Source
 
 __tracebackhide__ = True
 
-LEARNING_SEED = 1  # the cases of a sweep must be the same in each process
+LEARNING_SEED = 1  # the cases of a sweep, and the aims of the walks, must be the same in each process
 
 Depth = Literal["verdict", "messages", "steps"]
 """How closely a run is examined. With "messages", its outcome has symptoms; with "steps", also those of a recording."""
+
+
+@dataclass
+class Outcome:
+    """The result of running a scenario."""
+
+    scenario: Scenario  # of a walk: the lines as they were executed
+    seed: int  # of its world
+    kind: tuple[Cause, str] | None = None  # equal for failures of one kind; None if the scenario has passed
+    message: str = ""
+    warnings: dict[str, str] = field(default_factory=dict)  # by kind
+    symptoms: Sequence[str] = ()  # with --inspect: a text for each wrong step, warning and failure
+    reported_rules: tuple[str, ...] = ()  # broken rules that did not end the run (`Target.reported_rules`)
+    unchecked: Sequence[str] = ()  # the rules that did not apply to the run, with the reasons
+    notes: Sequence[str] = ()  # about the way in which it has run
+    unreached_stalls: Sequence[StallLine] = ()  # the lines of its stalls that no thread has reached
+    seconds: float = field(default=0.0, compare=False)  # of real time
+    work: int = field(default=0, compare=False)  # scheduling events
+    # Of a walk:
+    lines: Sequence[str] = ()  # the executed ones
+    is_drawn: bool = False  # whether the generator draws it with this seed; a shrunk or stored one may differ
+    is_hang: bool = False  # whether it has failed in a check that was overdue
+    # Of a written scenario:
+    has_missed_a_state: bool = False  # whether it has waited in vain
+    learned: Sequence[Any] = ()  # its result, or the lines at which it could hold threads
 
 
 @dataclass(frozen=True)
@@ -50,9 +77,9 @@ class Target:
     part: str
     schedule: Schedule = "random"
     race_share: float | None = None  # None without the race detector
-    # --check has reported these already, and adds more during the hunt. A scenario continues past them.
+    # A scenario continues past these. --check adds each rule that it has reported, to find other mistakes.
     reported_rules: set[str] = field(default_factory=set, compare=False)
-    _learnings: dict[str, Outcome] = field(default_factory=dict, init=False, compare=False)
+    _learnings: dict[object, Outcome] = field(default_factory=dict, init=False, compare=False)
 
     @property
     def test(self) -> str:
@@ -63,57 +90,62 @@ class Target:
         return hunts_of(self.solutions.lab)[self.part]
 
     @functools.cached_property
-    def profile(self) -> Profile:
-        """The solutions' timers and other measured properties. The first access runs the probe."""
-        return self.plan.probe(self.solutions)
-
-    @functools.cached_property
     def source(self) -> Source:
         return Source(*(solution.modules()[:MAX_FILES] for solution in self.solutions))
 
-    def cases_of(self, scenario: Scenario) -> list[Scenario]:
-        """If a scenario only names a function of a sweep, return its cases. Otherwise it is its only case."""
-        function = self.plan.fixed_of(scenario)
-        sweep = next((sweep for sweep in self.plan.sweeps if function in sweep.functions), None)
-        if function is None or sweep is None or scenario.fixed_arguments:
-            return [scenario]
-        learning = self.learning(sweep)
-        if learning.kind:  # the hunt must report this failure, and knows no cases
-            return [learning.scenario]
-        cases = sweep.cases_of(function, learning.learned)
-        return [Scenario.of_fixed(self.part, function.__name__, *arguments) for arguments in cases]
+    @functools.cached_property
+    def activity(self) -> Activity:
+        """The solution's activity in the generator's survey. The other scenarios will find a failure of that walk."""
+        run = self.new_run(Scenario(tidy(self.plan.walks.survey())), LEARNING_SEED, keep_journal=True)
+        run.counts_lines, run.paper = True, "off"
+        _error_of(run)
+        return Activity.of(run.journal, run.stalls)
 
-    def learning(self, sweep: Sweep) -> Outcome:
-        """Return the outcome of `sweep.learn`, which runs once."""
-        name = sweep.learn.__name__
-        if name not in self._learnings:
-            self._learnings[name] = execute(self, sweep.learning_scenario(self.part), LEARNING_SEED)
-        return self._learnings[name]
+    def walk(self, seed: int) -> Scenario:
+        return Scenario(tidy(self.plan.walks.generate(Random(f"{seed}:{self.test}:walk"), self.activity)))
 
-    def possible(self, patterns: Iterable[Pattern]) -> list[Pattern]:
-        """Return the patterns whose situations can occur in the solutions' design."""
-        return [pattern for pattern in patterns if pattern.needs not in self.profile.lacks]
+    def cases_of(self, written: Written) -> list[Scenario]:
+        """Return the cases of a written scenario. If a sweep fails while it learns them, that run is its only case."""
+        if not isinstance(written.cases, Learned):
+            return [Scenario(name=written.name, arguments=arguments) for arguments in written.cases]
+        outcome = self.learning(written, written.cases)
+        if outcome.kind:
+            return [replace(outcome.scenario, name=written.name)]
+        cases = written.cases.cases_of(outcome.learned) if outcome.learned else ()
+        return [Scenario(name=written.name, arguments=arguments) for arguments in cases]
 
-    def new_run(
-        self,
-        scenario: Scenario,
-        seed: int,
-        profile: Profile | None,
-        *,
-        wait_for_calls: bool = False,
-        keep_journal: bool = False,
-    ) -> ScenarioRun:
-        make: Callable[..., ScenarioRun] = functools.partial(self.plan.new_run, profile)
-        if function := self.plan.fixed_of(scenario):
-            make = functools.partial(FixedScenarioRun, function=function)
-        elif walks := self.plan.walks_of(scenario):
-            make = walks.new_run
-        return make(
+    def learning(self, sweep: Written, learned: Learned) -> Outcome:
+        """Return the outcome of the run in which a sweep learns its cases. Several sweeps may share it."""
+        scenario = Scenario(name=sweep.name, arguments=learned.arguments, learns=True)
+        function = sweep.function_of(scenario)
+        if function not in self._learnings:
+            self._learnings[function] = execute(self, scenario, LEARNING_SEED)
+        return self._learnings[function]
+
+    def seed_for(self, outcome: Outcome) -> int | None:
+        """Return the seed with which a hunt of only this scenario begins with this run, or None if there is none.
+
+        The seed of a written scenario chooses both its first case and the seed of that case's world.
+        """
+        scenario = outcome.scenario
+        if not scenario.name:
+            return outcome.seed if outcome.is_drawn else None
+        cases = self.cases_of(self.plan.written[scenario.name])
+        return outcome.seed * len(cases) + cases.index(scenario) if scenario in cases else None
+
+    def body_of(self, scenario: Scenario, *, is_patient: bool = True) -> ScenarioBody:
+        if scenario.name:
+            return WrittenBody(self.plan.written[scenario.name].function_of(scenario), scenario.arguments)
+        return WalkBody(scenario.lines, self.plan.walks, is_patient=is_patient)
+
+    def new_run(self, scenario: Scenario, seed: int, *, keep_journal: bool = False) -> VirtualTimeRun:
+        return tools_of(self.solutions.lab).virtual_run()(
             solutions=self.solutions,
             file=Path(__file__),
             test=self.test,
             seed=seed,
             out=lambda line: None,
+            body=self.body_of(scenario),
             paper="fail",
             reported_rules=frozenset(self.reported_rules),
             schedule=self.schedule,
@@ -121,68 +153,69 @@ class Target:
             keep_journal=keep_journal,
             rules_first=True,
             ends_floods=True,
-            scenario=scenario,
-            wait_for_calls=wait_for_calls,
         )
 
 
+@paused_garbage_collector()
 def execute(
-    target: Target,
-    scenario: Scenario,
-    seed: int,
-    *,
-    wait_for_calls: bool = False,
-    depth: Depth = "verdict",
-    activity: Activity | None = None,
-    confirms: bool = True,
+    target: Target, scenario: Scenario, seed: int, *, is_patient: bool = True, depth: Depth = "verdict"
 ) -> Outcome:
-    """Run a scenario, and add what the solution has done to `activity`.
-
-    Unless it `confirms` its failures, a scenario does not run a second time, and its outcome may be `is_unconfirmed`.
-    """
-    trial = target.new_run(
-        scenario, seed, target.profile, wait_for_calls=wait_for_calls, keep_journal=depth != "verdict"
-    )
-    trial.activity, trial.counts_lines = activity, activity is not None
+    """Run a scenario. Unless a walk `is_patient`, it fails as soon as a check is overdue, which proves nothing."""
+    run = target.new_run(scenario, seed, keep_journal=depth != "verdict")
+    run.body = body = target.body_of(scenario, is_patient=is_patient)
     if depth == "steps":
-        trial.window, trial.shared_source = Window(only_changes=True), target.source
-    error = None
+        run.window, run.shared_source = Window(only_changes=True), target.source
     began = time.monotonic()
-    try:
-        trial.run()
-    except (SolutionError, Unsupported):
-        raise
-    except Exception as e:
-        error, outcome = e, trial.outcome()
-        cause, outcome.message = cause_of(e), message_of(e)
-        outcome.kind = cause, e.rule if isinstance(e, PaperBroken) else without_numbers(outcome.message)
-        outcome.is_flood = kind_of(e) == "flood"
-        failed_in_background = trial.trial is not None and trial.trial.failure is not None
-        may_be_delay = outcome.has_reached_check and cause == outcome.cause_of_delay
-        outcome.is_unconfirmed = may_be_delay and not failed_in_background and not wait_for_calls
-        if outcome.is_unconfirmed and confirms:
-            outcome = execute(target, scenario, seed, wait_for_calls=True, depth=depth, activity=activity)
-            outcome.work += trial.work
-            outcome.seconds = time.monotonic() - began
-            return outcome
-    else:
-        outcome = trial.outcome()
-    outcome.seconds = time.monotonic() - began
-    outcome.work = trial.work
-    outcome.extra = trial.extra or ""
-    if trial.stalls:
-        outcome.unreached_stalls = trial.stalls.unreached
-        if activity is not None:
-            activity.lines.update(trial.stalls.visits)
-    if trial.rules:
-        outcome.warnings = trial.rules.warnings | outcome.warnings
-        outcome.reported_rules = trial.rules.broken_reported
+    error = _error_of(run)
+    outcome = Outcome(scenario, seed, seconds=time.monotonic() - began, work=run.work)
+    outcome.notes = run.notes(has_failed=False)
+    if error is not None:
+        outcome.message = message_of(error)
+        kind = error.rule if isinstance(error, PaperBroken) else without_numbers(outcome.message)
+        outcome.kind = cause_of(error), kind
+    if run.stalls:
+        outcome.unreached_stalls = run.stalls.unreached
+    if run.rules:
+        outcome.warnings, outcome.reported_rules = run.rules.warnings, run.rules.broken_reported
+    if hasattr(body.cfg, "duties"):
+        outcome.warnings |= body.cfg.duties.warnings
+    if isinstance(body, WalkBody):
+        _add_facts_of_walk(outcome, body, target.plan.walks.first_lines)
+    elif isinstance(body, WrittenBody):
+        _add_facts_of_written(outcome, body, run)
     if depth != "verdict":
-        outcome.symptoms = _symptoms(trial, outcome, error)
+        outcome.symptoms = _symptoms(run, outcome, error)
     return outcome
 
 
-def _symptoms(trial: ScenarioRun, outcome: Outcome, error: Exception | None) -> list[str]:
+def _error_of(run: VirtualTimeRun) -> Exception | None:
+    try:
+        run.run()
+    except (SolutionError, Unsupported):
+        raise
+    except Exception as e:
+        return e
+    return None
+
+
+def _add_facts_of_walk(outcome: Outcome, body: WalkBody, first_lines: int) -> None:
+    drawn = outcome.scenario.lines
+    executed = (drawn[0], *(line for line in body.executed if line != FINISH))
+    outcome.scenario, outcome.lines = Scenario(max(executed, drawn[:first_lines], key=len)), body.executed
+    is_of_check = outcome.kind is not None and outcome.kind[0] in ("lab", "duty")
+    outcome.is_hang = is_of_check and body.cfg is not None and body.cfg.walk.is_overdue
+
+
+def _add_facts_of_written(outcome: Outcome, body: WrittenBody, run: VirtualTimeRun) -> None:
+    outcome.learned = body.result or (sorted(run.stalls.holdable) if run.stalls else ())
+    outcome.has_missed_a_state = body.cfg is None or bool(body.cfg.scenario.missed)
+    if run.stalls:
+        outcome.has_missed_a_state |= run.stalls.has_held_in_vain
+    if run.rules:
+        outcome.unchecked = run.rules.unchecked
+
+
+def _symptoms(trial: VirtualTimeRun, outcome: Outcome, error: Exception | None) -> list[str]:
     """Return a text for each wrong step of a run, and for its failure or its warnings. Equal texts are one symptom.
 
     A warning's text names the first wrong step that had an effect, because the warning may follow from it.

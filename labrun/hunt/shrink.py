@@ -1,116 +1,144 @@
-"""The smaller variants of a failing scenario, and the order in which a hunt tries them.
+"""Make a failing walk shorter, because most of its lines do not matter, and the student must read them all.
 
-A scenario that has just failed has many steps that do not matter, and the student must read them all. Shrinking is a
-greedy search for a shorter one. `Hunt._shrink` runs the candidates from `candidates_for`, keeps the first one that has
-the same failure and a smaller `size_of`, and continues from there until no candidate succeeds.
+Shrinking is a greedy search. It runs the walks that `smaller` yields, keeps the first one that has the same failure and
+a smaller size, and continues from there until no candidate succeeds. It works on lines, and not on the random choices
+that generated them, because that needs fewer runs.
 
-The first candidate replaces each wait for a state by a pause of the length that it had, which is shorter to read. Then
-`smaller` yields the greatest reductions first: no check of duties, fewer servers, the removal of all steps, of half of
-them, of a quarter and so on, and at last simpler single steps. It works on steps, and not on the random choices that
-generated them, because that needs fewer runs.
+Removing a line changes the schedule of everything after it, so a candidate may pass by luck. Hence there are two
+passes. The first tries each candidate with the current seed. The second tries further seeds, when few are left.
 
-Removing a step also changes the schedule of everything after it, so a candidate may pass by luck. Hence there are two
-passes. The first tries each candidate with the current seed. The second tries further seeds, when few candidates are
-left.
+Only a run decides: the reported walk has failed with the reported seed. Each accepted candidate is strictly smaller by
+`_size_of`, so shrinking cannot go in a circle.
 
-Invariants:
-
-- Only a run decides. The reported scenario has failed with the reported seed, so a reduction need not preserve the
-  failure. A useless reduction only costs runs.
-- Each reduction must give a scenario that the lab can run. A step chooses its servers when it runs (labrun.hunt.steps),
-  so it survives the removal of other steps and of servers.
-- Each accepted candidate is strictly smaller by `size_of`, so shrinking cannot go in a circle. A new reduction has no
-  effect unless it lowers that measure.
-
-Limits: the result is a local minimum at best, because each candidate has a single reduction, and the runs and the time
-are limited. "The same failure" means the same cause, and the same rule or the same message apart from its numbers
-(`Outcome.is_like`). So shrinking can slip from one mistake to another with the same message. Fixed scenarios are
-functions, and are not shrunk.
+Limits: the result is a local minimum at best. "The same failure" means the same cause, and the same rule or the same
+message apart from its numbers. So shrinking can slip from one mistake to another with the same message.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import replace
+import re
+from collections import defaultdict
+from collections.abc import Callable, Container, Iterator
+from dataclasses import dataclass, field
 
-from labrun.hunt.plan import Outcome, Plan
-from labrun.hunt.steps import WAIT, Scenario, Step
+from labrun.hunt.execute import Outcome, Target, execute
+from labrun.hunt.walks import Lines, Walks, pause_in, sleep, tidy
+from labrun.scenario import Scenario
 
-# One pause that stands in for the pauses of removed steps. It outlasts the solution's longest election timeout; the
-# margin is a guess.
-LONG_PAUSE = Step("wait", timeouts=1.25)
+SEEDS_TRIED = (1, 5)  # for each candidate in the first pass, and in the second. Five is a guess
+SHORT_PAUSES = (0.01, 0.2, 1.0)  # s that replace a pause of more than twice their length
+TOPIC = re.compile(r'^cfg[\w.]*|"[^"]*"')  # the function of a line, and its strings, such as a key or a method
 
 
-def candidates_for(outcome: Outcome, plan: Plan, seeds: int, start: int) -> Iterator[tuple[int, Scenario, int]]:
-    """Yield (position, scenario, seed) for each smaller scenario, with `seeds` seeds from the outcome's own upwards.
+@dataclass
+class Shrinking:
+    """The shrinking of one walk that has failed, or that has passed with a warning."""
 
-    The scenario without waits comes first, with only its own seed. The others begin at position `start` and wrap
-    around, because the earlier reductions have just failed on a similar scenario.
+    target: Target
+    first: Outcome
+    runs: int = 0
+    work: int = 0  # the scheduling events of these runs
+    seconds: float = 0.0  # their real time
+    is_cut_short: bool = False  # by a limit, or by Ctrl-C
+    _results: list[Outcome] = field(init=False)  # ever smaller
+    _tried: set[tuple[Lines, int]] = field(default_factory=set, init=False)
+
+    def __post_init__(self) -> None:
+        self._results = [self.first]
+
+    @property
+    def best(self) -> Outcome:
+        return self._results[-1]
+
+    def run(self, goes_on: Callable[[Shrinking], bool]) -> None:
+        """Shrink for as long as `goes_on` allows. Afterwards, also after Ctrl-C, `best` is a proved result."""
+        try:
+            for seeds in SEEDS_TRIED:
+                start: int | None = 0
+                while start is not None:
+                    start = self._shrink_once(seeds, start, goes_on)
+            if self.first.is_hang:
+                self._confirm()
+        except KeyboardInterrupt:
+            self.is_cut_short = True
+            if self.first.is_hang:
+                self._results = [self.first]
+            raise
+
+    def _shrink_once(self, seeds: int, start: int, goes_on: Callable[[Shrinking], bool]) -> int | None:
+        """Run candidates until one is accepted, and return its position. Return None if there is none, or at a limit.
+
+        They begin at position `start` and wrap around, because the earlier reductions have just failed.
+        """
+        candidates = list(enumerate(smaller(tidy(self.best.scenario.lines), self.target.plan.walks)))
+        for place, lines in candidates[start:] + candidates[:start]:
+            for seed in range(self.best.seed, self.best.seed + seeds):
+                if (lines, seed) in self._tried:
+                    continue
+                if not goes_on(self):
+                    self.is_cut_short = True
+                    return None
+                self._tried.add((lines, seed))
+                # Proving a hang takes ten times as long as the walk itself, so only the last result gets the proof.
+                outcome = execute(self.target, Scenario(lines), seed, is_patient=not self.first.is_hang)
+                self.runs += 1
+                self.work += outcome.work
+                self.seconds += outcome.seconds
+                if self._is_like_first(outcome) and _size_of(outcome) < _size_of(self.best):
+                    self._results.append(outcome)
+                    return place
+        return None
+
+    def _is_like_first(self, outcome: Outcome) -> bool:
+        first = self.first
+        if first.is_hang:
+            return outcome.is_hang
+        return outcome.kind == first.kind and (first.kind is not None or next(iter(first.warnings)) in outcome.warnings)
+
+    def _confirm(self) -> None:
+        """Go back to an earlier result until a patient run of it fails. A slow solution only seems to hang."""
+        while len(self._results) > 1:
+            outcome = execute(self.target, self.best.scenario, self.best.seed)
+            if outcome.kind:
+                self._results[-1] = outcome
+                return
+            del self._results[(len(self._results) + 1) // 2 :]
+
+
+def _size_of(outcome: Outcome) -> tuple[int, float, int, Lines]:
+    """Return the key by which shrinking compares runs. The number of lines to read counts most."""
+    lines = tidy(outcome.scenario.lines)
+    return len(lines), sum(pause_in(line) or 0 for line in lines), sum(map(len, lines)), lines
+
+
+def smaller(lines: Lines, walks: Walks) -> Iterator[Lines]:
+    """Yield a walk with one reduction each, the greatest first.
+
+    Lines go first without their pauses, so that the others keep their times: most failures depend on timers.
     """
-    if any(step.awaits_a_state for step in outcome.scenario.steps):
-        yield start, replace(outcome.scenario, steps=outcome.timed_steps), outcome.seed
-    scenarios = list(enumerate(smaller(outcome.scenario, plan)))
-    for place, scenario in scenarios[start:] + scenarios[:start]:
-        for seed in range(outcome.seed, outcome.seed + seeds):
-            yield place, scenario, seed
+    steps = [n for n, line in enumerate(lines) if n >= walks.first_lines and pause_in(line) is None]
+    places_by_topic: dict[str, set[int]] = defaultdict(set)
+    for n in steps:
+        for topic in TOPIC.findall(lines[n]):
+            places_by_topic[topic].add(n)
+    for places in sorted(places_by_topic.values(), key=len, reverse=True):
+        if len(places) > 1:
+            yield _without(lines, places)
 
-
-def size_of(outcome: Outcome) -> tuple[int | list[str], ...]:
-    """Return the sort key by which shrinking compares runs.
-
-    The lines to read count most, and two further servers count as one line. The number of steps, the pauses and the
-    numbers in the steps and in their code break ties.
-    """
-    scenario = outcome.scenario
-    return (
-        outcome.steps + (scenario.servers - 3) // 2,
-        sum(line.count("\n") + 1 for line in outcome.lines),
-        len(scenario.steps),
-        sum(step.kind != "wait" for step in scenario.steps),
-        sum(step.pause for step in outcome.timed_steps),
-        sum(step.target + step.commands for step in scenario.steps),
-        sum(len(step.code) for step in scenario.steps),
-        [step.code for step in scenario.steps],
-    )
-
-
-def smaller(scenario: Scenario, plan: Plan) -> Iterator[Scenario]:
-    """Yield scenarios that are smaller or simpler than this one, each by a single reduction."""
-    if walks := plan.walks_of(scenario):
-        yield from walks.smaller(scenario)
-        return
-    if scenario.checks_duties:
-        yield replace(scenario, checks_duties=False)
-    for servers in (3, 5):
-        if servers < scenario.servers:
-            yield replace(scenario, servers=servers)
-    steps = scenario.steps
-    for kept in _fewer(steps):
-        yield replace(scenario, steps=kept)
-    for i, step in enumerate(steps):
-        for simpler in (*_simpler(step), *plan.simpler(step)):
-            yield replace(scenario, steps=(*steps[:i], simpler, *steps[i + 1 :]))
-
-
-def _fewer(steps: tuple[Step, ...]) -> Iterator[tuple[Step, ...]]:
-    """Yield the steps without one block, for ever smaller blocks. If the block had a pause, also try LONG_PAUSE."""
-    size = len(steps)
+    size = (len(steps) + 1) // 2
     while size:
-        for start in range(len(steps) - size, -1, -size):  # later steps are needed less often
-            before, after = steps[:start], steps[start + size :]
-            yield before + after
-            if before and any(step.has_pause for step in steps[start : start + size]) and not before[-1].timeouts:
-                yield (*before[:-1], before[-1].with_pause_of(LONG_PAUSE), *after)
+        for end in range(len(steps), 0, -size):  # later steps are needed less often
+            block = steps[max(0, end - size) : end]
+            yield _without(lines, block)
+            yield _without(lines, range(block[0], steps[end] if end < len(steps) else len(lines)))
         size //= 2
 
+    yield from walks.simpler(lines)
+    for n, line in enumerate(lines):
+        for shorter in (0, *SHORT_PAUSES):
+            if 2 * shorter < (pause_in(line) or 0):
+                yield tidy((*lines[:n], sleep(shorter), *lines[n + 1 :]))
 
-def _simpler(step: Step) -> Iterator[Step]:
-    """Yield the pause of a step without the step, and the step with simpler values."""
-    if step.kind != "wait":
-        yield WAIT.with_pause_of(step)
-    if step.has_pause:
-        yield step.with_pause_of(WAIT)
-    if step.target:
-        yield step._replace(target=0)
-    if step.commands > 1:
-        yield step._replace(commands=1)
+
+def _without(lines: Lines, places: Container[int]) -> Lines:
+    return tidy(line for n, line in enumerate(lines) if n not in places)

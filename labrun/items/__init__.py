@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Protocol
 import pytest
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from labrun.hunt.search import Hunt
     from labrun.items.item_runner import ItemRunner
@@ -26,7 +26,7 @@ class WorkerConnection(Protocol):
 
     is_of_check: bool
     scenarios: Sequence[SavedScenario]  # that a hunt runs in place of a search
-    fixed: Sequence[str]  # the same for fixed scenarios, by their situations
+    written: Mapping[str, Sequence[str]]  # the same for written scenarios; see Task
 
     def report_scenario(self, record: Record, text: str, scenario: SavedScenario) -> None:
         """Report a scenario with a new symptom, while its hunt goes on. `text` is the whole message."""

@@ -15,7 +15,6 @@ from labrun import TESTS
 from labrun.catalog import PARTS, lab_of_part
 from labrun.catalog.description import Lab
 from labrun.command_line import pytest_internals
-from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE, Settings
 from labrun.solution.lab_of_tests import lab_of_test, part_of_test
 from labrun.trial_id import TrialId, choose_names, id_of_trial
@@ -50,7 +49,7 @@ class Selection:
         labs = set()
         for trial in {trial.address: trial for _, trial in self.trials}.values():
             file = config.rootpath / trial.file
-            if get_option(config, "--hunt"):
+            if trial.is_hunt:
                 labs.add(lab_of_part(trial.part))
             elif file.is_file():  # the user may have renamed it meanwhile
                 labs.add(lab_of_test(file, trial.function, [trial.part]))

@@ -39,7 +39,6 @@ from labrun.trials.excerpts import with_explanation
 from labrun.trials.sanitizing import worded
 from labrun.trials.similar_failure import symptom_of
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.watchers.memory_limit import memory_limited
 from labrun.watchers.rule_check import PaperBroken, RuleCheck
 from labrun.worded_finding import LEAK, printed_warning, warning_of
@@ -89,11 +88,9 @@ class LabTestRunner(ItemRunner):
             self._warn_after_pass()
         if self.explained.polling:
             self.print_line(f"  {self.explained.polling.message}")
-        if isinstance(self.execution, VirtualTimeRun):
-            self.note_own_base(self.execution.extra)
+        self.notes += self.execution.notes(has_failed=verdict.error is not None)
         self._keep_warnings(verdict.warnings)
         if verdict.error is not None:
-            self.note_stand_in(self.execution)
             raise verdict.error
         time_limit.restart(self.item)  # for the teardown
 

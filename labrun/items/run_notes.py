@@ -9,6 +9,7 @@ import pytest
 
 from labrpc.harness.wording import listed
 from labrun.catalog import PIECES
+from labrun.command_line.collection import is_of_hunts
 from labrun.command_line.options import OPTIONS, get_option
 from labrun.command_line.seeds import unrepeated_seeds
 from labrun.command_line.settings import FIXTURE, USE_PRINTED_COMMAND, get_settings
@@ -30,11 +31,10 @@ def notes_on_run(config: pytest.Config, selection: Selection) -> list[str]:
         notes.append(_note_for_hidden_runs(config))
     else:  # the screen of a check lists these tests
         notes.append(_note_for_other_tests(config, selection.others))
-    if not get_option(config, "--hunt"):
-        for name in sorted({trial.file for _, trial in selection.trials}):
-            file = config.rootpath / name
-            if file.is_file():  # the user may have renamed it meanwhile
-                notes += notes_on_file(file)
+    for name in sorted({trial.file for _, trial in selection.trials if not trial.is_hunt}):
+        file = config.rootpath / name
+        if file.is_file():  # the user may have renamed it meanwhile
+            notes += notes_on_file(file)
     labs = selection.labs(config)
     for piece in PIECES:
         if labs and get_option(config, piece.option) and not any(piece in lab.pieces for lab in labs):
@@ -94,6 +94,6 @@ def _note_for_hunt(config: pytest.Config) -> str | None:
     """A line for a hunt whose command line names tests of the user's own."""
     base = config.invocation_params.dir
     paths = [path for path in config.option.file_or_dir if not Path(base, path).resolve().is_relative_to(TESTS)]
-    if not (paths and get_option(config, "--hunt")):
+    if all(map(is_of_hunts, paths)) or not get_option(config, "--hunt"):
         return None
     return f"--hunt has tried its own scenarios, and no test in {listed(paths)}: remove --hunt to run these"

@@ -19,17 +19,16 @@ from labrun.trial_id import TrialId
 class SeenFailures:
     """Stores the failures of one run in the project `root`.
 
-    Create it before the first of the `trials`, because the user may edit the solution during a long run.
+    A hunt stores its scenarios itself. Create this before the first of the `trials`, because the user may edit the
+    solution during a long run.
     """
 
     def __init__(self, store: KnownFailures, settings: Settings, root: Path, trials: Iterable[TrialId]) -> None:
         self._store = store
         self._settings = settings
         self._solutions: dict[str, StoredSolution] = {}  # by the address of a test
-        if settings.hunt:  # it stores its scenarios itself
-            return
         solution_of = functools.cache(lambda lab: StoredSolution.of(settings.solutions.of(lab), root))
-        for address, trial in {trial.address: trial for trial in trials}.items():
+        for address, trial in {trial.address: trial for trial in trials if not trial.is_hunt}.items():
             with contextlib.suppress(SolutionError, OSError):  # the trial reports it
                 self._solutions[address] = solution_of(lab_of_test(root / trial.file, trial.function, [trial.part]))
 

@@ -9,7 +9,7 @@ import re
 import shutil
 import sys
 import webbrowser
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from itertools import filterfalse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -31,6 +31,7 @@ from labrun.command_line.settings import (
     report_folder,
     terminal_width,
 )
+from labrun.items import WORKER
 from labrun.items.debugging.progress import progress_line
 from labrun.items.failure_text import FailureTexts
 from labrun.items.identities import Selection, open_channel
@@ -55,6 +56,7 @@ from labrun.mistakes import failures_by_mistake
 from labrun.record import Kind, Record
 
 if TYPE_CHECKING:
+    from labrun.items.hunts.checklist import Checklist, Line
     from labrun.report import Report
 
 ROWS_BELOW = 2  # of the first failure: pytest's last line, and the prompt
@@ -82,6 +84,7 @@ class Terminal:
         self._progress = progress_line(config)
         self._remote_progress = contextlib.ExitStack()  # shows the time while the workers of xdist run
         self._seen_failures: SeenFailures | None = None  # from the first test on
+        self._checklist: Checklist | None = None  # from the first test on, in a run with hunts
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
 
     @property
@@ -174,7 +177,7 @@ class Terminal:
             self._selected = SelectedTrials(self._selections[0])
             pin_solutions(self.config, self._selections[0].labs(self.config))
             pytest_internals.survive_crashed_workers(self.config)
-            if get_settings(self.config).trials > 1:
+            if get_settings(self.config).trials > 1 or get_settings(self.config).hunt:
                 pytest_internals.distribute_in_order(self.config)
 
     @pytest.hookimpl(tryfirst=True)
@@ -193,8 +196,30 @@ class Terminal:
             self.report.set_first_seed(s.seeds.for_trial(first).of(first.trial))
         if trial := self._selected.by_nodeid.get(nodeid):
             self._write_note(note_for_other_part(self.config, trial))
+        self._begin_checklist(nodeid)
         if self.config.pluginmanager.hasplugin("dsession") and (s.hunt or s.trials == 1):  # several trials print dots
             self._remote_progress.enter_context(self._progress.showing_time("hunting" if s.hunt else "testing"))
+
+    def _begin_checklist(self, nodeid: str) -> None:
+        hunts = [(nodeid, trial) for nodeid, trial in self._selected.selection.trials if trial.is_hunt]
+        reporter = self.config.pluginmanager.getplugin("terminalreporter")
+        if hunts and reporter and WORKER not in self.config.stash:
+            from labrun.items.hunts.checklist import Checklist  # not above: it imports the whole lab
+
+            self._checklist = Checklist(hunts)
+            reporter.showfspath = False
+            self._show_new_subjects(nodeid)
+
+    def _show_new_subjects(self, nodeid: str) -> None:
+        """With -v, pytest has a line for each item, and the list follows at the end."""
+        if self._checklist and self.config.get_verbosity() <= 0:
+            for text, colour in self._checklist.new_lines():
+                self._write(text, nodeid, **({colour: True} if colour else {}))
+
+    def _show_checklist(self, reporter: pytest.TerminalReporter, lines: Iterable[Line]) -> None:
+        reporter.write_sep("=", "lab: checklist")
+        for text, colour in lines:
+            reporter.write_line(self._wrapped(text), **({colour: True} if colour else {}))
 
     @pytest.hookimpl(wrapper=True, specname="pytest_runtest_logstart")
     def pytest_runtest_logstart_without_progress(self) -> Generator[None]:
@@ -210,6 +235,14 @@ class Terminal:
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
         if reporter and note:
             reporter.write_line(self._wrapped(note), yellow=True)
+
+    @pytest.hookimpl(wrapper=True, specname="pytest_runtest_logreport")
+    def pytest_runtest_logreport_to_checklist(self, report: pytest.TestReport) -> Generator[None]:
+        yield
+        if self._checklist:
+            self._checklist.add(report)
+            if report.when == "teardown":  # after the lines of the item itself
+                self._show_new_subjects(report.nodeid)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> Generator[None]:
@@ -286,6 +319,9 @@ class Terminal:
             return
         no_summary = self.config.getoption("no_summary", False)
         if get_settings(self.config).trials > 1 and (not no_summary or record.kind in self._shown_kinds):
+            return
+        trial = self._selected.by_nodeid.get(report.nodeid)
+        if trial and trial.is_hunt and not no_summary:  # it has announced its failure, and the checklist has it
             return
         self._shown_kinds.add(record.kind)
         if report.nodeid not in self._shown_at_once:
@@ -383,6 +419,8 @@ class Terminal:
             self._write_note("\n".join(notes_on_run(self.config, self._selected.selection)))
             if self._is_terminal and exitstatus == pytest.ExitCode.OK:  # a failure has better advice
                 self._write_note(note_about_cores(self.config, self.records))
+        if self._checklist and (self._checklist.has_problem or self.config.get_verbosity() > 0):
+            self._show_checklist(reporter, self._checklist.lines(is_verbose=self.config.get_verbosity() > 0))
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
         has_finished = exitstatus != pytest.ExitCode.INTERRUPTED  # otherwise an empty list would prove nothing
@@ -408,6 +446,7 @@ class Terminal:
     ) -> list[str]:
         """Return the rows below the last report, which is that of `reported`."""
         notes = list(dict.fromkeys(note for of_test in self._last_notes.values() for note in of_test))
+        notes += self._checklist.notes() if self._checklist else ()
         if reported and reported.failed and (note_on_test := details_of(reported).note_on_test):
             notes.append(note_on_test)
         if reported and self._prints_sections and (note_on_output := details_of(reported).note_on_output):

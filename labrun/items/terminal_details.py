@@ -13,6 +13,17 @@ import pytest
 from labrun.layout.sections import Section
 from labrun.record import Record
 
+NOT_RUN = "not run, because an earlier scenario has failed"  # the reason for which a hunt skips an item
+
+
+@dataclass(frozen=True)
+class Coverage:
+    """How much an item of a hunt has run."""
+
+    tried: int = 0  # cases of a written scenario, or walks
+    cases: int = 0
+    missed: tuple[str, ...] = ()  # the situations that were tried in vain
+
 
 @dataclass(frozen=True, kw_only=True)
 class TerminalDetails:
@@ -23,6 +34,7 @@ class TerminalDetails:
     picture_error: str = ""  # why the lab could not write the picture
     watched: tuple[Section, ...] = ()  # the fields that --watch names
     broken_rule: Record | None = None  # after a pass: the failure that --paper would have reported
+    coverage: Coverage = Coverage()
 
 
 def details_of(report: pytest.TestReport) -> TerminalDetails:

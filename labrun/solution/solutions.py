@@ -3,23 +3,16 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 from types import ModuleType
-from typing import Any, NamedTuple
+from typing import Any
 
 from labrun.catalog import LABS
 from labrun.catalog.description import Lab, Piece
 from labrun.lab_files import has_references
 from labrun.solution.locate import Solution, find
-
-
-class FoundExtras(NamedTuple):
-    """The result of the probe: the extras that a service uses from its own Raft, beyond raft.api."""
-
-    unserved: str = ""  # why it cannot run on a stand-in, in words that continue "because"; "" if it can
-    served: Mapping[str, str] = {}  # the meanings of the extras that the stand-in has, by their names
 
 
 @dataclass(frozen=True)
@@ -83,8 +76,8 @@ class Solutions:
         return frozenset(map(str, of_references - of_user))
 
     @functools.cached_property
-    def extras(self) -> dict[str, FoundExtras]:
-        """By part: the results of `Tools.find_extras` so far. Its probe takes as long as several scenarios."""
+    def probed(self) -> dict[str, Any]:
+        """By part: the result of the lab's probe of these solutions, which takes as long as several scenarios."""
         return {}
 
     @functools.cached_property

@@ -101,7 +101,7 @@ class Examination:
 
 
 def _is_mistake_of_test(error: BaseException | None) -> bool:
-    """Whether a fixed scenario has tripped over the harness, or a test function has used a name that does not exist."""
+    """Whether a scenario has tripped over the harness, or a test function has used a name that does not exist."""
     if isinstance(error, LabFailure) and error.cause == "harness":
         return True
     if not isinstance(error, NameError | AttributeError):

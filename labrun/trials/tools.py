@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from labrun.catalog import DEFAULT_LAB
 from labrun.catalog.description import Lab
-from labrun.solution.solutions import FoundExtras, Solutions
 
 if TYPE_CHECKING:
+    from labrun.trials.virtual_time import VirtualTimeRun
     from labrun.watchers.rule_check import RuleSet
     from labwatch import Journal
     from labwatch.findings.evidence import Evidence
@@ -48,9 +48,11 @@ class Tools:
 
         return Diagnostics[PlainModel](PlainModel, DETECTORS, INSPECTIONS)
 
-    def find_extras(self, solutions: Solutions, part: str) -> FoundExtras:
-        """Find out whether the solutions can run on a stand-in for their base."""
-        return FoundExtras()
+    def virtual_run(self) -> type[VirtualTimeRun]:
+        """Return the class that runs the lab's trials in virtual time."""
+        from labrun.trials.virtual_time import VirtualTimeRun
+
+        return VirtualTimeRun
 
     def stuck_at_time_limit(self, trial: Any, journal: Journal) -> float | None:
         """Return the time (s) since which the harness's trial has waited in vain for an operation, if it has."""

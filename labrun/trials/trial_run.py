@@ -183,6 +183,10 @@ class TrialRun(ABC):
             return self.tools.stuck_at_time_limit(self.trial, self.journal)
         return self.trial.stuck_since
 
+    def notes(self, *, has_failed: bool) -> list[str]:
+        """Return sentences for the last screen about the way in which the trial has run."""
+        return []
+
     def describe_progress(self) -> str:
         """Return a phrase about the running trial for the terminal, or "". Another thread calls this."""
         return ""

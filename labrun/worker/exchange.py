@@ -16,10 +16,10 @@ from typing import Any
 
 import msgspec
 
-from labrun.hunt.rounds import Tries
 from labrun.items.lifecycle.claims import Answer
 from labrun.known_failures import SavedScenario
 from labrun.record import Record
+from labrun.scenario import Tries
 from labrun.trial_id import Key, TrialId
 from labrun.watchers.polling import Polling
 
@@ -36,11 +36,12 @@ class Task:
     called: str = ""  # for repeat commands: the student's name for the solution, if the worker runs a copy
     servers: dict[str, Any] | None = None  # only for a grader's judge: the sandbox and the limits of its servers
     settings: list[str] = field(default_factory=list)  # for repeat commands: the user's options of pytest itself
-    hunts_one_round: bool = False  # whether a hunt ends as soon as it has tried each situation
+    hunts_one_round: bool = False  # whether a hunt ends after the walks that "Done" needs
     recorded: dict[str, Answer] | None = None  # only for --check: Claims.answers of earlier jobs
     reported_rules: frozenset[str] = frozenset()  # only for --check: the rules that it has reported already
     scenarios: tuple[SavedScenario, ...] = ()  # only for --check: a hunt runs these in place of a search
-    fixed: tuple[str, ...] = ()  # the same for fixed scenarios, by their situations
+    # The same for written scenarios, by their names: the situations of the cases to run, or none for all cases.
+    written: dict[str, list[str]] = field(default_factory=dict)
 
     def write(self, folder: Path) -> None:
         (folder / TASK).write_bytes(msgspec.json.encode(self))
@@ -61,10 +62,10 @@ class Outcome(msgspec.Struct, frozen=True, tag=True):
     record: Record  # it names its test as the task does
     text: str = ""  # the whole message of a failure
     warnings: tuple[str, ...] = ()  # that are not in the record
-    scenarios: int = 0  # of a hunt
+    scenarios: int = 0  # the new walks of a hunt
     failures: int = 0  # among these
-    coverage: dict[str, Tries] = {}  # of a hunt, by situation
-    cases: dict[str, list[str]] = {}  # of a hunt's fixed scenarios; see Hunt
+    written: dict[str, Tries] = {}  # of a hunt, by situation
+    cases: dict[str, list[str]] = {}  # of a hunt's written scenarios; see Hunt
     polling: Polling | None = None  # in an inspected trial
     hint: str = ""  # of the rules, if --check should mention it
     recorded: dict[str, Answer] = {}  # as in Task
@@ -81,9 +82,9 @@ class Progress(msgspec.Struct, frozen=True):
     """The scenarios that a running hunt has finished. Its Outcome includes them."""
 
     seconds: float
-    scenarios: int  # the generated ones
+    scenarios: int  # the new walks
     failures: int
-    fixed: dict[str, Tries]  # by situation
+    written: dict[str, Tries]  # by situation
     cases: dict[str, list[str]]  # see Hunt
 
 

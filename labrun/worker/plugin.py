@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Generator, Sequence
+from collections.abc import Generator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -111,7 +111,7 @@ class _WorkerPlugin:
         s.reported_rules = self._task.reported_rules
         self.is_of_check = self._task.recorded is not None
         self.scenarios: Sequence[SavedScenario] = self._task.scenarios
-        self.fixed: Sequence[str] = self._task.fixed
+        self.written: Mapping[str, Sequence[str]] = self._task.written
         config.stash[WORKER] = self
         solution = [s.solution.piece.option, self._task.called] if self._task.called else s.solutions.words()
         s.repeatable = [*solution, *self._task.settings]
@@ -122,7 +122,7 @@ class _WorkerPlugin:
         (self._folder / UNEXPLAINED).unlink(missing_ok=True)
 
     def report_progress(self, hunt: Hunt) -> None:
-        progress = Progress(hunt.seconds, hunt.scenarios, hunt.failures, hunt.fixed, hunt.cases)
+        progress = Progress(hunt.seconds, hunt.walks, hunt.failures, hunt.written, hunt.cases)
         self._replace(PROGRESS, msgspec.json.encode(progress))
 
     def keep_unexplained(self, record: Record, scenario: SavedScenario | None) -> None:
@@ -224,9 +224,9 @@ def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
     if hunt := getattr(runner, "hunt", None):
         return msgspec.structs.replace(
             outcome,
-            scenarios=hunt.scenarios,
+            scenarios=hunt.walks,
             failures=hunt.failures,
-            coverage=hunt.coverage,
+            written=hunt.written,
             cases=hunt.cases,
             doubts=tuple(getattr(runner, "doubts", ())),
         )

@@ -51,7 +51,8 @@ class Walk:
 
     def __init__(self, cfg: ClerkConfig, steering: ServiceSteering, groups: Sequence[ServiceGroup]) -> None:
         self.clients: dict[int, Any] = {}
-        self.is_patient = True  # False for a trial run of a hunt, whose failure a patient run must confirm
+        self.is_patient = True  # False while a hunt shrinks a hang, which a patient run must then confirm
+        self.is_overdue = False  # whether the running check has taken longer than SHORT_PATIENCE
         self._cfg = cfg
         self._steering = steering
         self._delays = steering._delays
@@ -376,11 +377,13 @@ class Walk:
             return not self._busy
 
         if not self._steering.happens(has_returned, SHORT_PATIENCE):
+            self.is_overdue = True
             if not self.is_patient:
                 self._cfg.fail("an operation has not returned", "the walk did not wait long", kind="duty", cause="duty")
             self._steering.happens(has_returned, self._time_to_catch_up())
             self._cfg.check_answers()
             self._steering.happens(has_returned)  # a thread ends a moment after its operation
+            self.is_overdue = False
 
     def _time_to_catch_up(self) -> float:
         """Return the seconds that a correct service may need before the time limit for an answer begins."""

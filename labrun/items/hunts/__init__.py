@@ -1,6 +1,8 @@
-"""Run the hunt of a pytest item (labrun.items.hunt_items).
+"""Run the items of a hunt (labrun.items.hunt_items).
 
-hunt_runner       what all hunts share: the search, the explanation and the record
-user_hunt         the hunt of `pytest --hunt`, with the known failures and the visible run
-passed_scenarios  the fixed scenarios that the next hunt of the same code need not run
+hunt_runner    what all hunts share: the explanation, the printed command and the record
+user_hunts     the written scenarios and the walks of `pytest --hunt`, with the known failures and the visible run
+budget         how these items share the hunt's time, and when they stop after a failure
+worker_hunts   the hunts of --check and of the grader
+checklist      the list of subjects in the terminal
 """

@@ -1,6 +1,7 @@
 """Run the hunt of one pytest item, and report it.
 
-A failure has a Record like that of any lab test. Its report shows the scenario as a lab test for a file of its own.
+A failure has a Record like that of any lab test. Its report shows the scenario as a lab test, and a command that
+repeats it in any folder: with a seed if that leads to this very run, and otherwise with a file that has the test.
 
 All runs of the search are hidden. A user's hunt then runs the reported scenario once more, with her prints and
 breakpoints, and another hidden run records it for the explanation.
@@ -16,21 +17,21 @@ import warnings
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
 from labrpc.harness.failures import kind_of
 from labrpc.harness.stacks.threads import Place
 from labrpc.harness.wording import counted, shown
-from labrun.catalog import PARTS, lab_of_part
+from labrun.catalog import lab_of_part
 from labrun.command_line.options import Amount
-from labrun.command_line.repeat_command import repeat_command
-from labrun.command_line.seeds import MAX_SEED, Seeds
-from labrun.command_line.settings import get_settings
-from labrun.hunt.execute import Target
-from labrun.hunt.plan import Outcome, ScenarioRun, situation_of
+from labrun.command_line.repeat_command import command_for_file, repeat_command
+from labrun.command_line.seeds import Seeds
+from labrun.command_line.settings import Settings, get_settings, scenario_folder
+from labrun.hunt.as_test import as_test
+from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.search import Found, Hunt
-from labrun.hunt.steps import Scenario, Step
 from labrun.items.debugging.progress import progress_line
 from labrun.items.identities import TRIAL
 from labrun.items.item_runner import ItemRunner
@@ -39,10 +40,10 @@ from labrun.items.lifecycle.explaining import diagnose
 from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.known_failures import SavedScenario, digest
 from labrun.record import Record, cause_of, facts_of, message_of
-from labrun.solution.solutions import FoundExtras
+from labrun.scenario import Scenario
 from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import Window
+from labrun.trials.virtual_time import VirtualTimeRun, Window
 from labrun.trials.world_run import no_output
 from labrun.worded_finding import warning_of
 from labsim.scheduler.thread_exit import untraced
@@ -51,164 +52,162 @@ from labwatch.findings.explanation import Explanation, Mistake
 __tracebackhide__ = True
 
 MAX_STACK = 5  # lines
+ONE_WALK = Amount(scenarios=1)
+TIME_TO_SHRINK = Amount(seconds=300)  # for the command that shrinks a walk further
 NO_TIME_TO_EXPLAIN = "the hunt had no time left to explain this failure; the command below repeats and explains it"
+
+_TARGETS = pytest.StashKey[dict[str, Target]]()  # by part, so that its items share what they have learned
 
 
 class HuntFailure(Exception):
-    """A hunt has found a failure, and has its cause. `details` are further lines of its message.
+    """A hunt has found a failure, and has its cause. `details` and `origin` are further lines of its message."""
 
-    `continuation` is the command that shrinks the scenario further.
-    """
-
-    def __init__(self, found: Found, details: Sequence[str] = (), continuation: str = "") -> None:
-        where = "in the scenario that failed in the last hunt"
-        if found.outcome.scenario.fixed_name:
-            where = f"in a fixed scenario, after {found.cpu:.1f} s of CPU time"
-        elif found.number:
-            where = f"in scenario {found.number}, after {found.cpu:.1f} s of CPU time"
-        if found.runs or found.is_out_of_time:
-            where += f"; shrunk from {found.first.steps} steps to {found.outcome.steps} in {counted(found.runs, 'run')}"
-        if found.is_out_of_time:
-            where += ", until the time for shrinking was over"
-        if found.origin:
-            where += f"\nthe hunt searched for this worse failure after it had seen: {found.origin}"
-        if continuation:
-            where += f"\nshrinking was cut short; to continue it for a few minutes, run:\n  {continuation}"
+    def __init__(self, outcome: Outcome, details: Sequence[str], origin: str) -> None:
         below = "".join(f"\n  {line}" for line in details)
-        super().__init__(f"{found.outcome.message}{below}\n\n{where}")
-        assert found.outcome.kind is not None
-        self.cause = found.outcome.kind[0]
+        super().__init__(f"{outcome.message}{below}\n\n{origin}")
+        assert outcome.kind is not None
+        self.cause = outcome.kind[0]
 
 
 class HuntRunner(ItemRunner):
     """Runs a hunt. After a failure, `execution` is the trial that failed."""
 
-    execution: ScenarioRun
+    execution: VirtualTimeRun
     final_window: Window | None = Window()  # in which the failure's changes of fields are recorded
 
     def __init__(self, item: pytest.Item) -> None:
         node = item.stash[TRIAL]
-        super().__init__(item, node, get_settings(item.config).for_trial(node))
-        s = self.settings
-        solutions = s.solutions.of(lab_of_part(node.part))
-        self.target = Target(solutions, node.part, s.schedule, s.race_share)
-        self.hunt = Hunt(self.target, s.seeds.of(node.trial), s.hunt or Amount(scenarios=0), self._after_each_run)
+        s = get_settings(item.config).for_trial(node)
+        amount = s.hunt or ONE_WALK  # an editor runs a written scenario without the option
+        super().__init__(item, node, replace(s, hunt=amount, sim=True, isolate=False, paper="fail"))
+        targets = item.config.stash.setdefault(_TARGETS, {})
+        if node.part not in targets:
+            solutions = s.solutions.of(lab_of_part(node.part))
+            targets[node.part] = Target(solutions, node.part, s.schedule, s.race_share, set(s.reported_rules))
+        self.target = targets[node.part]
+        self.hunt = Hunt(self.target, s.seeds.of(node.trial), amount, self._after_each_run)
         self.hunt.inspect = self.inspect_scenario if s.inspect else None
-        self.origin: SavedScenario | None = None  # the known failure that ran last
         self.doubts: list[str] = []  # for each run of a known failure: why a pass proves nothing, or ""
         self.error: Exception | None = None  # of `execution`
+        self.progress_line = progress_line(item.config)
+        self.execution = self.target.new_run(Scenario(), self.hunt.seed)
         self._caught: list[warnings.WarningMessage] = []  # in `execution`, such as those of labgob
         self._has_kept_failure = False
         self._has_named_failure = False
-        self.progress_line = progress_line(item.config)
-        self.execution = self.target.new_run(Scenario(node.part, 3, ()), self.hunt.seed, profile=None)
 
     def run(self) -> None:
-        self.print_line(f"Hunt ({self.node.part}): {PARTS[self.node.part].subject} ...")
         hunt = self.hunt
         try:
             with self.progress_line.showing(self._describe_progress), no_output(), untraced():
-                found = self.search()
+                self.search()
         except KeyboardInterrupt:
             if hunt.last and (self.settings.picture or self.settings.columns or self.settings.watch):
                 self.repeat_with_journal(hunt.last, Window())
             raise
-        finally:
-            self._summarize_search()
-        if found:
-            raise self._explain(found)
-        if hunt.scenarios or hunt.fixed:
-            self._show_coverage()
+        if hunt.found:
+            raise self._explain(hunt.found)
+        self.notes += hunt.notes
         if hunt.warned:
             self._show_warnings(hunt.warned.outcome)
 
+    @abstractmethod
+    def search(self) -> None:
+        """Run the scenarios of `hunt`."""
+
     def _describe_progress(self) -> str:
         hunt = self.hunt
-        if found := hunt.shrinking:
-            return f"shrinking: {found.outcome.steps} of {found.first.steps} steps are left after {found.runs} runs"
-        if not hunt.search_time:
-            step = "repeating an earlier scenario" if self.origin else "running the first scenario"
-            return f"{step}, {hunt.seconds:.0f} s so far"
-        left = f"{max(0, hunt.left):.0f} {'s' if hunt.amount.scenarios is None else 'generated ones'} left"
-        return f"{counted(hunt.fixed_scenarios + hunt.scenarios, 'scenario')}{_speed_of(hunt)}, {left}"
+        if (found := hunt.found or hunt.warned) and (shrinking := found.shrinking):
+            return (
+                f"shrinking: {len(found.outcome.lines)} of {len(found.first.lines)} lines after {shrinking.runs} runs"
+            )
+        if not self.node.is_walks:
+            return f"{self.node.function.replace('_', ' ')}, {hunt.seconds:.0f} s so far"
+        left = f"{max(0, hunt.left):.0f} {'s ' if hunt.amount.scenarios is None else ''}left"
+        return f"{counted(hunt.walks, 'walk')}, {left}"
 
-    def _summarize_search(self) -> None:
-        hunt = self.hunt
-        if self.explained.polling:
-            self.print_line(f"  {self.explained.polling.message}")
-        if hunt.scenarios or hunt.fixed_scenarios:
-            scenarios = counted(hunt.scenarios, "scenario")
-            if hunt.fixed:
-                scenarios = f"{hunt.fixed_scenarios} fixed and {counted(hunt.scenarios, 'generated scenario')}"
-            if hunt.walks:
-                scenarios += f" ({counted(hunt.walks, 'walk')})"
-            self.print_line(f"  {scenarios} in {hunt.search_time:.1f} s{_speed_of(hunt)}; {hunt.cpu:.1f} s of CPU time")
-        if hunt.extra:
-            self.print_line(f"  {self._note_on_own_raft()}")
+    def _after_each_run(self, hunt: Hunt) -> None:
+        if hunt.found and not self._has_kept_failure:
+            self.keep_failure(hunt.found.first)
+        if hunt.found and not self._has_named_failure:  # shrinking and explaining may take a while
+            self._has_named_failure = True
+            self.print_line(f"  found a failure: {shown(hunt.found.first.message)}")
 
-    def _note_on_own_raft(self) -> str:
-        if self.target.solutions.extras.get(self.node.part, FoundExtras()).unserved:  # the probe has found it
-            return f"walks run on your own Raft, and so are slower, because {shown(self.hunt.extra)}"
-        return f"some walks ran again on your own Raft, because {shown(self.hunt.extra)}"
+    def keep_failure(self, outcome: Outcome) -> None:
+        """Keep a failure safe before it is recorded or shrunk."""
+        assert outcome.kind is not None
+        record = plain_failure(self.item, self.settings, outcome.kind[0], outcome.message)
+        keep_unexplained(self.item.config, record.changed(repeat=self.command(outcome)), to_saved(outcome))
+        self._has_kept_failure = True
+
+    # --- known failures ---
+
+    def try_saved(self, saved: SavedScenario) -> Outcome:
+        """Run a stored scenario, and note in `doubts` whether it has tested what it once did."""
+        scenario = saved.scenario
+        if scenario.name and scenario not in self._cases_named(scenario.name) and not scenario.learns:
+            self.doubts.append("the messages or lines that it disturbs did not occur")
+            return Outcome(scenario, saved.seed)
+        outcome = self.hunt.try_stored(scenario, saved.seed)
+        self.doubts.append(self._doubt_about(outcome))
+        return outcome
+
+    def _cases_named(self, name: str) -> list[Scenario]:
+        written = self.target.plan.written.get(name)
+        return self.target.cases_of(written) if written else []
+
+    def _doubt_about(self, outcome: Outcome) -> str:
+        files = self.target.solutions.modules()
+        for line in outcome.unreached_stalls:
+            if not line.exists_in(files):
+                return f"it stalls threads before {shown(str(line))}, which your code no longer has"
+        if outcome.has_missed_a_state:
+            return f"it did not reach its situation ({shown(self.target.plan.situation_of(outcome.scenario))})"
+        return ""
+
+    # --- explaining ---
 
     def _explain(self, found: Found) -> HuntFailure:
         """Record and examine the failing scenario, as far as the hunt's time allows. Return the hunt's failure."""
-        if not self.hunt.has_time_to_explain(found.outcome):
-            self.execution = self.target.new_run(found.outcome.scenario, found.outcome.seed, self.target.profile)
-            self.error = None
+        outcome = found.outcome
+        if not self.hunt.has_time_to_explain(outcome):
+            self.execution, self.error = self.new_run(outcome), None
             self.explained.failure = Explanation(facts=(NO_TIME_TO_EXPLAIN,))
-            return HuntFailure(found, continuation=self.offer_to_shrink(found))
-        self.run_visibly(found.outcome)
+            return HuntFailure(outcome, (), self._origin_of(found))
+        self.run_visibly(outcome)
         with self.progress_line.showing_time("explaining the failure"):
-            self.repeat_with_journal(found.outcome, self.final_window)
-            if self.hunt.has_time_to_explain(found.outcome):
+            self.repeat_with_journal(outcome, self.final_window)
+            if self.hunt.has_time_to_explain(outcome):
                 self.execution.try_without_stalls(LabTest(), self.error)
-            self.note_stand_in(self.execution)
-            failure = HuntFailure(found, self._details(), self.offer_to_shrink(found))
+            self.notes += self.execution.notes(has_failed=True)
+            failure = HuntFailure(outcome, self._stack_of_error() or self._rest_of_message(), self._origin_of(found))
             error = failure if self.error is None else self.error
             self.explained.failure = diagnose(Examination(self.execution, error, self._caught))
         return failure
 
+    def _origin_of(self, found: Found) -> str:
+        if name := found.first.scenario.name:
+            return f"in the scenario: {self.target.plan.written[name].title}"
+        origin = "in the walk that failed in an earlier hunt"
+        if found.number:
+            origin = f"in walk {found.number}, after {found.cpu:.1f} s of CPU time"
+        if shrinking := found.shrinking:
+            before, after = len(found.first.lines), len(found.outcome.lines)
+            origin += f"; shrunk from {before} lines to {after} in {counted(shrinking.runs, 'run')}"
+        if shrinking and shrinking.is_cut_short and found.number:
+            command = self._command_with_seed(self.target.test, TIME_TO_SHRINK, found.first.seed, found.first)
+            origin += f"\nshrinking was cut short; to give it a few minutes, run:\n  {command}"
+        return origin
+
     def run_visibly(self, outcome: Outcome) -> None:
         """Run a scenario with the solution's output and breakpoints, if a user is watching. This decides nothing."""
-
-    def offer_to_shrink(self, found: Found) -> str:
-        """Offer a user to continue the shrinking of a failure. Return the command for that, or ""."""
-        return ""
 
     def error_of_trial(self, raised: BaseException) -> BaseException:
         return self.error if isinstance(raised, HuntFailure) and self.error is not None else raised
 
-    def _show_coverage(self) -> None:
-        """Say how many of the patterns' situations the hunt has reached, and name those that it has tried in vain."""
-        coverage, profile = self.hunt.coverage, self.target.profile
-        reached = sum(tries.is_reached for tries in coverage.values())
-        untried = sum(not tries.count for tries in coverage.values())
-        self.print_line(f"  {profile.summary}")
-        rest = f"; hunt longer to try {untried} more" if untried else ""
-        self.print_line(f"  the hunt aims at {len(coverage)} tricky situations, and has tested {reached}{rest}")
-        plan = self.target.plan
-        if ruled_out := len({pattern.situation for pattern in (*plan.patterns, *plan.boundaries)} - coverage.keys()):
-            self.print_line(f"  this design rules out {counted(ruled_out, 'other situation')}")
-        missed = [situation for situation, tries in coverage.items() if tries.count and not tries.is_reached]
-        for situation in missed:
-            sweep = next((cases for cases in self.hunt.cases.values() if situation in cases), [situation])
-            first, *others = (case for case in sweep if case in missed)
-            if situation == first:
-                more = f" (and {counted(len(others), 'similar situation')})" if others else ""
-                self.print_line(f"  never reached in {counted(coverage[first].count, 'scenario')}: {first}{more}")
-
-    def new_run(self, outcome: Outcome) -> ScenarioRun:
+    def new_run(self, outcome: Outcome) -> VirtualTimeRun:
         """Prepare a run that repeats an outcome, and keeps its journal."""
-        run = self.target.new_run(
-            outcome.scenario,
-            outcome.seed,
-            self.target.profile,
-            wait_for_calls=outcome.waited_for_calls,
-            keep_journal=True,
-        )
+        run = self.target.new_run(outcome.scenario, outcome.seed, keep_journal=True)
         run.reported_rules = frozenset(outcome.reported_rules)
-        run.extra = outcome.extra or None  # so that a walk does not begin on the stand-in again
         return run
 
     def repeat_with_journal(self, outcome: Outcome, window: Window | None) -> None:
@@ -236,168 +235,83 @@ class HuntRunner(ItemRunner):
         places = (Place(frame.f_code.co_name, frame.f_code.co_filename, line) for frame, line in frames)
         return [shown(str(place)) for place in places if self.target.solutions.owns(place.file)][:MAX_STACK]
 
-    def _show_warnings(self, shrunk: Outcome) -> None:
-        """Show the warnings of the shrunk scenario with its test, and then those of other kinds."""
-        for kind, warning in shrunk.warnings.items():
+    def _show_warnings(self, first: Outcome) -> None:
+        """Show the warnings of the first scenario that had any, and then those of other kinds."""
+        for kind, warning in first.warnings.items():
             self.warn(warning_of(kind, warning))
-        self.print_line("  to see this again, save these lines as test_scenario.py, and run it with the same solution:")
-        for line in self._as_test(shrunk).splitlines():
-            self.print_line(line)
         for kind, warning in self.hunt.warnings.items():
-            if kind not in shrunk.warnings:
+            if kind not in first.warnings:
                 self.warn(warning_of(kind, f"in another scenario: {warning}"))
 
-    def _as_test(self, outcome: Outcome) -> str:
-        marker = f"seed={outcome.seed}"
-        if self.settings.race_share is not None:
-            marker += f", race={self.settings.race_share}"
-        if self.settings.schedule != "random":
-            marker += f', schedule="{self.settings.schedule}"'
-        return self.target.plan.as_test(outcome.scenario, outcome.lines, marker)
-
-    @abstractmethod
-    def search(self) -> Found | None:
-        """Run the scenarios, and return the first failure."""
-
-    def try_saved(self, saved: SavedScenario) -> Outcome:
-        """Run a stored scenario. One that a sweep has replaced has several cases, which run until one of them fails."""
-        stored = from_saved(saved, self.hunt.target.part)
-        outcomes = []
-        for scenario in self.target.cases_of(stored):
-            self.hunt.try_scenario(scenario, saved.seed)
-            self._after_each_run(self.hunt)
-            assert self.hunt.last is not None
-            outcomes.append(self.hunt.last)
-            if self.hunt.last.kind:
-                break
-        self.doubts.append(self._doubt_about(outcomes))
-        return outcomes[-1] if outcomes else Outcome(stored, saved.seed, waited_for_calls=False)
-
-    def _doubt_about(self, outcomes: Sequence[Outcome]) -> str:
-        """Return why the cases of a stored scenario have not tested what they once did, or "" if they have."""
-        if not outcomes:
-            return "the messages or lines that it disturbs did not occur"
-        files = self.target.solutions.modules()
-        for outcome in outcomes:
-            for line in outcome.unreached_stalls:
-                if not line.exists_in(files):
-                    return f"it stalls threads before {shown(str(line))}, which your code no longer has"
-            # A generated scenario has no situation, and many of its waits were in vain when it failed, too.
-            situation = self.target.plan.situation_of(outcome.scenario)
-            if situation and outcome.has_missed_a_state:
-                return f"it did not reach its situation ({shown(situation)})"
-        return ""
-
-    def save(self, outcome: Outcome, number: int) -> SavedScenario:
-        """Return the stored form of a scenario. `number` is 0 for a known failure, which keeps its command."""
-        if not number and self.origin and self.origin.number:
-            return to_saved(outcome, self.origin.hunt_seed, self.origin.number)
-        return to_saved(outcome, self.hunt.seed, number or 1)
-
-    def listed(self, saved: SavedScenario, outcome: Outcome, number: int) -> SavedScenario:
-        """Return a stored scenario whose command runs nothing else.
-
-        A fixed scenario gets a command that no other one has, and so does a repeated one that has changed.
-        """
-        saved = replace(saved, is_listed=True)
-        if (number and not outcome.scenario.fixed_name) or saved == self.origin:
-            return saved
-        content = digest(to_saved(outcome, 0, 0))
-        return replace(saved, hunt_seed=int(content, 16) % MAX_SEED, number=1)
-
-    def keep_failure(self, outcome: Outcome, number: int) -> None:
-        """Keep a failure safe before it is recorded or shrunk."""
-        assert outcome.kind is not None
-        saved = self.save(outcome, number)
-        record = plain_failure(self.item, self.settings, outcome.kind[0], outcome.message)
-        keep_unexplained(self.item.config, record.changed(repeat=self.command(saved)), saved)
-        self._has_kept_failure = True
-
-    def inspect_scenario(self, outcome: Outcome, number: int) -> None:
+    def inspect_scenario(self, outcome: Outcome) -> None:
         """Repeat a scenario with a full recording if it has a new symptom. The first scenario also shows the waits."""
         claims = claims_of(self.item.config)
-        new = [symptom for symptom in (self.node.test, *outcome.symptoms) if claims.claim(self.item, symptom)]
+        new = [symptom for symptom in (self.target.test, *outcome.symptoms) if claims.claim(self.item, symptom)]
         if not new:
             return
         if outcome.kind:
-            self.keep_failure(outcome, number)
+            self.keep_failure(outcome)
         claims.answers.update(dict.fromkeys(new, Answer(self.node.test, Mistake())))
         earlier = self.explained.findings
         self.repeat_with_journal(outcome, Window())
         examination = Examination(self.execution, self.error, self._caught)
         self.explained.inspect(examination)
-        self.report_symptoms(outcome, number, examination)
+        self.report_symptoms(outcome, examination)
         self.explained.findings = tuple(
             {finding.key: finding for finding in (*self.explained.findings, *earlier)}.values()
         )
 
-    @abstractmethod
-    def report_symptoms(self, outcome: Outcome, number: int, examination: Examination) -> None:
+    def report_symptoms(self, outcome: Outcome, examination: Examination) -> None:
         """Pass on a scenario that has just been recorded. `explained.findings` and `error` are its own."""
 
-    def _details(self) -> list[str]:
-        return self._stack_of_error() or self._rest_of_message()
+    # --- the record ---
 
-    def command(self, saved: SavedScenario) -> str:
-        """Return the command that begins with a stored scenario. Without the store, it hunts up to the scenario."""
-        return self.command_for(Amount(scenarios=saved.number), saved.hunt_seed)
+    def command(self, outcome: Outcome) -> str:
+        """Return a command that repeats a run, and needs nothing from the cache."""
+        seed = self.target.seed_for(outcome)
+        if seed is None:
+            try:
+                return command_for_file(self.item.config, self._ignoring(outcome), self._save_as_test(outcome))
+            except OSError:  # the report asks the user to save the test under this name
+                return command_for_file(self.item.config, self._ignoring(outcome), Path("test_scenario.py"))
+        return self._command_with_seed(outcome.scenario.name or self.target.test, ONE_WALK, seed, outcome)
 
-    def command_for(self, amount: Amount, seed: int) -> str:
-        settings = replace(self.settings, hunt=amount, seeds=Seeds(seed))
-        return repeat_command(self.item.config, settings, replace(self.node, trial=0))
+    def _command_with_seed(self, name: str, amount: Amount, seed: int, outcome: Outcome) -> str:
+        settings = replace(self._ignoring(outcome), hunt=amount, seeds=Seeds(seed))
+        return repeat_command(self.item.config, settings, replace(self.node, function=name, trial=0))
 
-    def _after_each_run(self, hunt: Hunt) -> None:
-        if hunt.found and not self._has_kept_failure:
-            self.keep_failure(hunt.found.first, hunt.found.number)
-        if hunt.found and not self._has_named_failure:  # shrinking and explaining may take a while
-            self._has_named_failure = True
-            self.print_line(f"  found a failure: {shown(hunt.found.first.message)}")
+    def _ignoring(self, outcome: Outcome) -> Settings:
+        return replace(self.settings, reported_rules=frozenset(outcome.reported_rules))
+
+    def _save_as_test(self, outcome: Outcome) -> Path:
+        """Write a scenario into a file whose name no other scenario gets. Raises OSError."""
+        test = as_test(self.target, outcome)
+        file = scenario_folder(self.item.config) / f"walk_{self.node.part}_{digest(test)[:6]}.py"
+        file.write_text(test, encoding="utf-8")
+        return file
 
     def record(self, error: BaseException | None) -> Record:
-        record, found = super().record(error).changed(seed=self.hunt.seed), self.hunt.found
-        if found:
-            command = self.command(self.save(found.outcome, found.number))
+        hunt = self.hunt
+        record = super().record(error).changed(seed=hunt.seed)
+        if found := hunt.found:
             return record.changed(
-                story=self._as_test(found.outcome),
-                repeat=command,
+                seed=seed if (seed := self.target.seed_for(found.first)) is not None else hunt.seed,
+                story=as_test(self.target, found.outcome),
+                repeat=self.command(found.outcome),
                 situation=self.target.plan.situation_of(found.outcome.scenario),
                 failure_kind=kind_of(self.error),
             )
-        if self.hunt.scenarios or self.hunt.cases:
-            settings = replace(self.settings, hunt=Amount(scenarios=self.hunt.scenarios or 1))  # a time would vary
-            return record.with_findings(each for each in record.all_findings if not each.is_broken_rule).changed(
-                repeat=repeat_command(self.item.config, settings, self.node),
-                unchecked=(*map(shown, self._unchecked()), *self.explained.uninspected),
-            )
-        return record
-
-    def _unchecked(self) -> list[str]:
-        """Return the rules that do not apply to the solution, and a sweep that has no cases, each with its reason."""
-        unchecked = list(self.target.profile.unchecked)
-        for sweep in self.target.plan.sweeps:
-            has_begun = any(situation_of(function) in self.hunt.cases for function in sweep.functions)
-            if has_begun and not self.target.learning(sweep).learned and not self.target.learning(sweep).kind:
-                unchecked.append(sweep.unchecked)
-        return unchecked
+        if error is not None:
+            return record
+        settings = replace(self.settings, hunt=Amount(scenarios=hunt.walks or 1))  # a time would vary
+        return record.with_findings(each for each in record.all_findings if not each.is_broken_rule).changed(
+            repeat=self.command(hunt.warned.outcome)
+            if hunt.warned
+            else repeat_command(self.item.config, settings, self.node),
+            unchecked=(*map(shown, hunt.unchecked), *self.explained.uninspected),
+        )
 
 
-def _speed_of(hunt: Hunt) -> str:
-    return f", {hunt.rate:.0f} a second" if hunt.rate >= 1 else ""
-
-
-def to_saved(outcome: Outcome, hunt_seed: int, number: int) -> SavedScenario:
+def to_saved(outcome: Outcome) -> SavedScenario:
     """Return the scenario of an outcome in the form that the store of known failures keeps."""
-    scenario = outcome.scenario
-    return SavedScenario(
-        scenario.servers,
-        scenario.steps,
-        outcome.seed,
-        scenario.checks_duties,
-        hunt_seed,
-        number,
-        reported_rules=outcome.reported_rules,
-    )
-
-
-def from_saved(saved: SavedScenario, part: str) -> Scenario:
-    return Scenario(part, saved.servers, tuple(Step(*fields) for fields in saved.steps), saved.checks_duties)
+    return SavedScenario(outcome.scenario, outcome.seed, outcome.reported_rules)

@@ -59,7 +59,7 @@ class Judging:
         """Return the verdict. Raises only if there is none, as after a skip or Ctrl-C."""
         if not _runs_when_called(self._item.obj):
             pytest.fail("a lab test must be a plain function: remove `async` and `yield`", pytrace=False)
-        self._choose_base()
+        self._rehearse()
         try:
             with warnings.catch_warnings(record=True) as caught:
                 repetitions = MAX_BUSY_RUNS if self._can_run_again() else 0
@@ -73,13 +73,11 @@ class Judging:
                 warnings.warn_explicit(w.message, w.category, w.filename, w.lineno, source=w.source)  # for pytest
         return Verdict(error, caught, self.subtest_error is not None, self._confirmation)
 
-    def _choose_base(self) -> None:
-        """A saved walk begins again if it must leave its stand-in. Let that happen before the user sees its output."""
+    def _rehearse(self) -> None:
         lab_item = self._lab_item
-        may_be_walk = lab_item.node.is_scenario and len(self.run.lab.pieces) > 1
-        if may_be_walk and isinstance(self.run, VirtualTimeRun) and not lab_item.is_job:
+        if lab_item.node.is_scenario and isinstance(self.run, VirtualTimeRun) and not lab_item.is_job:
             with lab_item.hidden_runs("preparing the scenario"):
-                self.run.choose_base(lab_item.test())
+                self.run.rehearse(lab_item.test())
             time_limit.restart(self._item)
 
     def _run_once(self) -> BaseException | None:

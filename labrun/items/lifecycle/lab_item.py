@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from labrun.catalog.description import Lab
 from labrun.command_line import pytest_internals
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings
@@ -20,6 +21,7 @@ from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.solutions import Solutions
 from labrun.trials.real_time import RealTimeRun
 from labrun.trials.similar_failure import symptom_of
+from labrun.trials.tools import tools_of
 from labrun.trials.trial_run import LabTest, TrialRun
 from labrun.trials.virtual_time import VirtualTimeRun, Window
 from labrun.trials.world_run import WorldRun
@@ -101,7 +103,7 @@ class LabItem:
         )
 
     def _new_run(self, solutions: Solutions, settings: Settings, out: Callable[[str], None]) -> TrialRun:
-        trial = _run_class(settings)(
+        trial = _run_class(settings, solutions.lab)(
             solutions,
             self.item.path,
             self.node.function,
@@ -140,9 +142,9 @@ class HiddenSubtests:
             self.symptoms.add(symptom_of(e))
 
 
-def _run_class(settings: Settings) -> type[TrialRun]:
+def _run_class(settings: Settings, lab: Lab) -> type[TrialRun]:
     if not settings.isolate:
-        return VirtualTimeRun if settings.sim else RealTimeRun
+        return tools_of(lab).virtual_run() if settings.sim else RealTimeRun
     from labrun.isolated.judge.run import IsolatedRun, RealTimeIsolatedRun  # not on Windows
 
     return IsolatedRun if settings.sim else RealTimeIsolatedRun

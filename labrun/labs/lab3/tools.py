@@ -11,7 +11,7 @@ from labrun.trials.tools import Diagnostics
 if TYPE_CHECKING:
     from labrun.hunt.plan import Plan
     from labrun.isolated.judge.judge import Judge
-    from labrun.solution.solutions import FoundExtras, Solutions
+    from labrun.trials.virtual_time import VirtualTimeRun
     from labwatch import Journal
 
 
@@ -33,13 +33,13 @@ class ServiceTools(RaftTools):
         faults = [event.time for event in journal.events if isinstance(event, Connect | Crash | Partition | Start)]
         return max([float(operation.called), *faults])
 
-    def find_extras(self, solutions: Solutions, part: str) -> FoundExtras:
-        from labrun.labs.lab3.walks.probe import find_extras
+    def virtual_run(self) -> type[VirtualTimeRun]:
+        from labrun.labs.lab3.stand_in.run import ServiceRun
 
-        return find_extras(solutions, part)
+        return ServiceRun
 
     def hunts(self) -> Mapping[str, Plan]:
-        from labrun.labs.lab3.hunt import PLANS
+        from labrun.labs.lab3.hunt.parts import PLANS
 
         return PLANS
 

@@ -232,7 +232,7 @@ class Delays:
     @property
     def has_held(self) -> bool:
         """Whether a message or a service has been held since the last `release` or `lose`."""
-        return bool(self._held)  # a lock would let a hunt, which looks before each step, change the schedule
+        return bool(self._held)
 
     @property
     def has_faults(self) -> bool:
@@ -243,14 +243,6 @@ class Delays:
     def delays_a_service(self) -> bool:
         """Whether a service is slow, or has been held since the last `release` or `lose`."""
         return bool(self._slow) or any(held.request is None for held in self._held)
-
-    def wait_until_held(self, seconds: float) -> bool:
-        """Wait up to `seconds` until a message is held, and return whether one is."""
-        for _ in range(round(seconds / POLL)):
-            if self.has_held:
-                break
-            time.sleep(POLL)
-        return self.has_held
 
     def stop_holding(self) -> None:
         """Stop holding, dropping and delaying new messages. Held messages stay held, so new ones overtake them."""

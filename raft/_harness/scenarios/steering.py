@@ -1,4 +1,4 @@
-"""The waits with which a fixed scenario steers servers into its situation, as `cfg.scenario`.
+"""The waits with which a written scenario steers servers into its situation, as `cfg.scenario`.
 
     with make_config(3) as cfg, cfg.scenario as scenario:
         leader, follower, other = scenario.wait_for_leader()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kvraft._harness.scenarios.steering import ServiceSteering
 from shardctrler._harness.client import FIRST_GID
-from shardctrler._harness.scenarios.random_clients import check_all_configs
+from shardctrler._harness.scenarios.all_configs import check_all_configs
 
 __tracebackhide__ = True
 

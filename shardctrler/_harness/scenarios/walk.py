@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from kvraft._harness.scenarios.walk import KEYS, Walk
-from shardctrler._harness.scenarios.random_clients import check_all_configs
+from shardctrler._harness.scenarios.all_configs import check_all_configs
 
 __tracebackhide__ = True
 

@@ -184,12 +184,11 @@ class MovingShard:
                 scenario.happens(lambda: delays.count_held(route.senders, [deposed]), MAX_MOVE)
             yield route.senders, route.receivers, successor
 
-    def watch_move(self) -> list[str]:
-        """Move the shard without a fault, and return the names of the requests between the groups, in their order."""
-        return list(dict.fromkeys(self.watch_requests()))
-
     def watch_requests(self) -> list[str]:
-        """Like `watch_move`, but repeat a name for each request with other arguments, as for another shard."""
+        """Move the shard without a fault, and return the names of the requests between the groups, in their order.
+
+        A name is repeated for each request with other arguments, as for another shard.
+        """
         self._scenario.wait_for_heartbeats(self.old, self.new)
         since = len(self._requests)
         self.move()

@@ -120,27 +120,6 @@ class ShardWalk(Walk):
                 self._last_transfer = self._cfg.seconds()
         return super()._lets_pass(message)
 
-    def retire(self, g: int) -> None:
-        """Let a group get the keys, hand them over and shut down. Then restart the others, and let each client read."""
-        # A new client asks only the newest owners, so its reads wait for a slow transfer. But an owner may answer under
-        # an older configuration in which it had the key, too. So the groups also get the time that the assignment
-        # allows.
-        self.settle()
-        others = [other for other in range(len(self._groups)) if other != g]
-        self.join(*others)
-        self._cfg.sleep(TRANSFER_TIME)
-        for key in KEYS[1:]:
-            self.move(key, g)
-        self._let_all_clients_read()
-        self._read_each_key(self._steering.new_client())
-        self.leave(g)
-        self._read_each_key(self._steering.new_client())
-        self._cfg.sleep(TRANSFER_TIME)
-        self.crash(*self._groups[g]._numbers)
-        for other in others:
-            self.restart(*self._groups[other]._numbers)
-        self._let_all_clients_read()
-
     def _time_to_catch_up(self) -> float:
         return TRANSFER_TIME * sum(operation.kind != "Query" for operation in self._mck.history)
 

@@ -202,7 +202,7 @@ def TestMovingShard(make_config):
         shard = scenario.moving_shard()
         shard.write_without_reply()
         assert scenario.has_saved(shard.new, "apple") and not scenario.has_snapshots(shard.new, "apple")
-        first, *_ = shard.watch_move()
+        first, *_ = shard.watch_requests()
         held = shard.move_and_hold(first)
         assert held.receiver in held.receivers != held.senders
         held.let_retry_overtake()

@@ -14,9 +14,9 @@ from typing import NamedTuple
 
 from kvraft._harness.scenarios.walk import KEYS
 from labrun.hunt.activity import Activity
-from labrun.hunt.steps import WAIT, Step
-from labrun.labs.lab3.walks.lines import SERVERS, disturbance, literal, operation_step, start_step, walk_step
-from labrun.labs.lab3.walks.steps import FAULTS, HIDDEN_COMMITS, MESSAGES, OUTAGE, Fault, WalkSteps
+from labrun.hunt.walks import literal, sleep, step
+from labrun.labs.lab3.hunt.lines import SERVERS, disturbance, operation_line, start_line
+from labrun.labs.lab3.hunt.walks import FAULTS, HIDDEN_COMMITS, MESSAGES, OUTAGE, Fault, WalkSteps
 from shardctrler.api import NShards
 from shardkv.api import key2shard
 from shardkv.config import GIDS
@@ -32,7 +32,7 @@ RETIRING_SHARE = 0.2  # of the walks shut a group down
 UNATTENDED_SHARE = 0.1  # of the walks have a transfer and a change of leaders without clients
 INVOLVED_SHARE = 0.7  # of the faults begin around a change, and as many hit one of its groups
 TRANSFER_TIME = 0.15  # s after a change in which most services move its shards
-MOVE_PAUSE = 300  # ms in which most services have completed a move
+MOVE_PAUSE = sleep(0.3)  # in which most services have completed a move
 NOTICE = 0.05  # s. A fault that begins so long before a change may still last during its transfer
 
 
@@ -49,7 +49,7 @@ class ControllerSteps(WalkSteps):
         """Return the name of a server. In half of the walks, a group always joins with the same one."""
         return f"server-{gid}" if self._style_of_values < 0.5 else next(self._values)
 
-    def _operation(self) -> Step:
+    def _operation(self) -> str:
         rng = self._rng
         method = rng.choice(["Join", "Leave", "Move", "Query"])
         gids = rng.sample(self._gids, rng.choice([1, 1, 2]))
@@ -61,10 +61,10 @@ class ControllerSteps(WalkSteps):
             arguments = [literal(rng.randrange(NShards)), literal(gids[0])]
         else:
             arguments = [literal(rng.choice([-1, rng.randrange(self.operations // 4)]))]
-        return operation_step(self._client(), method, *arguments)
+        return operation_line(self._client(), method, *arguments)
 
     @classmethod
-    def _forcing_snapshot(cls) -> Iterator[Step]:
+    def _forcing_snapshot(cls) -> Iterator[str]:
         """Yield nothing: a controller makes no snapshots."""
         yield from ()
 
@@ -113,18 +113,18 @@ class ShardSteps(WalkSteps):
         return comment
 
     @classmethod
-    def _calm_faults(cls) -> Iterator[Step]:
+    def _calm_faults(cls) -> Iterator[str]:
         for g in (0, 1):
-            yield from (walk_step("move", literal(key), g) for key in MOVING_KEYS)
-            yield walk_step("write_each_key")
+            yield from (step("move", literal(key), g) for key in MOVING_KEYS)
+            yield step("write_each_key")
         yield from cls._calm_faults_of(1, range(2 * SERVERS, 3 * SERVERS))
 
-    def _start(self) -> Step:
-        return start_step(self._clients, sorted(self._rng.sample(GROUPS, self._rng.randint(1, len(GROUPS)))))
+    def _start(self) -> str:
+        return start_line(self._clients, sorted(self._rng.sample(GROUPS, self._rng.randint(1, len(GROUPS)))))
 
     def _add_faults(self) -> None:
         for key, g in self._owners.items():
-            self._add(0, walk_step("move", literal(key), g))
+            self._add(0, step("move", literal(key), g))
         changes_members = not self._delays_transfers and self._rng.random() < 0.6
         keys = self._rng.choice([MOVING_KEYS, MOVING_KEYS[:1]]) if len(self._keys) > 1 else MOVING_KEYS[:1]
         retiring, unattended = self._some_change(RETIRING_SHARE), self._some_change(UNATTENDED_SHARE)
@@ -147,19 +147,16 @@ class ShardSteps(WalkSteps):
         """Return the number of a change for a share of the walks."""
         return self._rng.randint(1, self._change_count) if self._rng.random() < share else None
 
-    def _move(self, time: float, key: str) -> Step:
+    def _move(self, time: float, key: str) -> str:
         old = self._owners[key]
         new = self._owners[key] = self._rng.choice([g for g in self._running if g != old])
         self._changes.append(Change(time, key, old, new))
-        return walk_step("move", literal(key), new)
-
-    def _move_and_wait(self, time: float, key: str) -> Step:
-        return self._move(time, key)._replace(pause=MOVE_PAUSE)
+        return step("move", literal(key), new)
 
     def _catch_up(self, time: float, key: str) -> None:
         """End the faults and the earlier transfers, so that the next move of a key begins at once."""
-        move = walk_step("move", literal(key), self._owners[key])
-        self._add(time, move, walk_step("write_each_key", pause=MOVE_PAUSE))
+        move = step("move", literal(key), self._owners[key])
+        self._add(time, move, step("write_each_key"), MOVE_PAUSE)
 
     def _retire_owner(self, time: float, key: str) -> None:
         """Shut down the owner of a key. The new owner's leader may miss the end of the transfer, and lead again."""
@@ -171,14 +168,14 @@ class ShardSteps(WalkSteps):
         if rng.random() < 0.8:
             leader, method = f"cfg.walk.leader({new})", self._kind_of_transfer()
             loss = disturbance("requests", f"[{leader}]", self._all_servers(old), method, 2 * TRANSFER_TIME, None)
-            self._add(time, loss._replace(pause=MOVE_PAUSE), walk_step("cut_off", leader))
-            returning = [walk_step("reconnect", new), walk_step("elect", f"cfg.walk.former_leader({new})")]
+            self._add(time, loss, MOVE_PAUSE, step("cut_off", leader))
+            returning = [step("reconnect", new), step("elect", f"cfg.walk.former_leader({new})")]
         else:
-            returning = [walk_step("restart", *self._numbers(g)) for g in self._running]
-        self._add(time, walk_step("shut_down", old), *returning)
+            returning = [step("restart", *self._numbers(g)) for g in self._running]
+        self._add(time, step("shut_down", old), *returning)
         for _ in range(3):  # each group hands the shard over, and gets it
-            self._add(time, self._move_and_wait(time, key))
-        self._add(time, walk_step("check_majority"))
+            self._add(time, self._move(time, key), MOVE_PAUSE)
+        self._add(time, step("check_majority"))
 
     def _move_unattended(self, time: float, key: str) -> None:
         """Move a shard without clients, whose requests would repair a group that is stuck. Then move all keys on.
@@ -187,18 +184,18 @@ class ShardSteps(WalkSteps):
         """
         self._catch_up(time, key)
         for entries in HIDDEN_COMMITS:
-            move = self._move_and_wait(time, key)
+            move = self._move(time, key)
             change = self._changes[-1]
             servers = {g: self._rng.sample(self._numbers(g), 2) for g in (change.old, change.new)}
-            elections = [walk_step("elect", earlier) for earlier, _ in servers.values()]
-            self._add(time, *elections, WAIT._replace(pause=MOVE_PAUSE))
+            elections = [step("elect", earlier) for earlier, _ in servers.values()]
+            self._add(time, *elections, MOVE_PAUSE)
             for g, (_, leader) in servers.items():
-                self._add(time, walk_step("elect", leader), walk_step("hide_commits", g, entries))
-            self._add(time, move, *elections)
+                self._add(time, step("elect", leader), step("hide_commits", g, entries))
+            self._add(time, move, MOVE_PAUSE, *elections)
             for other in MOVING_KEYS:
                 if self._owners[other] == change.new:
                     self._add(time, self._move(time, other))
-            self._add(time, walk_step("write_each_key"))
+            self._add(time, step("write_each_key"))
 
     def _kind_of_transfer(self) -> str:
         """Return one kind of requests between the groups, or "" for all while the hunt knows none."""
@@ -206,7 +203,7 @@ class ShardSteps(WalkSteps):
 
     def _join_or_leave(self, time: float) -> None:
         groups = self._rng.sample(GROUPS, self._rng.choice([1, 1, 2]))
-        self._add(time, walk_step(self._rng.choice(["join", "leave"]), *sorted(groups)))
+        self._add(time, step(self._rng.choice(["join", "leave"]), *sorted(groups)))
 
     def _kinds_of_faults(self) -> list[Fault]:
         return [*super()._kinds_of_faults(), self._disturb_transfers, self._disturb_transfers, self._disturb_queries]
@@ -249,10 +246,10 @@ class ShardSteps(WalkSteps):
         for caller, called in ((first.old, first.new), (first.new, first.old)):
             leader, successor = rng.sample(self._numbers(caller), 2)
             hold = disturbance(messages, f"[{leader}]", self._all_servers(called), method, TRANSFER_TIME, until)
-            self._add(first.time, walk_step("elect", leader))
+            self._add(first.time, step("elect", leader))
             self._add(first.time, hold)
-            self._add(first.time + TRANSFER_TIME, walk_step("elect", successor))
-            self._add(later.time, walk_step("elect", leader))
+            self._add(first.time + TRANSFER_TIME, step("elect", successor))
+            self._add(later.time, step("elect", leader))
         for caller, called in ((later.old, later.new), (later.new, later.old)):
             servers = self._all_servers(caller), self._all_servers(called)
             self._add(later.time, disturbance("requests", *servers, "", TRANSFER_TIME + NOTICE, None))
@@ -273,29 +270,30 @@ class ShardSteps(WalkSteps):
             own, others, during = self._all_servers(down), self._all_servers(other), time - change.time
             self._add(change.time, disturbance("replies", own, others, "", during, None))
             self._add(change.time, disturbance("requests", others, own, "", during, None))
-        crash = walk_step("crash", *self._numbers(down), pause=OUTAGE)
-        self._add(time, crash, walk_step("check_sizes"), walk_step("restart_crashed", down))
+        crash = step("crash", *self._numbers(down))
+        self._add(time, crash, sleep(OUTAGE), step("check_sizes"), step("restart_crashed", down))
 
     def _demand_progress(self, time: float) -> None:
         if self._rng.random() < 0.3:
-            self._add(time, walk_step("check_without", self._group(time)))
+            self._add(time, step("check_without", self._group(time)))
         else:
             super()._demand_progress(time)
 
-    def _last_fault(self) -> Iterator[Step]:
-        """Also move a shard to the group of the server that is cut off, or away from it."""
+    def _last_fault(self) -> Iterator[str]:
+        """Also move a shard between two groups that each have a bare majority."""
         move = self._move(self._length, self._rng.choice(MOVING_KEYS))
         for g in (self._changes[-1].old, self._changes[-1].new):
-            yield walk_step("cut_off", self._server(g))
+            yield from self._bare_majority(g)
         yield move
 
-    def _before_echo(self) -> Iterator[Step]:
+    def _before_echo(self) -> Iterator[str]:
         if self._rng.random() < 0.7:
             yield from (self._move(self._length, key) for key in MOVING_KEYS)
-            yield walk_step("write_each_key")
+            yield step("write_each_key")
 
-    def _new_leaders(self) -> Iterator[Step]:
-        yield from map(self._new_leader, sorted(set(self._owners.values())))
+    def _new_leaders(self) -> Iterator[str]:
+        for g in sorted(set(self._owners.values())):
+            yield from self._new_leader(g)
 
 
 def _servers_of(g: int) -> range:

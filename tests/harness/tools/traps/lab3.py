@@ -84,10 +84,21 @@ WITHOUT_THE_NUMBER = compares_only("Kind", "Key", "Clerk", "Num", "Shard")
 PLANTED = [
     plant("3A", "A lost reply", "no-duplicate-table", NO_TABLE, ONE_DESIGN, found_by="TestUnreliableOneKey3A"),
     # A leader cannot commit until the clerk has repeated its Append there. Then it commits both entries.
-    plant("3A", "A lost reply", "table-only-in-handler", TABLE_ONLY_IN_HANDLER, found_by="twice_in_the_log"),
+    plant(
+        "3A",
+        "A lost reply",
+        "table-only-in-handler",
+        TABLE_ONLY_IN_HANDLER,
+        found_by="executes_once_what_is_logged_twice",
+    ),
     # A copy of an Append arrives after the clerk's next write.
     plant(
-        "3A", "A lost reply", "table-knows-only-last-number", ONLY_THE_LAST_NUMBER, IMPATIENT, found_by="late_request"
+        "3A",
+        "A lost reply",
+        "table-knows-only-last-number",
+        ONLY_THE_LAST_NUMBER,
+        IMPATIENT,
+        found_by="ignores_a_late_request_or_reply",
     ),
     # A copy of write 1 arrives after Append 2, whose reply is lost. The clerk repeats Append 2.
     plant(
@@ -96,7 +107,7 @@ PLANTED = [
         "late-request-overwrites-table",
         OVERWRITES_TABLE,
         IMPATIENT,
-        found_by="late_request",
+        found_by="ignores_a_late_request_or_reply",
     ),
     # The reply to a Get arrives during the clerk's next Get, after another clerk's write.
     plant(
@@ -105,7 +116,7 @@ PLANTED = [
         "clerk-takes-late-reply",
         TAKES_LATE_REPLY,
         IMPATIENT,
-        found_by="late_request",
+        found_by="ignores_a_late_request_or_reply",
     ),
     # The reply to an Append is lost, and other clerks write 20 times before the repetition arrives.
     plant(
@@ -113,18 +124,24 @@ PLANTED = [
         "A lost reply",
         "table-too-short",
         TABLE_TOO_SHORT,
-        found_by="repeats_at_next_leader",
+        found_by="executes_once_across_leaders",
     ),
     # A second clerk's first write has the number of the first clerk's.
-    plant("3A", "A lost reply", "clerks-share-an-id", SHARED_ID, ONE_DESIGN, found_by="old_data"),
-    plant("3A", "A lost reply", "new-number-for-each-try", NEW_NUMBER_FOR_EACH_TRY, found_by="repeats_at_same_leader"),
+    plant("3A", "A lost reply", "clerks-share-an-id", SHARED_ID, ONE_DESIGN, found_by="reads_no_old_data"),
+    plant(
+        "3A",
+        "A lost reply",
+        "new-number-for-each-try",
+        NEW_NUMBER_FOR_EACH_TRY,
+        found_by="executes_once_after_a_lost_reply",
+    ),
     # A leader that is cut off accepts a write, and gets its successor's entry at that index before the timeout.
     plant(
         "3A",
         "A different operation at the index",
         "waits-only-for-index",
         ONLY_THE_INDEX,
-        found_by="replaced_operations",
+        found_by="confirms_no_replaced_operation",
     ),
     # A leader accepts writes, loses them to its successor, and leads again before their indices are filled. Harmless
     # if the handler gives up within an election timeout, or when the term changes.
@@ -134,7 +151,7 @@ PLANTED = [
         "waits-for-index-and-office",
         ONLY_INDEX_AND_OFFICE,
         PATIENT,
-        found_by="replaced_operations",
+        found_by="confirms_no_replaced_operation",
     ),
     # Both: the successor's entry at that index agrees in the fields that the handler compares.
     plant(
@@ -142,14 +159,14 @@ PLANTED = [
         "A different operation at the index",
         "entry-of-another-clerk",
         WITHOUT_THE_CLERK,
-        found_by="similar_entries",
+        found_by="tells_similar_operations_apart",
     ),
     plant(
         "3A",
         "A different operation at the index",
         "earlier-entry-of-the-clerk",
         WITHOUT_THE_NUMBER,
-        found_by="similar_entries",
+        found_by="tells_similar_operations_apart",
     ),
     # A leader accepts an operation and loses office. No other clerk fills the index.
     plant(
@@ -157,7 +174,7 @@ PLANTED = [
         "A different operation at the index",
         "waits-for-ever",
         WAITS_FOR_EVER,
-        found_by="cut_off_leader",
+        found_by="leaves_a_leader_that_is_cut_off",
     ),
     # A leader commits an operation and is cut off. Its successor commits a write, and a Get reaches the old leader.
     plant("3A", "Old data", "get-without-the-log", READS_WITHOUT_THE_LOG, ONE_DESIGN, found_by="TestOnePartition3A"),
@@ -167,14 +184,14 @@ PLANTED = [
         "Staying with a leader that is cut off",
         "waits-until-term-changes",
         UNTIL_TERM_CHANGES,
-        found_by="cut_off_leader",
+        found_by="leaves_a_leader_that_is_cut_off",
     ),
     plant(
         "3A",
         "Staying with a leader that is cut off",
         "clerk-stays-after-timeout",
         STAYS_AFTER_TIMEOUT,
-        found_by="cut_off_leader",
+        found_by="leaves_a_leader_that_is_cut_off",
     ),
     # A write completes, and another server leads and answers a Get.
     plant(
@@ -191,7 +208,7 @@ PLANTED = [
         "Followers",
         "followers-keep-no-table",
         TABLE_ONLY_ON_LEADER,
-        found_by="repeats_at_next_leader",
+        found_by="executes_once_across_leaders",
     ),
     plant(
         "3A",
@@ -216,7 +233,7 @@ PLANTED = [
         "An incomplete snapshot",
         "snapshot-without-table",
         snapshot_without("Done"),
-        found_by="repeats_after_restart",
+        found_by="executes_once_across_a_restart",
     ),
     # A follower gets an Append only within a snapshot. It leads when the clerk repeats the Append.
     plant(
@@ -224,7 +241,7 @@ PLANTED = [
         "An incomplete snapshot",
         "installs-snapshot-without-table",
         KEEPS_ITS_OWN_TABLE,
-        found_by="repeats_at_latecomer",
+        found_by="executes_once_across_an_installation",
     ),
     plant(
         "3B",
@@ -239,7 +256,7 @@ PLANTED = [
         "Entries that change nothing",
         "no-snapshot-after-get",
         no_snapshot_if('op.Kind == "Get"'),
-        found_by="log_of_one_operation",
+        found_by="trims_a_log_of_any_operation",
     ),
     plant(
         "3B",
@@ -247,7 +264,7 @@ PLANTED = [
         "no-snapshot-after-repetition",
         no_snapshot_if("is_repeated")
         | {"result = self.execute(op)": "is_repeated = not self.is_new(op)\n        result = self.execute(op)"},
-        found_by="log_of_one_operation",
+        found_by="trims_a_log_of_any_operation",
     ),
     # An Append causes the last snapshot before a restart. An index that is too low would be harmless: the duplicate
     # table skips the entries that come again.
@@ -256,7 +273,7 @@ PLANTED = [
         "The wrong index",
         "snapshot-before-executing",
         SNAPSHOT_BEFORE_EXECUTING,
-        found_by="snapshot_within_a_batch",
+        found_by="takes_a_snapshot_at_the_right_index",
     ),
     # Several Appends commit at once, and the first causes the last snapshot before a restart.
     plant(
@@ -264,7 +281,7 @@ PLANTED = [
         "The wrong index",
         "snapshot-with-index-of-raft",
         INDEX_OF_RAFT,
-        found_by="snapshot_within_a_batch",
+        found_by="takes_a_snapshot_at_the_right_index",
     ),
     # A leader that is cut off accepts a write, and gets a snapshot beyond that index before the timeout. A handler
     # that merely misses the snapshot would be harmless: its own timeout or the clerk's ends the wait.
@@ -273,7 +290,7 @@ PLANTED = [
         "Skipped indices",
         "snapshot-confirms-skipped-index",
         CONFIRMS_SKIPPED_INDEX,
-        found_by="skipped_index",
+        found_by="confirms_no_write_that_a_snapshot_skips",
     ),
     # The same, but the request repeats a Get that the successor has executed.
     plant(
@@ -285,7 +302,7 @@ PLANTED = [
             "waiter.finish(None, (ErrWrongLeader, None))": "waiter.finish(None if self.is_new(waiter.op) else waiter.op, (OK, None))",
         },
         ONE_DESIGN,
-        found_by="repeats_at_deposed_leader",
+        found_by="answers_repetitions_from_a_snapshot",
     ),
     # Raft holds its lock in `put`, while the service holds its own lock in Start or Snapshot.
     plant(

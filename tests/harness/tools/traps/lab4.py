@@ -53,7 +53,7 @@ PLANTED = [
         "Too many moves",
         "lowest-gids-get-extra-shards",
         {", key=lambda gid: (-config.Shards.count(gid), gid)": ""},
-        found_by="many_changes",
+        found_by="balances_shards_alike_at_each_server",
     ),
     # The reply to a Query is lost, and the repetition gets configuration 0. Harmless if the handler reads.
     plant(
@@ -65,7 +65,7 @@ PLANTED = [
             self.state.Done[op.Clerk] = op.Number"""
         },
         {"queues": QUEUES, "short-timeout": SHORT_TIMEOUT, "clerk-timeout": CLERK_TIMEOUT},
-        found_by="repeated_requests",
+        found_by="makes_each_change_once",
     ),
     # A write arrives while the configuration that takes its shard away is in the log, but not committed.
     plant(
@@ -74,7 +74,7 @@ PLANTED = [
         "owner-checked-only-in-handler",
         {"CHECKS_EARLY and ": "", "if not self.serves(shard):": "if False:"},
         MIXED,
-        found_by="operations_around_configuration",
+        found_by="checks_the_owner_when_it_executes",
     ),
     # A Get and then a configuration commit at once. The applier empties the shard before the handler wakes up.
     plant(
@@ -83,7 +83,7 @@ PLANTED = [
         "get-reads-after-shard-has-left",
         {"if READS_IN_HANDLER and ": "if "},
         MIXED,
-        found_by="operations_around_configuration",
+        found_by="checks_the_owner_when_it_executes",
     ),
     # A is down during two changes that move its shards, and B takes both. They disagree on the transfers.
     plant(
@@ -92,7 +92,7 @@ PLANTED = [
         "takes-newest-configuration",
         {"Query(num)": "Query(-1)", "config.Num != state.Current.Num + 1": "config.Num <= state.Current.Num"},
         MIXED,
-        found_by="new_owner_lags",
+        found_by="skips_no_configuration",
     ),
     # B gains a shard and loses it again before it has arrived. The next owner waits for ever.
     plant(
@@ -101,7 +101,7 @@ PLANTED = [
         "next-configuration-before-shards",
         NEVER_WAITS_FOR_SHARDS,
         MIXED,
-        found_by="moves_on_before_arrival",
+        found_by="passes_on_no_shard_before_it_arrives",
     ),
     # The same sequence, but the next owner gets an empty shard.
     plant(
@@ -110,7 +110,7 @@ PLANTED = [
         "hands-over-shard-before-arrival",
         NEVER_WAITS_FOR_SHARDS | {"was_mine = state.Held[shard]": "was_mine = state.Current.Shards[shard] == self.gid"},
         MIXED,
-        found_by="moves_on_before_arrival",
+        found_by="passes_on_no_shard_before_it_arrives",
     ),
     # B fetches a shard before A knows the configuration. Then A executes a write.
     plant(
@@ -122,7 +122,7 @@ PLANTED = [
             "self.state.Frozen[num, shard]": "self.state.Frozen.get((num, shard), self.state.Values[shard])",
         },
         FETCHED,
-        found_by="old_owner_lags",
+        found_by="waits_for_a_lagging_old_owner",
     ),
     # A executes a write while it waits for the reply to its transfer.
     plant(
@@ -136,7 +136,7 @@ PLANTED = [
             return True""",
         },
         PUSHED,
-        found_by="late_after_move",
+        found_by="ignores_a_message_after_its_move",
     ),
     plant(
         "4B",
@@ -153,7 +153,7 @@ PLANTED = [
         "shard-travels-without-table",
         {"dict(self.table(shard))": "{}"},
         MIXED,
-        found_by="repeats_at_new_owner",
+        found_by="executes_once_at_the_new_owner",
     ),
     # B's reply to an Append is lost, and another shard arrives before the repetition. This edit and the next one are
     # harmless with a table for each shard.
@@ -163,7 +163,7 @@ PLANTED = [
         "arriving-table-replaces-own",
         {"table = self.table(op.Shard)": "table = self.state.Done[0] = {}"},
         ONE_TABLE,
-        found_by="repeats_after_arrival",
+        found_by="executes_once_after_another_arrival",
     ),
     # The same sequence, after an earlier write of that clerk at the shard's old owner.
     plant(
@@ -172,7 +172,7 @@ PLANTED = [
         "arriving-table-lowers-numbers",
         {"max(number, table.get(clerk, 0))": "number"},
         ONE_TABLE,
-        found_by="repeats_after_arrival",
+        found_by="executes_once_after_another_arrival",
     ),
     # A's reply to an Append is lost, and the shard moves on from B before the repetition.
     plant(
@@ -184,7 +184,7 @@ PLANTED = [
             "table[op.Clerk] = op.Number": "table[op.Clerk] = self.table(-1)[op.Clerk] = op.Number",
         },
         designs("queues+fetched"),
-        found_by="repeats_at_third_owner",
+        found_by="executes_once_at_a_third_owner",
     ),
     # A write follows the configuration in A's log. A refuses it, and then hands over a table that lists it.
     plant(
@@ -196,7 +196,7 @@ PLANTED = [
             return ErrWrongGroup, None"""
         },
         MIXED,
-        found_by="operations_around_configuration",
+        found_by="checks_the_owner_when_it_executes",
     ),
     # A's reply to an Append is lost, and the shard moves. A refuses the repetition, and B executes it.
     plant(
@@ -209,7 +209,7 @@ PLANTED = [
             self.config = self.controller"""
         },
         MIXED,
-        found_by="refused_repetition",
+        found_by="executes_once_after_a_refusal",
     ),
     # B's reply to a transfer is lost, and B executes a write before the repetition. The other designs are left out:
     # their leader fetches a shard with one thread, so the network alone cannot make it arrive twice.
@@ -219,7 +219,7 @@ PLANTED = [
         "installs-shard-twice",
         {"if transfer in self.state.Incoming:": "if op.Num == self.state.Current.Num:"},
         PUSHED,
-        found_by="late_after_move",
+        found_by="ignores_a_message_after_its_move",
     ),
     # A shard moves from A to B, back to A for a write, and to B again. A copy of the first transfer arrives first.
     plant(
@@ -228,7 +228,7 @@ PLANTED = [
         "installs-shard-of-old-configuration",
         {"transfer = op.Num, op.Shard": "transfer = self.state.Current.Num, op.Shard"},
         PUSHED,
-        found_by="late_in_later_move",
+        found_by="ignores_a_message_in_a_later_move",
     ),
     # The same moves. A's reply to an attempt at the first transfer arrives during the last one.
     plant(
@@ -239,7 +239,7 @@ PLANTED = [
             "if reply.Err == OK:\n                self.submit(": "if reply.Err == OK:\n                reply.Value.Num = self.state.Current.Num\n                self.submit("
         },
         OVERLAPPING,
-        found_by="late_in_later_move",
+        found_by="ignores_a_message_in_a_later_move",
     ),
     # The same moves. B fetches before A knows the last configuration, and gets A's copy from the first move.
     plant(
@@ -253,7 +253,7 @@ PLANTED = [
             "Frozen[num, shard]": "Frozen[shard]",
         },
         FETCHED,
-        found_by="old_owner_lags",
+        found_by="waits_for_a_lagging_old_owner",
     ),
     # The same moves. B's reply to the first transfer arrives before A has sent the last one.
     plant(
@@ -262,7 +262,7 @@ PLANTED = [
         "late-confirmation-deletes-later-shard",
         {'Transfer("Delete", *transfer)': 'Transfer("Delete", self.state.Current.Num, transfer[1])'},
         PUSHED,
-        found_by="late_in_later_move",
+        found_by="ignores_a_message_in_a_later_move",
     ),
     # A logs B's confirmation twice, while a second shard waits for its turn.
     plant(
@@ -274,7 +274,7 @@ PLANTED = [
             "transfer not in self.busy:": "not self.busy:",
         },
         designs("queues+pushed"),
-        found_by="slow_commits_during_transfers",
+        found_by="takes_each_step_of_a_transfer_once",
     ),
     # B restarts from a snapshot in which it awaits the shard, and logs A's retry before it has applied its log again.
     plant(
@@ -291,7 +291,7 @@ PLANTED = [
 """,
         },
         PUSHED,
-        found_by="replayed_after_restart",
+        found_by="handles_a_retry_during_a_restart",
     ),
     # A transfer reaches a leader of B that has been replaced. A deletes the only copy.
     plant(
@@ -300,7 +300,7 @@ PLANTED = [
         "confirms-shard-before-commit",
         {"reply.Err, _ = self.submit(args)": "reply.Err = OK if self.rf.Start(args)[2] else ErrWrongLeader"},
         PUSHED,
-        found_by="at_deposed_leader",
+        found_by="confirms_no_replaced_transfer",
     ),
     # The same, and that leader's successor has committed another shard at the index.
     plant(
@@ -309,7 +309,7 @@ PLANTED = [
         "confirms-another-shard",
         compares_only("Kind", "Clerk", "Number", "Num"),
         PUSHED,
-        found_by="other_shard_at_index",
+        found_by="tells_the_shards_of_a_move_apart",
     ),
     plant(
         "4B",
@@ -317,7 +317,7 @@ PLANTED = [
         "polls-without-pause",
         {"time.sleep(POLL)": "time.sleep(0 if is_settled and self.leads() else POLL)"},
         MIXED,
-        found_by="lost_for_long",
+        found_by="repeats_a_message_that_is_lost_for_long",
     ),
     # The groups do not reach each other for some seconds.
     plant(
@@ -326,7 +326,7 @@ PLANTED = [
         "gives-up-on-transfer",
         {"itertools.cycle(names)": "names * 40"},
         MIXED,
-        found_by="lost_for_long",
+        found_by="repeats_a_message_that_is_lost_for_long",
     ),
     # A leader stops its attempts when it loses its role, and takes them for running when it leads again.
     plant(
@@ -335,7 +335,7 @@ PLANTED = [
         "former-leader-resumes-no-transfer",
         {"self.busy.discard(transfer)": "pass"},
         MIXED,
-        found_by="same_leaders_again",
+        found_by="finishes_a_transfer_when_it_leads_again",
     ),
     plant(
         "4B",
@@ -352,7 +352,7 @@ PLANTED = [
         "snapshot-without-incoming-shards",
         snapshot_without("Incoming"),
         MIXED,
-        found_by="restart_during_transfer",
+        found_by="finishes_a_transfer_after_a_restart",
     ),
     # A follower of B learns of a move only from its leader's snapshot, and leads before the shard has come.
     plant(
@@ -361,7 +361,7 @@ PLANTED = [
         "installs-snapshot-without-incoming-shards",
         {"self.decode(snapshot)": "dataclasses.replace(self.decode(snapshot), Incoming=self.state.Incoming)"},
         MIXED,
-        found_by="latecomers_during_transfer",
+        found_by="finishes_a_transfer_from_a_snapshot",
     ),
     # A makes a snapshot before it has handed over a lost shard, and restarts.
     plant(
@@ -370,7 +370,7 @@ PLANTED = [
         "snapshot-without-outgoing-shards",
         snapshot_without("Outgoing"),
         MIXED | OFFERED,
-        found_by="restart_during_transfer",
+        found_by="finishes_a_transfer_after_a_restart",
     ),
     # The reply to an Append is lost, and a snapshot covers it. The group restarts before the repetition arrives.
     plant(
@@ -379,7 +379,7 @@ PLANTED = [
         "group-snapshot-without-table",
         snapshot_without("Done"),
         MIXED,
-        found_by="repeats_at_new_owner",
+        found_by="executes_once_at_the_new_owner",
     ),
     # B confirms a shard, and restarts from a snapshot in which it still waits for it. The shard moves on, and no clerk
     # comes to B. Harmless with fetched shards: B fetches again, which adds an entry.
@@ -389,7 +389,7 @@ PLANTED = [
         "no-empty-command",
         {'self.rf.Start(Op("Nothing"))': ""},
         PUSHED,
-        found_by="restart_without_clerks",
+        found_by="finishes_a_transfer_without_clerks",
         missing="does the service start an empty command",
     ),
     # One shard moves from A to B, and then one from B to A. Both leaders call before either request arrives. With
@@ -400,7 +400,7 @@ PLANTED = [
         "calls-other-group-with-lock",
         {"reply = call_with_timeout(self.make_end": "    reply = call_with_timeout(self.make_end"},
         MIXED,
-        found_by="crossing_transfers",
+        found_by="exchanges_shards_without_a_deadlock",
     ),
     # All servers of a group have taken a configuration. Their leader changes before its transfer succeeds.
     plant(
@@ -412,7 +412,7 @@ PLANTED = [
             "state.Current = config.copy()": "state.Current = config.copy()\n        self.start_transfers()",
         },
         MIXED,
-        found_by="new_leaders_during_transfer",
+        found_by="finishes_a_transfer_with_new_leaders",
     ),
     # A follower misses a shard and an Append to it. It gets the changed entry, appends again, and leads later.
     plant(
@@ -421,7 +421,7 @@ PLANTED = [
         "state-shares-dict-with-log",
         {"dict(op.Values)": "op.Values"},
         MIXED,
-        found_by="replayed_arrival",
+        found_by="logs_the_arrival_of_a_shard",
     ),
     *lab3_in_lab4.PLANTED,
 ]

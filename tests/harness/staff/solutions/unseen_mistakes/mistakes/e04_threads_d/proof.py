@@ -8,7 +8,7 @@ def TestProof(make_config):
     """The confirmation of a shard's first move arrives while the same group sends the shard again."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         shard = scenario.moving_shard()
-        request = shard.watch_move()[0]
+        request = shard.watch_requests()[0]
         held = shard.move_and_hold(f"reply to the {request}")
         held.let_retry_overtake()
         shard.write()

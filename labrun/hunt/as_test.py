@@ -1,0 +1,49 @@
+"""Print a scenario as a file with a lab test, which runs exactly as the scenario has run in its hunt."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+
+from labrpc.harness.stacks.source_files import parse
+from labrun.hunt.execute import Outcome, Target
+from labrun.hunt.written import Written
+from labrun.scenario import Scenario
+
+
+def as_test(target: Target, outcome: Outcome) -> str:
+    marker = f"seed={outcome.seed}"
+    if target.race_share is not None:
+        marker += f", race={target.race_share}"
+    if target.schedule != "random":
+        marker += f', schedule="{target.schedule}"'
+    head = [
+        "import pytest",
+        "",
+        "",
+        f'@getattr(pytest.mark, "{target.part}")',
+        f"@pytest.mark.hunt({marker})",
+        f"def {target.test}(make_config):",
+    ]
+    scenario = outcome.scenario
+    if scenario.name:
+        body = _body_of(target.plan.written[scenario.name], scenario)
+    else:
+        body = [f"    # {line}" for line in target.plan.walks.explain_numbers(outcome.lines)]
+        body.append(f"    with {scenario.lines[0]} as cfg:")
+        body += [f"        {line}" for line in outcome.lines or ["pass"]]
+    return "\n".join([*head, *body, ""])
+
+
+def _body_of(written: Written, case: Scenario) -> list[str]:
+    """Return the lines of a function, with the situation and the arguments of one case."""
+    source = inspect.getsource(written.function_of(case))
+    (definition,) = parse(source).body
+    assert isinstance(definition, ast.FunctionDef)
+    # An argument may be a line of the solution, with quotes of its own.
+    situation = written.situation_of(case).replace("\\", "\\\\").replace('"', '\\"')
+    return [
+        f'    """{situation[0].upper()}{situation[1:]}."""',
+        *(f"    {name} = {value!r}" for name, value in written.arguments_of(case).items()),
+        *source.splitlines()[definition.body[0].end_lineno :],
+    ]

@@ -1,0 +1,105 @@
+"""The two kinds of scenario as the bodies of a test (labrun.trials.virtual_time.Body)."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import traceback
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from types import CodeType
+from typing import Any
+
+from labrpc.harness.failures import LabFailure
+from labrun.hunt.walks import FINISH, Lines, Walks
+from labrun.hunt.written import Function
+from labrun.record import message_of
+from labrun.scenario import Arguments
+from labrun.trials.virtual_time import VirtualTimeRun
+
+__tracebackhide__ = True
+
+# If a Raft has names of its own, each question to the rules costs a pass over all events. So a walk asks again only
+# when its time has grown by this factor. It may go on after a broken rule, and shrinking removes those lines first.
+QUESTION_GROWTH = 1.5
+
+
+class ScenarioBody(ABC):
+    """Runs a scenario, and keeps the Config of its last run."""
+
+    cfg: Any = None
+
+    @property
+    @abstractmethod
+    def code(self) -> str: ...
+
+    def run(self, trial: VirtualTimeRun, make_config: Callable[..., Any]) -> None:
+        """Raise what the harness raises. If it trips over its own assertion, the failure has the cause "harness"."""
+
+        def make_and_keep_config(*args: Any, **kwargs: Any) -> Any:
+            self.cfg = make_config(*args, **kwargs)
+            return self.cfg
+
+        try:
+            self._run(trial, make_and_keep_config)
+        except AssertionError as e:
+            files = [frame.f_code.co_filename for frame, _ in traceback.walk_tb(e.__traceback__)]
+            if type(e) is not AssertionError or any(map(trial.solutions.owns, files)):  # a LabFailure is a verdict
+                raise
+            message = f"internal error in the lab's scenario; please report it: {message_of(e)}"
+            raise LabFailure(message, cause="harness") from e
+
+    @abstractmethod
+    def _run(self, trial: VirtualTimeRun, make_config: Callable[..., Any]) -> None: ...
+
+
+class WrittenBody(ScenarioBody):
+    """Calls a function, and keeps its `result`."""
+
+    def __init__(self, function: Function, arguments: Arguments) -> None:
+        self.result: Any = None
+        self._function = function
+        self._arguments = arguments
+
+    @property
+    def code(self) -> str:
+        return _source_of(self._function)
+
+    def _run(self, trial: VirtualTimeRun, make_config: Callable[..., Any]) -> None:
+        self.result = self._function(make_config, *self._arguments)
+
+
+class WalkBody(ScenarioBody):
+    """Executes the lines of a walk until a rule is broken. `executed` includes the line that has failed."""
+
+    def __init__(self, lines: Lines, walks: Walks, *, is_patient: bool) -> None:
+        self.executed: list[str] = []
+        self._lines = lines
+        self._walks = walks
+        self._is_patient = is_patient
+
+    @property
+    def code(self) -> str:
+        return "\n".join(self._lines)
+
+    def _run(self, trial: VirtualTimeRun, make_config: Callable[..., Any]) -> None:
+        self.executed = []
+        next_question = 0.0  # s
+        with eval(_compiled(self._lines[0]), {"make_config": make_config}) as cfg:
+            cfg.walk.is_patient = self._is_patient
+            for drawn in (*self._lines[1:], FINISH):
+                if line := self._walks.adapt(drawn, cfg):
+                    self.executed.append(line)
+                    eval(_compiled(line), {"cfg": cfg})
+                if trial.rules and cfg.seconds() >= next_question:
+                    if trial.rules.failing:
+                        return
+                    next_question = QUESTION_GROWTH * cfg.seconds()
+
+
+_source_of = functools.cache(inspect.getsource)
+
+
+@functools.lru_cache(maxsize=10_000)
+def _compiled(line: str) -> CodeType:
+    return compile(line, "<scenario>", "eval")

@@ -1,0 +1,350 @@
+"""The written scenarios of part 2B."""
+
+from collections.abc import Callable
+
+from labrun.hunt.written import Subject
+from raft.config import Config
+
+REPLICATION = Subject("2B", "replication")
+REPAIRS = Subject("2B", "repairing logs")
+UP_TO_DATE = Subject("2B", "up-to-date logs")
+COMMITS = Subject("2B", "commits")
+LATE_MESSAGES = Subject("2B", "late messages")
+SLOW_SERVICES = Subject("2B", "slow services")
+SUBJECTS = [REPLICATION, REPAIRS, UP_TO_DATE, COMMITS, LATE_MESSAGES, SLOW_SERVICES]
+
+
+@REPLICATION.scenario("paper, section 5.3")
+def applies_a_command_at_the_leader(make_config: Callable[..., Config]) -> None:
+    """The leader gets one command, and nothing fails."""
+    with make_config(3) as cfg:
+        cfg.checkOneLeader()
+        cfg.one("apple", 1, False)
+
+
+@REPLICATION.scenario("Figure 2, AppendEntries, step 5")
+def applies_commands_at_each_follower(make_config: Callable[..., Config]) -> None:
+    """The leader gets three commands, one after another."""
+    with make_config(3) as cfg:
+        cfg.checkOneLeader()
+        for command in ("apple", "banana", "cherry"):
+            cfg.one(command, 3, False)
+
+
+@REPLICATION.scenario("assignment 2B, Lost messages")
+def repeats_entries_after_lost_replies(make_config: Callable[..., Config]) -> None:
+    """A follower's replies are lost for a while."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        scenario.commit([leader, follower, other], 1)
+        cfg.delays.drop_replies([follower], [leader])
+        scenario.wait_for_replies([follower], leader, 6)
+        scenario.heal()
+        cfg.one(2, 3, True)
+
+
+@REPLICATION.scenario("assignment 2B, Waiting for the next command")
+def applies_without_a_further_command(make_config: Callable[..., Config]) -> None:
+    """The first messages about a command are lost, and no further command comes."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        cfg.delays.drop_replies(followers, [leader])
+        scenario.start(leader, "apple")
+        scenario.wait_until_received(followers, "apple")
+        cfg.delays.stop_holding()
+        cfg.duties.check_applied()
+
+        cfg.delays.hold_requests([leader], followers, containing="banana")
+        scenario.start(leader, "banana")
+        scenario.wait_until_held([leader], followers, 2)
+        scenario.heal()
+        cfg.duties.check_applied()
+
+
+@REPLICATION.scenario("Figure 2, State of leaders")
+def commits_again_after_stepping_down(make_config: Callable[..., Config]) -> None:
+    """A leader steps down, and must commit as a leader again."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        scenario.commit([leader, follower, other], 1)
+        cfg.duties.check_leader(follower, 2)
+        cfg.duties.check_leader(leader, 3)
+
+
+@REPLICATION.scenario("Figure 2, Leaders")
+def commits_while_commands_keep_arriving(make_config: Callable[..., Config]) -> None:
+    """Commands keep arriving, so the leader's log has grown whenever a reply arrives."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        cfg.delays.hold_requests([leader], followers)
+        cfg.delays.hold_replies(followers, [leader])
+        index = scenario.start(leader, 0)
+        for command in range(1, 200):
+            cfg.sleep(0.01)
+            if cfg.nCommitted(index)[0]:
+                return
+            scenario.start(leader, command)
+            cfg.delays.release()
+        cfg.fail(
+            "an accepted command was not applied within 2 s",
+            f"server {leader} gave it index {index}, and still leads",
+            servers=[leader],
+        )
+
+
+@REPAIRS.scenario("Figure 2, Leaders")
+def backs_up_for_a_follower_that_is_behind(make_config: Callable[..., Config]) -> None:
+    """A follower misses three entries, and returns to a new leader."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, successor, follower = scenario.wait_for_leader()
+        cfg.disconnect(follower)
+        scenario.commit([leader, successor], 1, 2, 3)
+        scenario.elect(successor)
+        cfg.connect(follower)
+        cfg.one(4, 3, True)
+
+
+@REPAIRS.scenario("Figure 2, AppendEntries, step 3")
+def replaces_conflicting_entries(make_config: Callable[..., Config]) -> None:
+    """A deposed leader returns with entries that no other server has."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old_leader, *others = scenario.wait_for_leader()
+        cfg.disconnect(old_leader)
+        scenario.start(old_leader, 1, 2)
+        new_leader, follower = scenario.wait_for_leader(others)
+        scenario.commit([new_leader, follower], 3)
+        cfg.connect(old_leader)
+        cfg.one(4, 3, True)
+
+
+@REPAIRS.scenario("assignment 2B, Heartbeats as a special case")
+def backs_up_after_a_refused_heartbeat(make_config: Callable[..., Config]) -> None:
+    """A new leader gets no command, and only its heartbeats meet a conflicting log."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        first_leader, *others = scenario.wait_for_leader()
+        scenario.commit([first_leader, *others], 1)
+        cfg.disconnect(first_leader)
+        scenario.start(first_leader, 2, 3)
+        second_leader, third_leader = scenario.wait_for_leader(others)
+        scenario.commit([second_leader, third_leader], 4, 5)
+        scenario.elect(third_leader)
+        cfg.connect(first_leader)
+        cfg.duties.check_applied()
+
+
+@UP_TO_DATE.scenario("paper, section 5.4.1")
+def refuses_a_candidate_with_a_shorter_log(make_config: Callable[..., Config]) -> None:
+    """A candidate lacks only the last committed entry."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, candidate, follower = scenario.wait_for_leader()
+        scenario.commit([leader, candidate, follower], 1)
+        cfg.disconnect(candidate)
+        scenario.happens(lambda: scenario.term(candidate) > scenario.term(leader) + 2)  # not with PreVote
+        scenario.commit([leader], 2)
+        cfg.disconnect(leader)  # the follower may not know that the entry is committed
+        cfg.delays.drop_requests([follower], [candidate])
+        cfg.connect(candidate)
+        scenario.wait_for_replies([follower], candidate)
+        cfg.delays.stop_holding()
+        cfg.one(3, 2, True)
+
+
+@UP_TO_DATE.scenario("paper, section 5.4.1")
+def refuses_a_longer_but_older_log(make_config: Callable[..., Config]) -> None:
+    """A candidate has the longer log, and its voter the newer one."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        candidate, *others = scenario.wait_for_leader()
+        cfg.disconnect(candidate)
+        scenario.start(candidate, 1, 2, 3)
+        voter, other = scenario.wait_for_leader(others)
+        scenario.commit([voter, other], 4)
+
+        cfg.disconnect(other)
+        cfg.delays.drop_requests([voter], [candidate])
+        cfg.connect(candidate)
+        scenario.wait_until("the old leader steps down", lambda: not scenario.leads(candidate))
+        scenario.wait_for_replies([voter], candidate)
+        cfg.delays.stop_holding()
+        cfg.one(5, 2, True)
+
+
+@UP_TO_DATE.scenario("Figure 2, Followers")
+def times_out_despite_refused_candidates(make_config: Callable[..., Config]) -> None:
+    """Six candidates of one term ask a server with a newer log, each before that server's timeout can end."""
+    with make_config(7) as cfg, cfg.scenario as scenario:
+        voter, *candidates = scenario.wait_for_leader()
+        first_term = scenario.term(voter) + 1
+        cfg.delays.drop_requests([voter, *candidates], candidates)
+        cfg.delays.hold_requests(candidates, [voter])
+        scenario.start(voter, 1)
+        scenario.wait_until("an election begins", lambda: max(map(scenario.term, candidates)) >= first_term)
+
+        term = first_term + 3
+        asked_after: dict[int, float] = {}  # by candidate: the seconds until its request of this term was held
+        began = cfg.seconds()
+        while len(asked_after) < 6 and cfg.seconds() < began + 10:
+            for candidate in candidates:
+                if candidate in asked_after or not cfg.delays.count_held([candidate], [voter]):
+                    continue
+                if scenario.term(candidate) < term:
+                    cfg.delays.lose([candidate])
+                else:
+                    cfg.delays.drop_requests([candidate], [voter])
+                    asked_after[candidate] = cfg.seconds() - began
+            cfg.sleep(0.01)
+        scenario.wait_until("all ask in a newer term", lambda: len(asked_after) == 6 and scenario.term(voter) < term, 0)
+
+        short_timeout = min(asked_after.values()) / 3
+        for candidate in asked_after:
+            scenario.deliver([candidate])
+            if scenario.happens(lambda: scenario.term(voter) > term, 0.65 * short_timeout):
+                break
+        scenario.wait_for_term([voter], term + 1)
+        cfg.sleep(0.01)  # until its requests have left
+
+
+@COMMITS.scenario("assignment 2B, A log that grows during a Call", cases=[(3,), (4,)])
+def counts_only_the_entries_that_it_sent(make_config: Callable[..., Config], servers: int) -> None:
+    """The leader's log grows during a Call, and the new entry reaches no majority of {servers} servers."""
+    with make_config(servers) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        too_few = followers[: servers // 2 - 1]  # with the leader, they are one short of a majority
+        cfg.delays.hold_replies(followers, [leader], containing="apple")
+        index = scenario.start(leader, "apple")
+        scenario.wait_until_received(followers, "apple")
+        scenario.happens(lambda: cfg.delays.count_held(followers, [leader]) > 3, 0.15)  # it may send the entry again
+        cfg.delays.drop_requests([leader], followers[len(too_few) :])
+        scenario.start(leader, "banana")
+        scenario.deliver(followers)
+        scenario.wait_until_applied([leader], index)
+        for follower in too_few:
+            scenario.wait_until_received([follower], "banana")
+            scenario.deliver([follower])
+
+        cfg.disconnect(leader)
+        cfg.one("cherry", servers - 1, True)
+
+
+@COMMITS.scenario("Figure 2, AppendEntries, step 5")
+def commits_only_entries_that_match(make_config: Callable[..., Config]) -> None:
+    """A deposed leader learns the commit index while its log continues with wrong entries."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old_leader, *others = scenario.wait_for_leader()
+        scenario.commit([old_leader, *others], 1)
+        cfg.disconnect(old_leader)
+        scenario.start(old_leader, *range(100, 112))
+        new_leader, follower = scenario.wait_for_leader(others)
+        scenario.commit([new_leader, follower], *range(200, 211), "apple")
+
+        cfg.delays.drop_requests([new_leader], [old_leader], containing="apple")  # shorter requests arrive
+        cfg.connect(old_leader)
+        scenario.happens(lambda: cfg.nCommitted(2)[0] == 3, 0.5)
+        scenario.heal()
+        cfg.duties.check_applied()
+
+
+@LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3")
+def keeps_entries_after_a_late_heartbeat(make_config: Callable[..., Config]) -> None:
+    """A heartbeat arrives after a newer entry is committed."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        scenario.commit([leader, follower, other], 1)
+        cfg.disconnect(other)
+        cfg.delays.hold_requests([leader], [follower])
+        scenario.wait_until_held([leader], [follower])
+        cfg.delays.stop_holding()
+        scenario.commit([leader], 2)
+
+        cfg.delays.drop_requests([leader], [follower])
+        scenario.deliver([leader])
+        cfg.disconnect(leader)
+        cfg.connect(other)
+        cfg.one(3, 2, True)
+
+
+@LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3")
+def keeps_entries_after_a_late_request(make_config: Callable[..., Config]) -> None:
+    """A request with one entry arrives after the next entry is committed."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.disconnect(other)
+        cfg.delays.hold_requests([leader], [follower], containing="apple")
+        scenario.start(leader, "apple")
+        scenario.wait_until_held([leader], [follower])
+        cfg.delays.stop_holding()
+        scenario.commit([leader, follower], "banana")
+
+        cfg.delays.drop_requests([leader], [follower])
+        scenario.deliver([leader])
+        cfg.disconnect(leader)
+        cfg.connect(other)
+        cfg.one("cherry", 2, True)
+
+
+@LATE_MESSAGES.scenario("Figure 2, All Servers")
+def steps_down_when_entries_are_refused(make_config: Callable[..., Config]) -> None:
+    """A leader learns of a newer term only from the replies to its entries."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, _ = scenario.wait_for_leader()
+        cfg.delays.hold_requests([leader], [follower], containing="apple")
+        scenario.start(leader, "apple")
+        scenario.wait_until_held([leader], [follower])
+        scenario.depose_by_reply(leader, follower, containing="apple")
+
+
+@LATE_MESSAGES.scenario("assignment 2A, Late replies")
+def ignores_a_success_of_an_earlier_term(make_config: Callable[..., Config]) -> None:
+    """A leader gets a success from its earlier term, for entries that it has replaced since."""
+    with make_config(5) as cfg, cfg.scenario as scenario:
+        leader, slow, *others = scenario.wait_for_leader()
+        cfg.partition([leader, slow], others)
+        cfg.delays.hold_replies([slow], [leader], containing="apple")
+        scenario.start(leader, 1, "apple")
+        scenario.wait_until_held([slow], [leader])
+        cfg.delays.drop_replies([slow], [leader], containing="apple")
+        interim_leader, follower, last = scenario.wait_for_leader(others)
+        cfg.partition([leader, slow, *others], [])
+        scenario.commit([interim_leader, leader, slow, follower, last], 2)
+
+        scenario.elect(leader)
+        cfg.delays.drop_requests([leader], [slow, interim_leader, last])
+        scenario.start(leader, "banana")
+        scenario.wait_until_received([follower], "banana")
+        scenario.wait_until_held([slow], [leader])
+        scenario.deliver([slow])
+        scenario.wait_for_replies([follower], leader)
+        cfg.disconnect(leader)
+        cfg.disconnect(follower)
+        cfg.one(3, 3, True)
+
+
+@SLOW_SERVICES.scenario("assignment 2B, Waiting for the next command")
+def applies_entries_committed_during_a_put(make_config: Callable[..., Config]) -> None:
+    """The last entries are committed while `put` waits for the service."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        cfg.delays.hold_service(leader, 1)
+        cfg.delays.drop_requests([leader], followers)  # so that three entries are committed at once
+        scenario.start(leader, 1, 2, "apple")
+        cfg.sleep(0.01)
+        cfg.delays.stop_holding()
+        scenario.wait_until_received(followers, "apple")
+        scenario.wait_until("the service has its first entry", lambda: cfg.delays.has_held)
+        scenario.start(leader, 4, "banana")
+        scenario.wait_until_received(followers, "banana")
+        cfg.sleep(0.02)
+        cfg.delays.release()
+        cfg.duties.check_applied()
+
+
+@SLOW_SERVICES.scenario("assignment 2B, Applying")
+def applies_in_order_after_a_long_pause(make_config: Callable[..., Config]) -> None:
+    """The services pause while 140 commands are committed one by one."""
+    with make_config(2) as cfg, cfg.scenario as scenario:
+        leader, follower = scenario.wait_for_leader()
+        cfg.delays.hold_service(leader, 1)
+        cfg.delays.hold_service(follower, 1)
+        for command in range(140):
+            scenario.start(leader, command)
+            cfg.sleep(0.005)
+        cfg.duties.check_applied()

@@ -1,0 +1,235 @@
+"""The written scenarios of part 2D. By default, services make snapshots at the indices 9, 19 and so on."""
+
+from collections.abc import Callable
+
+from labrun.hunt.written import Subject
+from raft.config import Config
+
+DISCARDING = Subject("2D", "discarding entries")
+INSTALLING = Subject("2D", "installing snapshots")
+SUBJECTS = [DISCARDING, INSTALLING]
+
+
+@DISCARDING.scenario("paper, section 7")
+def discards_entries_up_to_a_snapshot(make_config: Callable[..., Config]) -> None:
+    """The services take snapshots while 60 long commands are committed."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        for _ in range(6):
+            scenario.commit([leader, *followers], *["x" * 100] * 10)
+        if not scenario.happens(lambda: cfg.LogSize() < 2000, 1):
+            cfg.fail("Log size too large", f"a server has saved {cfg.LogSize()} bytes", kind="log too large")
+
+
+@DISCARDING.scenario("assignment 2D, Losing the snapshot")
+def resumes_from_its_saved_snapshot(make_config: Callable[..., Config]) -> None:
+    """All servers restart after a snapshot, and again after the next command."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        scenario.commit([leader, *followers], *range(1, 12))
+        for command in (12, 13):
+            scenario.restart(leader, *followers)
+            cfg.one(command, 3, True)
+
+
+@DISCARDING.scenario("assignment 2D, The last discarded entry")
+def votes_by_the_last_discarded_entry(make_config: Callable[..., Config]) -> None:
+    """A server restarts with only a snapshot, and a candidate lacks the snapshot's last entry."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, candidate, voter = scenario.wait_for_leader()
+        scenario.commit([leader, candidate, voter], *range(1, 9))
+        cfg.crash1(candidate)
+        scenario.commit([leader, voter], 9)
+        term = scenario.term(leader)
+        cfg.crash1(leader)
+        cfg.crash1(voter)
+        scenario.restart(candidate)
+        scenario.happens(lambda: scenario.term(candidate) > term + 1)  # not with PreVote
+
+        cfg.delays.drop_requests([voter], [candidate])
+        scenario.restart(voter)
+        scenario.wait_for_replies([voter], candidate)
+        cfg.delays.stop_holding()
+        cfg.one(10, 2, True)
+
+
+@DISCARDING.scenario("paper, section 7")
+def leads_followers_that_have_snapshots(make_config: Callable[..., Config]) -> None:
+    """A leader without a snapshot restarts, and leads again before it knows what its followers have committed."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.delays.snapshot_at([leader], [])
+        scenario.commit([leader, follower, other], *range(1, 13))
+        scenario.restart(leader)
+        scenario.elect(leader)
+        scenario.wait_for_replies([follower, other], leader, 2)
+        scenario.elect(follower)
+        cfg.one(13, 3, True)
+
+
+@DISCARDING.scenario("assignment 2D, Old requests")
+def accepts_entries_that_it_has_discarded(make_config: Callable[..., Config]) -> None:
+    """A leader repeats entries that its follower has discarded, and then needs this follower."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.delays.snapshot_every([leader], 1000)
+        cfg.delays.snapshot_every([follower], 3)
+        scenario.commit([leader, follower, other], 1)
+        cfg.delays.drop_replies([follower], [leader])
+        scenario.commit([leader, follower], 2, 3, 4)
+        cfg.crash1(other)
+        cfg.delays.stop_holding()
+        cfg.one(5, 2, True)
+
+
+@DISCARDING.scenario("assignment 2D, Old requests")
+def ignores_a_late_discarded_entry(make_config: Callable[..., Config]) -> None:
+    """A request arrives after its follower has discarded the request's entry."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        for _ in range(2):
+            scenario.commit([leader, follower, other], 1)
+            cfg.delays.hold_requests([leader], [follower], containing="apple")
+            scenario.start(leader, "apple")
+            scenario.wait_until_held([leader], [follower])
+            cfg.delays.stop_holding()
+            scenario.commit([leader, follower, other], *range(100, 111))
+            scenario.deliver([leader])
+        cfg.one(2, 3, True)
+
+
+@DISCARDING.scenario("assignment 2D, Indices again")
+def survives_replies_about_discarded_entries(make_config: Callable[..., Config]) -> None:
+    """A follower's success and refusal arrive after the leader has discarded their entries."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        old_leader, leader, follower = scenario.wait_for_leader()
+        cfg.crash1(follower)
+        scenario.commit([old_leader, leader], "apple")
+        scenario.elect(leader)
+        cfg.delays.hold_replies([follower], [leader])
+        scenario.restart(follower)
+        scenario.wait_until_held([follower], [leader])
+        cfg.delays.stop_holding()
+        cfg.delays.hold_replies([follower], [leader], containing="apple")
+        scenario.wait_until_received([follower], "apple")
+        cfg.delays.stop_holding()
+        scenario.commit([leader, follower], *range(2, 12))
+        scenario.deliver([follower])
+        cfg.one(12, 3, True)
+
+
+@INSTALLING.scenario("paper, Figure 13")
+def sends_a_snapshot_to_a_lagging_follower(make_config: Callable[..., Config]) -> None:
+    """A follower returns when the leader has discarded the entries that it lacks."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, other, follower = scenario.wait_for_leader()
+        cfg.disconnect(follower)
+        scenario.commit([leader, other], *range(1, 13))
+        cfg.connect(follower)
+        cfg.one(13, 3, True)
+
+
+@INSTALLING.scenario("Figure 13, step 5")
+def passes_on_an_installed_snapshot(make_config: Callable[..., Config]) -> None:
+    """A server installs a snapshot, restarts twice, and must pass the snapshot on."""
+    with make_config(5, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other, heir, last = scenario.wait_for_leader()
+        cfg.crash1(heir)
+        cfg.crash1(last)
+        scenario.commit([leader, follower, other], *range(1, 10))
+        scenario.restart(heir)
+        scenario.wait_until_applied([heir], 9)
+        for command in (10, 11):
+            scenario.restart(heir)
+            cfg.one(command, 4, True)
+        scenario.elect(heir)
+        scenario.restart(last)
+        cfg.one(12, 5, True)
+
+
+@INSTALLING.scenario("Figure 13, step 6")
+def keeps_the_entries_after_a_snapshot(make_config: Callable[..., Config]) -> None:
+    """A snapshot reaches a follower that has acknowledged later entries."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.delays.hold_replies([follower, other], [leader])
+        scenario.start(leader, *range(1, 9), "apple")
+        scenario.wait_until_received([follower, other], "apple")
+        cfg.delays.drop_requests([leader], [other])
+        cfg.delays.drop_requests([other], [leader, follower])
+        scenario.start(leader, "banana")
+        scenario.wait_until_received([follower], "banana")
+
+        cfg.delays.drop_requests([leader], [follower], "AppendEntries")
+        scenario.deliver([other])  # the leader commits nine entries, and makes its snapshot
+        scenario.wait_for_replies([follower], leader)
+        scenario.deliver([follower])
+        scenario.wait_until_applied([leader], 10)
+        cfg.crash1(leader)
+        cfg.delays.stop_holding()
+        cfg.one("cherry", 2, True)
+
+
+@INSTALLING.scenario("Figure 2, All Servers")
+def steps_down_when_a_snapshot_is_refused(make_config: Callable[..., Config]) -> None:
+    """A leader learns of a newer term only from the replies to its snapshot."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.crash1(follower)
+        scenario.commit([leader, other], "apple", *range(2, 10))
+        cfg.sleep(0.2)  # the requests with entries have failed
+        cfg.delays.hold_requests([leader], [follower], containing="apple")
+        scenario.restart(follower)
+        scenario.wait_until_held([leader], [follower])
+        scenario.depose_by_reply(leader, follower, containing="apple")
+
+
+@INSTALLING.scenario("assignment 2D, The last discarded entry", cases=[(9, 9), (9, 0), (0, 9), (9, 5), (5, 10)])
+def repairs_a_conflict_next_to_a_snapshot(make_config: Callable[..., Config], own: int, others: int) -> None:
+    """A deposed leader's wrong entries begin at 10. Its snapshot ends at {own}, and the next leader's at {others}."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        first_leader, *followers = scenario.wait_for_leader()
+        cfg.delays.snapshot_at([first_leader], [own] if own else [])
+        cfg.delays.snapshot_at(followers, [others] if others else [])
+        scenario.commit([first_leader, *followers], *range(1, 10))
+        cfg.disconnect(first_leader)
+        scenario.start(first_leader, 100, 101, 102)
+        second_leader, third_leader = scenario.wait_for_leader(followers)
+        scenario.commit([second_leader, third_leader], 200, 201)
+        scenario.elect(third_leader)
+        cfg.connect(first_leader)
+        cfg.one(300, 3, True)
+
+
+@INSTALLING.scenario("assignment 2D, Losing the snapshot")
+def saves_state_and_snapshot_in_one_step(make_config: Callable[..., Config]) -> None:
+    """One server crashes at its first Save in Snapshot, and another one at its first Save in InstallSnapshot."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.crash1(other)
+        cfg.delays.hold_service(follower, 9)
+        scenario.commit([leader], *range(1, 10))
+        scenario.wait_until("the follower's service has entry 9", lambda: cfg.delays.has_held)
+        scenario.crash_after_save(follower)  # its service goes on after 0.8 s
+        scenario.restart(follower)
+        cfg.one(10, 2, True)
+
+        scenario.restart(other)
+        scenario.crash_after_save(other)
+        scenario.restart(other)
+        cfg.one(11, 3, True)
+
+
+@INSTALLING.scenario("assignment 2D, Limits")
+def lets_a_slow_service_catch_up(make_config: Callable[..., Config]) -> None:
+    """Slow services fall about 300 commands behind, and must catch up."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        cfg.delays.snapshot_every([leader, *followers], 100)
+        cfg.delays.slow_services([leader, *followers])
+        for first in range(0, 320, 20):
+            scenario.start(leader, *range(first, first + 20))
+            cfg.sleep(0.02)
+        cfg.sleep(0.5)
+        cfg.delays.slow_services([])
+        cfg.duties.check_applied()

@@ -1,0 +1,1 @@
+"""The written scenarios of lab 3 (labrun.hunt.written)."""

@@ -1,0 +1,1 @@
+"""The written scenarios of lab 4 (labrun.hunt.written)."""
