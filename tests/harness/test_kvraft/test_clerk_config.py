@@ -6,12 +6,18 @@ from labrun.trials.virtual_time import VirtualTimeRun
 from support.solutions import solutions
 
 TEN_CLIENTS = """
+import threading
+
 def TestTenClients3A(make_config):
     with make_config(3) as cfg:
         cfg.checkOneLeader()
-        cfg.start_clients(10)
+        clients = [cfg.makeClient(cfg.All(), number) for number in range(10)]
+        counts, done, cfg.clients = [0] * 10, threading.Event(), 10
+        threads = [cfg.spawn("worker", cfg.use_random_keys, client, counts, done) for client in clients]
         cfg.sleep(2)
-        cfg.finish_clients()
+        done.set()
+        for thread, client in zip(threads, clients):
+            cfg.join(thread, client)
 """
 
 

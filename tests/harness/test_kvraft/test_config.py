@@ -11,7 +11,7 @@ from kvraft._harness.history import Judgement
 from kvraft._harness.operation import Operation
 from kvraft._harness.workers import Workers
 from kvraft.config import Trial
-from support.scripted_servers import MAKERS, Clerk, Raft, Server, raises, reached_by, save
+from support.scripted_servers import MAKERS, Raft, Server, raises, reached_by, save
 
 
 def make_config(makers=None, **options):
@@ -125,22 +125,10 @@ def test_history_that_cannot_be_decided_fails(cfg, monkeypatch):
     assert failure.value.cause == "unknown"
 
 
-def test_history_of_a_hunts_clients_is_checked(cfg, monkeypatch):
-    monkeypatch.setattr(cfg, "use_random_keys", lambda client, counts, done: done.wait())
-    monkeypatch.setattr(Clerk, "Get", lambda clerk, key: "never written")
-    cfg.start_clients(2)
-    with raises("history is not linearizable"):
-        cfg.finish_clients()
-
-
-@pytest.mark.parametrize(("method", "calls"), [("use_random_keys", 2), ("join", 2), ("wait_for_client", 4)])
-def test_hunts_clients_call_an_override(cfg, method, calls):
-    cfg.use_random_keys = lambda client, counts, done: None
-    override = Mock(wraps=getattr(cfg, method))
-    setattr(cfg, method, override)
-    cfg.start_clients(2)
-    cfg.finish_clients()
-    assert override.call_count == calls
+def test_operation_calls_an_override_of_wait_for_client(cfg, client):
+    cfg.wait_for_client = Mock(wraps=cfg.wait_for_client)
+    client.Put("a", "1")
+    assert cfg.wait_for_client.call_count == 1
 
 
 def test_own_wait_for_client_may_call_join_or_have_other_parameters(cfg, client):

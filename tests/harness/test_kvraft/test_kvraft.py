@@ -204,14 +204,12 @@ def test_isolated_service_gets_a_cause_that_names_the_operation(lab: Lab) -> Non
 
 
 @pytest.mark.slow
-def test_hunt_finds_a_broken_service(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_walks_find_a_broken_service(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labrun.hunt.search.MAX_SHRINK_WORK", 0)
     service = SERVICES / "starts_without_its_snapshot.py"
-    target = Target(solutions(service=service), "3B")
-    found = Hunt(target, 1, Amount(scenarios=20)).run()
+    found = Hunt(Target(solutions(service=service), "3B"), 1, Amount(scenarios=20)).run_walks()
     assert found is not None
     assert found.outcome.message.startswith("history is not linearizable")
-    assert found.outcome.lines[-1].startswith("cfg.walk.")
 
 
 RACY = """

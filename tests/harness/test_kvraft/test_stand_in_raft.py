@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from random import Random
 
 import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from labrun import HOME, pinned_files
-from labrun.hunt.activity import Activity
+from labrun.labs.lab3.stand_in.probe import FoundExtras
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_run import failure_of
 from labwatch import journal as j
@@ -24,8 +23,8 @@ TARGET = target_for("3B", PLAIN_SERVICE)
 
 def events_of(scenario, seed):
     """Run a walk on the stand-in, and return its events and its failure."""
-    run = TARGET.new_run(scenario, seed, None, keep_journal=True)
-    run.extra = ""
+    run = TARGET.new_run(scenario, seed, keep_journal=True)
+    run.extras = FoundExtras()
     failure = failure_of(run, LabTest())
     assert run.uses_stand_in
     return list(j.before_clean_up(run.journal.events)), failure
@@ -118,11 +117,11 @@ PAUSE = st.sampled_from([0, 0.001, 0.004, 0.03]).map("cfg.sleep({})".format)
 @given(st.lists(st.tuples(LINE, PAUSE), min_size=30, max_size=80), st.sampled_from([-1, 1, 400]), st.integers(0, 999))
 def test_any_steps_keep_the_contract(steps, maxraftstate, seed):
     lines = [line for step in steps for line in step]
-    check_contract(walk_of("3B", *lines, clients=4, maxraftstate=maxraftstate), seed)
+    check_contract(walk_of(*lines, clients=4, maxraftstate=maxraftstate), seed)
 
 
 def generated_walks(count):
-    return [(TARGET.plan.walks.generate(Random(seed), Activity()), seed) for seed in range(count)]
+    return [(TARGET.walk(seed), seed) for seed in range(count)]
 
 
 @pytest.mark.release
@@ -152,7 +151,7 @@ def test_checks_notice_a_broken_stand_in(mistake, monkeypatch):
 @pytest.mark.parametrize("pause", ["pause_commits", "pause_replication"])
 def test_nothing_is_applied_during_a_pause(pause):
     lines = "cfg.sleep(0.1)", f"cfg.walk.{pause}(0)", 'cfg.walk.begin(0, "Put", "a", "x")', "cfg.sleep(0.4)"
-    events, _ = events_of(walk_of("3B", *lines), 1)
+    events, _ = events_of(walk_of(*lines), 1)
     first = {kind: next(e.time for e in events if isinstance(e, kind)) for kind in (j.Took, j.Applied)}
     assert first[j.Took] < 0.2
     assert first[j.Applied] > 0.5

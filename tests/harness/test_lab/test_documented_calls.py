@@ -85,6 +85,25 @@ def TestServices(make_config):
             cfg.one(command, 2, True)
         cfg.delays.release()
         cfg.one("plum", 3, True)
+
+
+def TestWalk(make_config):
+    with make_config(3) as cfg:
+        cfg.walk.elect(0)
+        cfg.walk.submit(cfg.walk.leader(), 2)
+        cfg.walk.wait_until_applied(1)
+        cfg.walk.cut_off(0)
+        cfg.walk.wait_for_leader()
+        cfg.walk.crash(1)
+        assert cfg.walk.running() == [0, 2]
+        cfg.walk.wait_for_timeout(2)
+        cfg.walk.check_majority(0, 2)
+        cfg.walk.restart_crashed()
+        cfg.walk.restart(2)
+        cfg.walk.reconnect()
+        cfg.walk.check_applied()
+        cfg.walk.check_leader(1)
+        cfg.walk.finish()
 """
 
 STALLS = """
@@ -131,15 +150,6 @@ def TestDeposedLeader(make_config):
         scenario.finish_and_check(committed[0].key)
 
 
-def TestClients(make_config):
-    with make_config(3) as cfg:
-        cfg.start_clients(1)
-        cfg.sleep(0.3)
-        cfg.duties.check_clerks()
-        cfg.finish_clients()
-        cfg.check_sizes()
-
-
 def TestWalk(make_config):
     with make_config(3, maxraftstate=1000, controls_raft=True) as cfg:
         cfg.walk.start(2)
@@ -183,18 +193,9 @@ def TestShards(make_config):
         old, new = scenario.join(2)
         scenario.move(scenario.key_of(old), new)
         scenario.wait_for_configuration(old, new)
-        cfg.random_clients.start()
-        cfg.random_clients.focus([3, 4], 7)
-        cfg.random_clients.wait_for_answers(1)
-        cfg.random_clients.pause()
         cfg.wait_for_transfers(1)
-        cfg.groups[0].restart_leader()
-        cfg.groups[1].restart_all()
-        cfg.delays.hold_requests(cfg.groups[0].leader_numbers(), cfg.groups[1].numbers)
-        cfg.delays.wait_until_held(0.1)
-        cfg.groups[0].partition(*cfg.groups[0].make_partition())
+        cfg.check_sizes()
         scenario.heal()
-        cfg.random_clients.finish()
 
 
 def TestMovingShard(make_config):
@@ -239,7 +240,6 @@ def TestWalk(make_config):
         cfg.walk.leave(0)
         cfg.walk.move("a", 2)
         cfg.walk.check_without(0)
-        cfg.walk.retire(1)
         cfg.walk.shut_down(1)
         cfg.walk.finish()
 """

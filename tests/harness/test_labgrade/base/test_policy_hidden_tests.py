@@ -13,7 +13,7 @@ from labgrade import autograder
 from labgrade.__main__ import main
 from labgrade.base import policy
 from labgrade.base.selection import with_hidden_names
-from support.course.grading import GOOD, grades_of
+from support.course.grading import BAD, GOOD, grades_of
 from support.course.sandboxed import needs_sandbox
 
 SECRET = "xyzzy"
@@ -120,6 +120,20 @@ def test_feedback_has_only_the_result_and_explain_has_the_rest(course, capsys):
     assert printed.startswith("Do not share this text with students")
     assert SECRET in printed
     assert "with: labgrade repeat out ada_11 TestSecret2A" in printed
+
+
+@pytest.mark.slow
+@needs_sandbox
+def test_repeat_warns_only_before_the_output_of_a_hidden_test(course, capfd):
+    Path("ada.py").write_text(BAD)
+    assert main(["grade", "ada.py", "--out", "out", "--policy", "policy.toml"]) == 0
+    capfd.readouterr()
+    main(["repeat", "out", "ada", "TestSecret2A"])
+    warning, _, output = capfd.readouterr().out.partition("\n")
+    assert warning == "Do not share this output with students: it has the details of the hidden TestSecret2A"
+    assert SECRET in output
+    main(["repeat", "out", "ada", "TestInitialElection2A"])
+    assert "Do not share" not in capfd.readouterr().out
 
 
 @pytest.mark.slow

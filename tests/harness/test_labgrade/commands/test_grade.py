@@ -6,6 +6,7 @@ import csv
 import json
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -18,7 +19,7 @@ from typing import Any
 
 import pytest
 
-from conftest import REPOSITORY
+from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labgrade.base.policy import Kind
 from labgrade.base.scratch import scratch_folder
@@ -28,6 +29,7 @@ from labgrade.store.graded_class import Counts
 from labgrade.worker.run_folder import RunFolder
 from labrun.lab_files import SOLUTIONS
 from labrun.record import Record
+from support.changes import changed
 from support.course.grading import GOOD, HOSTILE, SITTING, grades_of, runs_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox, trouble
@@ -214,6 +216,29 @@ def test_correct_submission_keeps_its_points_in_a_hunt(tmp_path: Path, small_cla
     carol = grades_of(tmp_path / "out")["carol"]
     assert (carol["score"], carol["reason"]) == (10, "")
     assert len(runs_of(tmp_path / "out", "carol")) == 2  # the trial, and the hunt
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("one_test")
+@pytest.mark.parametrize(
+    ("edits", "is_walk"),
+    [
+        ({"self.votedFor in (-1, args.CandidateId) and ": ""}, False),
+        ({"upToDate = ": "1 / (len(self.peers) < 5 or args.Term < 6)\n            upToDate = "}, True),
+    ],
+    ids=["written scenario", "walk"],
+)
+def test_student_repeats_the_failure_of_a_hunt_with_its_command(lab: Lab, edits: dict[str, str], is_walk: bool) -> None:
+    source = changed(GOOD, edits)
+    how = ["--sim", "--trials=1", "--hunt=30", "--seed=3", "--out=out"]
+    assert main(["grade", str(lab.solution(source, "ann.py")), *how]) == 0
+    (found,) = grades_of(Path("out"))["ann"]["hunted"]
+    assert ("cfg.walk." in found["story"]) == is_walk
+    assert found["repeat"] in Path("out/ann/feedback.txt").read_text()
+    lab.solution(source, "raft/raft.py")
+    result = lab.run_as_given(*shlex.split(found["repeat"])[1:])
+    result.assert_outcomes(failed=1)
+    assert found["message"] in result.stdout.str()
 
 
 @pytest.mark.release

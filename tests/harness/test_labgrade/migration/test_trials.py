@@ -174,3 +174,18 @@ def test_grading_keeps_its_mode_its_paper_and_its_scores_with_its_policy(release
     assert (course.scores(), runs()) == (before, converted)
     grading = results().course.grading
     assert (grading.mode, grading.paper) == (mode, "warn")
+
+
+def test_failed_hunt_of_an_earlier_release_keeps_its_cost_and_does_not_run_again(released):
+    """Today's hunt has other scenarios, and finds nothing in ann's Raft."""
+    course = released("ec43f416", "policies", "every-key")
+    failure = {"outcome": "failed", "cause": "lab", "message": "no leader", "story": "cfg.crash1(2)"}
+    edit("ann/runs/0002/box/report/records.jsonl", **failure)
+    with Path("out/ann/runs/0002/box/report/records.jsonl").open("a") as records:
+        records.write("\n")
+    course.run("return", "out")
+    converted = runs()
+    course.follow("grade subs/* --out out --policy every-key.toml")
+    (found,) = results().grades["ann"].hunted
+    assert (found.message, found.story, found.cost) == ("no leader", "cfg.crash1(2)", 4)
+    assert (scores()["ann"], runs()) == (36, converted)

@@ -17,9 +17,9 @@ from labrun.check.jobs import EarlyEnd, Job
 from labrun.check.results import Results
 from labrun.check.runner import Runner
 from labrun.check.screen import Screen
-from labrun.hunt.rounds import Tries
 from labrun.known_failures import KnownFailures, SavedScenario, StoredSolution
 from labrun.record import Record
+from labrun.scenario import Scenario, Tries
 from labrun.scoring import Policy, Scoring
 from labrun.trial_id import Key
 from labrun.worker.exchange import Outcome, Progress, Skip
@@ -30,7 +30,7 @@ PARTS = [
 ]
 VIRTUAL = (TESTS, HUNT, RACE, ISOLATED)
 MINE = StoredSolution("mine", version="")
-HUNT_ROUND = 6  # s in which a hunt tries each situation
+HUNT_ROUND = 6  # s in which a hunt runs the walks that "Done" needs
 POINTS = {test: 10.0 for part in PARTS for test in part.tests}
 POLICY = Policy("sim", "warn", Scoring(20), POINTS, parts={test: part.name for part in PARTS for test in part.tests})
 
@@ -45,6 +45,10 @@ def record_of(test: str, seed: int = 1, **fields: Any) -> Record:
     )
 
 
+def saved_walk(seed: int, number: int = 1) -> SavedScenario:
+    return SavedScenario(Scenario(("make_config(3)", f"cfg.sleep({number})")), seed)
+
+
 @dataclass
 class Machine:
     """Runs a check in no time. It is the runner's clock, and starts its processes."""
@@ -56,7 +60,7 @@ class Machine:
     may_share_state: bool = False
     details: Callable[[Job], dict[str, Any]] = lambda job: {}  # further fields of its outcomes
     scenarios: Callable[[Job], list[dict[str, Any]]] = lambda job: []  # the fields of those that a hunt reports
-    cases: dict[str, list[str]] = field(default_factory=dict)  # of a sweep, by the situations of its functions
+    cases: dict[str, list[str]] = field(default_factory=dict)  # of a sweep, by its name
     parts: Sequence[Part] = tuple(PARTS)
     store: KnownFailures = field(default_factory=lambda: KnownFailures(None))
     solution: StoredSolution = MINE
@@ -79,6 +83,10 @@ class Machine:
 
     def fields_of(self, job: Job, key: Key) -> dict[str, Any] | None:
         return self.verdict(job.check.name, *key)
+
+    def cases_of(self, job: Job) -> list[str]:
+        """A scenario that is no sweep has its name as its situation."""
+        return [case for name, due in job.checklist.items() for case in due or self.cases.get(name, [name])]
 
     def start(self, job: Job) -> Any:
         self.jobs.append(job)
@@ -125,20 +133,19 @@ class FakeProcess:
             if fields is None:
                 self.outcomes.append((self.end, Skip(key, "is skipped: not today")))
             else:
-                of_hunt = min(job.seconds, HUNT_ROUND) if job.is_first_hunt or job.fixed else job.seconds
+                of_hunt = min(job.seconds, HUNT_ROUND) if job.is_first_hunt or job.checklist else job.seconds
                 record = record_of(*key, **({"elapsed": of_hunt} if job.check == HUNT else {}) | fields)
                 if job.check == HUNT:
                     for number, found in enumerate(filter(None, [fields, *machine.scenarios(job)]), 1):
-                        saved = job.scenarios[0] if job.scenarios else SavedScenario(3, (), key.trial, number=number)
+                        saved = job.scenarios[0] if job.scenarios else saved_walk(key.trial, number)
                         self.outcomes.append((self.end + 0.5, Outcome(record_of(*key, **found), scenario=saved)))
                 self.end += record.elapsed
                 outcome = Outcome(record, scenarios=50 if job.check == HUNT else 0, **machine.details(job))
-                if job.fixed:  # each one takes a second
-                    cases = [case for situation in job.fixed for case in machine.cases.get(situation, [situation])]
-                    coverage = {
-                        situation: Tries(1, situation != "ruled out") for situation in cases[: int(job.seconds)]
+                if job.checklist:  # each one takes a second
+                    written = {
+                        case: Tries(1, case != "ruled out") for case in machine.cases_of(job)[: int(job.seconds)]
                     }
-                    outcome = Outcome(record, coverage=coverage, cases=machine.cases)
+                    outcome = Outcome(record, written=written, cases=machine.cases)
                 self.outcomes.append((self.end, outcome))
 
     def kill(self) -> None:
@@ -163,8 +170,8 @@ class FakeProcess:
         if self.job.check != HUNT or self.job.repeats or not self.waiting:
             return None
         seconds = int(self.machine.now - self.began)
-        if self.job.fixed:
-            cases = [case for situation in self.job.fixed for case in self.machine.cases.get(situation, [situation])]
+        if self.job.checklist:
+            cases = self.machine.cases_of(self.job)
             return Progress(seconds, 0, 0, dict.fromkeys(cases[:seconds], Tries(1, True)), self.machine.cases)
         return Progress(seconds, seconds, 0, {}, {})
 

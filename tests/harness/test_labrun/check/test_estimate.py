@@ -7,7 +7,7 @@ import pytest
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS
 from labrun.check.estimate import Estimate, estimate, graded_tests
 from labrun.check.results import PartResults, Results
-from labrun.hunt.rounds import Tries
+from labrun.scenario import Tries
 from labrun.scoring import Policy, Scoring
 
 TEST = "TestX2A"
@@ -51,8 +51,8 @@ def test_test_without_a_trial_has_no_points_yet():
     assert estimated() == Estimate(0, 10, (TEST,), has_lost=False, lacks_hunt=False)
 
 
-def test_failed_fixed_scenario_costs_what_a_generated_one_does():
-    results = Results("version", 1, parts={"2A": PartResults(fixed={"a late vote": Tries(1, has_failed=True)})})
+def test_failed_written_scenario_costs_what_a_walk_does():
+    results = Results("version", 1, parts={"2A": PartResults(tried={"a late vote": Tries(1, has_failed=True)})})
     results.tally(TESTS).verdicts[TEST] = {0: "passed"}
     assert estimate(POLICY, results, "2A", [TEST]).points == 7.5
 

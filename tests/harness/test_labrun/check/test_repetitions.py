@@ -29,8 +29,9 @@ from labrun.known_failures import (
     StoredSolution,
     name_solution,
 )
+from labrun.scenario import Scenario
 from labrun.trial_id import TrialId
-from test_labrun.check.fake_check import PARTS, Cache, Machine, record_of, text_of
+from test_labrun.check.fake_check import PARTS, Cache, Machine, record_of, saved_walk, text_of
 
 ROOT = Path(__file__).parents[4]
 TESTS = {"TestX2A": "2A", "TestY2A": "2A", "TestX2B": "2B"}
@@ -136,7 +137,7 @@ class Student(RuleBasedStateMachine):
         self.store.set_last_run({})
         if mistake.test in HUNTS:
             way = settings_of(self.version, sim=True, hunt=Amount(30), **WAYS_OF_HUNTS[mistake.way]).way
-            scenario = SavedScenario(3, (), mistake.seed)
+            scenario = saved_walk(mistake.seed)
             name, version = self.stored(MINE)
             self.store.add(KnownFailure(name, mistake.test, way, scenario), mistake.seed, version=version)
         else:
@@ -264,15 +265,18 @@ def after_a_fix(folder, seconds):
     return Machine(lambda check, test, seed: elapsed.get(check, {}), parts=PARTS[:1], store=store)
 
 
-def with_scenario_from_before_an_edit(folder, steps, **options):
+WALK, WRITTEN = saved_walk(1).scenario, Scenario(name="votes_once_in_a_term")
+
+
+def with_scenario_from_before_an_edit(folder, scenario, **options):
     store = KnownFailures(folder)
-    store.add(KnownFailure("mine", "TestHunt2A", (), SavedScenario(3, steps, 1000)), 1000, "rare", "before")
+    store.add(KnownFailure("mine", "TestHunt2A", (), SavedScenario(scenario, 1000)), 1000, "rare", "before")
     return Machine(parts=PARTS[:1], store=store, **options)
 
 
-@pytest.mark.parametrize(("kind", "gets_further_seeds"), [("crash", True), ("fixed", False)])
-def test_generated_scenario_gets_several_seeds_after_an_edit(tmp_path, kind, gets_further_seeds):
-    machine = with_scenario_from_before_an_edit(tmp_path, ((kind,),))
+@pytest.mark.parametrize(("scenario", "gets_further_seeds"), [(WALK, True), (WRITTEN, False)])
+def test_only_a_walk_gets_several_seeds_after_an_edit(tmp_path, scenario, gets_further_seeds):
+    machine = with_scenario_from_before_an_edit(tmp_path, scenario)
     machine.check(60)
     (repetition,) = machine.screen.runner.repetitions.gone
     after_one_pass = replace(repetition, passes=Passes([1000], 5.0))
@@ -281,9 +285,7 @@ def test_generated_scenario_gets_several_seeds_after_an_edit(tmp_path, kind, get
 
 def test_scenario_whose_stall_matches_no_line_is_named_and_not_called_gone(tmp_path):
     lost = {"doubts": ("it stalls threads before a line that is gone",)}
-    machine = with_scenario_from_before_an_edit(
-        tmp_path, (("stall",),), details=lambda job: lost if job.repeats else {}
-    )
+    machine = with_scenario_from_before_an_edit(tmp_path, WALK, details=lambda job: lost if job.repeats else {})
     text = " ".join(text_of(machine.check(60)).split())
     assert "cannot repeat a scenario of 2A: it stalls threads before a line that is gone" in text
     assert "earlier failure gone" not in text
@@ -295,7 +297,7 @@ def test_scenario_that_misses_its_situation_gets_further_seeds(tmp_path):
     def misses_with_its_own_seed(job):
         return {"doubts": tuple("it missed" if each.seed == 1000 else "" for each in job.scenarios)}
 
-    machine = with_scenario_from_before_an_edit(tmp_path, (("fixed",),), details=misses_with_its_own_seed)
+    machine = with_scenario_from_before_an_edit(tmp_path, WRITTEN, details=misses_with_its_own_seed)
     assert "cannot repeat" not in text_of(machine.check(60))
     (repetition,) = machine.screen.runner.repetitions.gone
     assert not replace(repetition, passes=Passes([1000], 5.0), doubts=["it missed"]).is_tried_enough

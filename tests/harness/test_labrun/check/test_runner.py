@@ -18,8 +18,7 @@ from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job
 from labrun.check.listing import Listing
 from labrun.check.results import Results
-from labrun.hunt.rounds import Tries
-from labrun.known_failures import KnownFailure, KnownFailures, SavedScenario
+from labrun.known_failures import KnownFailure, KnownFailures
 from labrun.mistakes import failure_in
 from labrun.scoring import Scoring
 from labrun.trial_id import Key
@@ -35,6 +34,7 @@ from test_labrun.check.fake_check import (
     Machine,
     Verdict,
     record_of,
+    saved_walk,
     text_of,
 )
 
@@ -187,14 +187,16 @@ def test_ctrl_c_ends_all_jobs_and_keeps_their_results() -> None:
 
 def test_scenarios_count_as_they_finish_and_ctrl_c_keeps_them() -> None:
     shown = []
-    first = Machine(parts=WITH_FIXED, ctrl_c_at=6, meanwhile=lambda machine: shown.append(machine.screen.progress()))
+    first = Machine(
+        parts=WITH_CHECKLIST, ctrl_c_at=6, meanwhile=lambda machine: shown.append(machine.screen.progress())
+    )
     first.check()
     assert len({line.partition("hunt")[2] for line in shown}) > 3
-    passed = set(first.results.fixed_in(WITH_FIXED[0]))
-    second = Machine(parts=WITH_FIXED, results=reloaded(first.results, "version"))
+    passed = set(first.results.tried_in(WITH_CHECKLIST[0]))
+    second = Machine(parts=WITH_CHECKLIST, results=reloaded(first.results, "version"))
     assert second.check(300).is_done
     assert passed
-    assert not any(passed & set(job.fixed) for job in second.jobs)
+    assert not any(passed & set(job.checklist) for job in second.jobs)
 
 
 def test_stopped_hunt_does_not_replace_the_first_hunt() -> None:
@@ -224,7 +226,7 @@ def test_done_needs_no_costly_trial_of_a_spared_test_and_says_so() -> None:
 
 
 def test_race_detector_gets_a_broad_test_before_the_first_hunt() -> None:
-    machine = Machine(parts=[replace(WITH_FIXED[0], broad_tests=("TestY2A",))])
+    machine = Machine(parts=[replace(WITH_CHECKLIST[0], broad_tests=("TestY2A",))])
     machine.check(20)
     assert next(trial for trial in machine.trials() if trial[0] == "race") == ("race", "TestY2A", 1)
     assert next(job for job in machine.jobs if job.check == RACE or job.is_first_hunt).check == RACE
@@ -457,84 +459,82 @@ def test_student_begins_with_a_failure_even_if_an_earlier_part_has_a_warning() -
 UNCHECKED = ("not checked: votes, because of a name", "not checked: logs, because of a field")
 
 
-def coverage_of(job: Job) -> dict[str, Any]:
-    """Only a part's first hunt reaches the situation "early", and none reaches "rare" or tries "late"."""
-    tries = {"early": Tries(1, job.is_first_hunt), "rare": Tries(3), "late": Tries()}
-    return {"coverage": tries} if job.check == HUNT and job.part.name == "2A" else {}
+RULED_OUT = [replace(PARTS[0], checklist=("usual", "ruled out")), *PARTS[1:]]
 
 
 def test_unchecked_rules_and_unreached_situations_get_one_line_each() -> None:
-    machine = Machine(lambda *trial: {"unchecked": UNCHECKED}, details=coverage_of)
+    machine = Machine(lambda *trial: {"unchecked": UNCHECKED}, parts=RULED_OUT)
     lines = text_of(machine.check(), is_verbose=True).splitlines()
-    tries = 3 * sum(bool(coverage_of(job)) for job in machine.jobs)
-    assert lines[4:7] == [*UNCHECKED, f"never reached in {tries} scenarios of 2A: rare"]
+    assert lines[4:7] == [*UNCHECKED, "never reached in 1 scenario of 2A: ruled out"]
 
 
 def test_limits_and_polling_are_kept_for_the_next_check() -> None:
     polls = {"TestY2A": Polling(3, "three times"), "TestX2C": Polling(2, "twice")}
-    first = Machine(details=lambda job: coverage_of(job) | {"polling": polls.get(job.trials[0].test)})
+    first = Machine(parts=RULED_OUT, details=lambda job: {"polling": polls.get(job.trials[0].test)})
     first.check()
-    screen = Machine(results=reloaded(first.results, "version")).check()
-    assert "found\ninfo (more with -v): the hunts did not get to test 2 situations; slow polling\n\nDone" in text_of(
+    screen = Machine(parts=RULED_OUT, results=reloaded(first.results, "version")).check()
+    assert "found\ninfo (more with -v): the hunts did not get to test 1 situation; slow polling\n\nDone" in text_of(
         screen
     )
     whole = text_of(screen, is_verbose=True)
-    assert "of 2A: rare\nthe hunts have ended before they tried 1 situation\nthree times\n\nDone" in whole
+    assert "of 2A: ruled out\nthree times\n\nDone" in whole
 
 
-# --- fixed scenarios and hunts ---
+# --- written scenarios and hunts ---
 
-WITH_FIXED = [replace(PARTS[0], fixed=("ruled out", *(f"situation {n}" for n in range(199))))]
+WITH_CHECKLIST = [replace(PARTS[0], checklist=("ruled out", *(f"situation {n}" for n in range(199))))]
 
 
-def test_done_needs_all_fixed_scenarios_and_the_next_check_continues() -> None:
-    first = Machine(parts=WITH_FIXED)
+def test_done_needs_all_written_scenarios_and_the_next_check_continues() -> None:
+    first = Machine(parts=WITH_CHECKLIST)
     screen = first.check(7)
     assert not screen.is_done
-    assert "fixed scenarios (19" in " ".join(text_of(screen).split())
-    assert next(job for job in first.jobs if job.check == HUNT).fixed
-    second = Machine(parts=WITH_FIXED, results=reloaded(first.results, "version"))
+    assert "written scenarios (19" in " ".join(text_of(screen).split())
+    assert next(job for job in first.jobs if job.check == HUNT).checklist
+    second = Machine(parts=WITH_CHECKLIST, results=reloaded(first.results, "version"))
     screen = second.check()
     assert screen.is_done
     assert "never reached in 1 scenario of 2A: ruled out" in text_of(screen, is_verbose=True)
-    assert not any("situation 0" in job.fixed for job in second.jobs)
+    assert not any("situation 0" in job.checklist for job in second.jobs)
 
 
-def test_warning_of_a_fixed_scenario_is_stored_for_each_part(tmp_path: Path) -> None:
+def test_warning_of_a_written_scenario_is_stored_for_each_part(tmp_path: Path) -> None:
     warned = {"warnings": ("an election",), "warning_kinds": ("needless election",)}
-    parts = [replace(part, fixed=("a situation",)) for part in PARTS]
-    machine = Machine(parts=parts, scenarios=lambda job: [warned] if job.fixed else [], store=KnownFailures(tmp_path))
+    parts = [replace(part, checklist=("a situation",)) for part in PARTS]
+    machine = Machine(
+        parts=parts, scenarios=lambda job: [warned] if job.checklist else [], store=KnownFailures(tmp_path)
+    )
     machine.check(60)
     assert len(machine.store.of("mine")) == len(parts)
 
 
-def test_own_fixed_scenarios_come_before_other_tests_and_those_of_earlier_parts_last() -> None:
+def test_own_written_scenarios_come_before_other_tests_and_those_of_earlier_parts_last() -> None:
     situations = [f"situation {n}" for n in range(3)]
-    parts = [replace(part, fixed=tuple(situations[: n + 1])) for n, part in enumerate(PARTS)]
+    parts = [replace(part, checklist=tuple(situations[: n + 1])) for n, part in enumerate(PARTS)]
     machine = Machine(parts=parts)
     assert machine.check().is_done
     jobs = [job for job in machine.jobs if not job.is_real]
-    fixed = [job for job in jobs if job.fixed]
-    assert [job.fixed for job in fixed] == [*zip(situations), tuple(situations[:1]), tuple(situations[:2])]
-    before = {test for job in jobs[: jobs.index(fixed[2])] for test, _ in job.trials}
+    written = [job for job in jobs if job.checklist]
+    assert [tuple(job.checklist) for job in written] == [*zip(situations), tuple(situations[:1]), tuple(situations[:2])]
+    before = {test for job in jobs[: jobs.index(written[2])] for test, _ in job.trials}
     assert before <= {f"Test{name}{part.name}" for part in parts for name in ("X", "Hunt")}
-    assert not any(job.check in (RACE, ISOLATED) and job.first_seed == 1 for job in jobs[jobs.index(fixed[3]) :])
+    assert not any(job.check in (RACE, ISOLATED) and job.first_seed == 1 for job in jobs[jobs.index(written[3]) :])
 
 
 def test_each_case_of_a_sweep_must_run_once() -> None:
-    parts = [replace(PARTS[0], fixed=("late {message}", "without a case"))]
-    cases = {"late {message}": [f"late {n}" for n in range(199)], "without a case": []}
+    parts = [replace(PARTS[0], checklist=("late", "without a case"))]
+    cases = {"late": [f"late {n}" for n in range(199)], "without a case": []}
     first = Machine(parts=parts, cases=cases)
-    assert re.search(r"fixed scenarios \(\d+ of 199\)", " ".join(text_of(first.check(7)).split()))
+    assert re.search(r"written scenarios \(\d+ of 199\)", " ".join(text_of(first.check(7)).split()))
     second = Machine(parts=parts, cases=cases, results=reloaded(first.results, "version"))
     assert "\nDone" in text_of(second.check(200))
-    assert not any({"late 0", "late {message}"} & set(job.fixed) for job in second.jobs)
+    assert not any("late 0" in second.cases_of(job) for job in second.jobs)
 
 
-def test_selected_tests_get_no_fixed_scenarios() -> None:
-    machine = Machine(parts=[replace(WITH_FIXED[0], is_whole=False)])
+def test_selected_tests_get_no_written_scenarios() -> None:
+    machine = Machine(parts=[replace(WITH_CHECKLIST[0], is_whole=False)])
     machine.check()
-    assert not any(job.fixed for job in machine.jobs)
+    assert not any(job.checklist for job in machine.jobs)
 
 
 def test_most_of_the_time_goes_to_hunts() -> None:
@@ -868,7 +868,7 @@ def test_scenario_is_repeated_after_a_change_and_replaces_no_hunt(store: KnownFa
     assert replace(first, results=reloaded(first.results, "another")).check(40).is_wrong
     repaired = Machine(results=reloaded(first.results, "another"), parts=PARTS[:1], store=store)
     assert "Done" in text_of(repaired.check(40))
-    assert repaired.jobs[0].scenarios[0] == SavedScenario(3, (), 2, number=1)
+    assert repaired.jobs[0].scenarios[0] == saved_walk(2)
     assert any(job.is_first_hunt for job in repaired.jobs)
     assert store.of("mine") == []
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -24,8 +25,8 @@ from labrun.check.jobs import Job, RunningJob
 from labrun.check.results import Results
 from labrun.check.session import needed_parts
 from labrun.check.workers import Workers
-from labrun.hunt.plan import hunts_of, situation_of
-from labrun.known_failures import FOLDER, KnownFailure, KnownFailures, name_solution
+from labrun.hunt.plan import hunts_of
+from labrun.scenario import Tries
 from labrun.trial_id import Key
 from support.changes import INHERITED, REFERENCE, changed
 from support.paths import BROKEN
@@ -136,20 +137,20 @@ def ended(job: Job, workers: Workers, *arguments: str) -> RunningJob:
     return running
 
 
-def test_job_of_a_hunt_counts_its_scenarios_and_situations(workers: Workers) -> None:
+def test_job_of_a_hunt_counts_its_walks(workers: Workers) -> None:
     job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 900.0, is_first_hunt=True)
     with closing(ended(job, workers)) as running:
         outcome = running.new_outcomes()[-1]
         assert (outcome.record.seed, outcome.record.passed, running.waiting) == (7, True, [])
-        assert all(tries.count for tries in outcome.coverage.values())
-        assert 0 < len(outcome.coverage) <= outcome.scenarios < 200
+        assert (outcome.scenarios, outcome.written) == (hunts_of(lab_of_part("2A"))["2A"].first_round, {})
 
 
-def test_running_hunt_shows_the_fixed_scenarios_that_it_has_finished(workers: Workers) -> None:
-    situation = situation_of(hunts_of(lab_of_part("2A"))["2A"].fixed[0])
-    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 900.0, fixed=(situation,))
+def test_running_hunt_shows_the_written_scenarios_that_it_has_finished(workers: Workers) -> None:
+    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 900.0, checklist={"votes_once_in_a_term": []})
     with closing(ended(job, workers)) as running:
-        assert running.progress().fixed[situation].is_reached
+        progress = running.progress()
+        (situation,) = progress.cases["votes_once_in_a_term"]
+        assert (progress.written, progress.scenarios) == ({situation: Tries(1, is_reached=True)}, 0)
         running.new_outcomes()
         assert running.progress() is None
 
@@ -183,34 +184,29 @@ def test_second_job_finds_a_case_whose_id_is_escaped(workers: Workers) -> None:
 
 
 @pytest.mark.release
-def test_hunt_reports_each_mistake_and_the_next_one_shrinks_its_scenario(lab: Lab, workers: Workers) -> None:
+def test_hunt_reports_each_mistake_with_a_command_that_shows_its_line(lab: Lab, workers: Workers) -> None:
     lab.solution(
         changed(REFERENCE, *(MISTAKES[name].edits["reference"] for name in ("old vote", "old entry"))), "my.py"
     )
-    part, folder = Part("2B", ("TestBasicAgree2B",)), Path(".pytest_cache/d", FOLDER)
-    folder.mkdir(parents=True)
-    store, solution = KnownFailures(folder), name_solution([Path("my.py")], Path())
-    results = Results("version", 1)
-    job = Job(part, HUNT, (Key("TestHunt2B", 1),), 900.0, is_first_hunt=True)
-    expected, kinds = {"commits an older entry", "counts an older vote"}, set()
-    with closing(RunningJob(job, workers, ("--raft=my.py",), {})) as running:
-        while kinds < expected and not running.has_ended():
-            time.sleep(0.01)
-            for outcome in running.new_outcomes():
-                if results.add_entries(part, HUNT, outcome):
-                    store.add(KnownFailure(solution, "TestHunt2B", (), outcome.scenario), outcome.scenario.seed)
-            kinds = {entry.finding.kind for entry in results.mistakes([part])}
-    assert kinds == expected
+    part, results = Part("2C", ("TestPersist12C",)), Results("version", 1)
+    checklist = {"ignores_votes_of_an_earlier_term": [], "commits_no_older_entry_by_counting": []}
+    job = Job(part, HUNT, (Key("TestHunt2C", 1),), 900.0, checklist=checklist)
+    with closing(ended(job, workers, "--raft=my.py")) as running:
+        for outcome in running.new_outcomes():
+            results.add_entries(part, HUNT, outcome)
     found = results.mistakes([part])
-    result = lab.run_as_given(*found[-1].record.repeat.split()[1:])
-    result.stdout.fnmatch_lines(["*failed in the last hunt; shrunk from * steps to *"])
+    assert {entry.finding.kind for entry in found} == {"commits an older entry", "counts an older vote"}
+    result = lab.run_as_given(*shlex.split(found[-1].record.repeat)[1:])
     number, code = found[-1].record.code.removeprefix("my.py:").split(" | ")
     assert any(f"{number} | " in line and line.endswith(code) for line in result.outlines)
     assert found[-1].record.repeat in result.outlines
 
 
-@pytest.mark.release
-def test_listed_rule_ends_no_further_scenario(lab: Lab, workers: Workers) -> None:
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["written", "walks"])
+def test_mistake_behind_a_reported_rule_gets_a_command_that_ignores_the_rule(
+    lab: Lab, workers: Workers, kind: str
+) -> None:
     methods = """
     def persist(self, *args, **kwargs):
         pass
@@ -221,12 +217,21 @@ def test_listed_rule_ends_no_further_scenario(lab: Lab, workers: Workers) -> Non
         return super().Start(command)
 """
     lab.solution(changed(INHERITED, methods=methods), "my.py")
-    job = Job(Part("2C", ()), HUNT, (Key("TestHunt2C", 1),), 900.0, is_first_hunt=True)
+    replication = [
+        name for name, written in hunts_of(lab_of_part("2C"))["2C"].written.items() if written.subject.part == "2B"
+    ]
+    checklist = {name: [] for name in replication[:5]} if kind == "written" else {}
+    job = Job(Part("2C", ()), HUNT, (Key("TestHunt2C", 1),), 900.0, checklist=checklist, is_first_hunt=not checklist)
     with closing(ended(job, workers, "--raft=my.py")) as running:
         *scenarios, hunt = running.new_outcomes()
     later = next(outcome for outcome in scenarios if "a later mistake" in outcome.record.message)
     assert scenarios[0].record.broken_rules[0] in later.reported_rules
-    assert hunt.failures == hunt.scenarios
+    assert hunt.failures == hunt.scenarios + len(hunt.written)
+    _, *arguments = shlex.split(later.record.repeat)
+    assert "--ignore-rules" in arguments
+    result = lab.run_as_given(*arguments, "--cache-clear")
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["*first failure*", "*ValueError: a later mistake*"])
 
 
 def test_job_that_ends_in_a_hidden_run_leaves_its_failure(workers: Workers) -> None:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import marshal
-from random import Random
 
 import pytest
 
-from labrun.hunt.activity import Activity
+from labrun.labs.lab3.stand_in.probe import FoundExtras
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_run import failure_of
 from labwatch import journal as j
@@ -27,8 +26,8 @@ CONTROLLER = SOLUTIONS / "plain_shards/shardctrler"
 
 
 def run_on_stand_in(target, scenario, *, keep_journal=True):
-    run = target.new_run(scenario, 1, None, keep_journal=keep_journal)
-    run.extra = ""
+    run = target.new_run(scenario, 1, keep_journal=keep_journal)
+    run.extras = FoundExtras()
     assert failure_of(run, LabTest()) is None
     assert run.uses_stand_in
     return run
@@ -45,7 +44,7 @@ def terms_after(changes):
 
 
 def test_walk_of_a_controller_has_the_clerks_calls_and_the_logs():
-    run = run_on_stand_in(target_for("4A", CONTROLLER), walk_of("4A", 'cfg.walk.begin(1, "Leave", [1])'))
+    run = run_on_stand_in(target_for("4A", CONTROLLER), walk_of('cfg.walk.begin(1, "Leave", [1])'))
     data = page_data(page(run.journal.lines(**run.trial.evidence())))
     calls = zip(data["messages"]["sender"], data["messages"]["method"], strict=True)
     assert ("client 1", "ShardCtrler.Leave") in {(data["texts"][who], data["texts"][method]) for who, method in calls}
@@ -68,7 +67,7 @@ def test_logs_are_those_that_the_stand_ins_have_saved(monkeypatch):
     lost_entry = "cfg.walk.cut_off(cfg.walk.leader(0))", 'cfg.walk.begin(0, "Put", "a", "y")', "cfg.sleep(0.1)"
     lines = "cfg.walk.write_each_key()", 'cfg.walk.begin(0, "Get", "a")', "cfg.walk.settle()", *lost_entry
     lines += "cfg.walk.settle()", "cfg.walk.crash(2)", "cfg.walk.check_majority()", "cfg.walk.restart(0, 1, 2)"
-    events = run_on_stand_in(target_for("3B", PLAIN_SERVICE), walk_of("3B", *lines, maxraftstate=900)).journal.events
+    events = run_on_stand_in(target_for("3B", PLAIN_SERVICE), walk_of(*lines, maxraftstate=900)).journal.events
     assert any(isinstance(event, j.AppliedSnapshot) for event in events)
 
     changes = StandInLogs(events, []).changes
@@ -82,7 +81,7 @@ def test_logs_are_those_that_the_stand_ins_have_saved(monkeypatch):
 
 def test_walk_takes_the_same_course_with_a_journal():
     target = target_for("3B", PLAIN_SERVICE)
-    walk = target.plan.walks.generate(Random(2), Activity())
+    walk = target.walk(2)
     plain, recorded = (run_on_stand_in(target, walk, keep_journal=keep) for keep in (False, True))
     assert plain.work == recorded.work
     assert list(map(str, plain.trial.events)) == list(map(str, recorded.trial.events))

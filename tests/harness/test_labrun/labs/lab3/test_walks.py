@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import shlex
+from collections import defaultdict
 from pathlib import Path
 from random import Random
 
@@ -11,31 +13,25 @@ import pytest
 from labrun import HOME, pinned_files
 from labrun.command_line.options import Amount
 from labrun.hunt.activity import Activity
-from labrun.hunt.execute import Target, execute
-from labrun.hunt.plan import Outcome
+from labrun.hunt.as_test import as_test
+from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.search import Hunt
-from labrun.hunt.steps import LEADER, Scenario, Step
-from labrun.solution.solutions import FoundExtras
+from labrun.hunt.shrink import smaller
+from labrun.labs.lab3.stand_in.probe import FoundExtras
+from labrun.scenario import Scenario
 from labrun.trials.trial_run import LabTest
 from labrun.trials.world_run import failure_of, no_output
 from labwatch import journal as j
 from support.changes import PLAIN, changed
 from support.paths import SOLUTIONS, STYLES
-from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, edited, run_walk, walk_of
-from tools.dense_scenarios import findings_of
+from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, edited, reason_for_own_raft, run_walk, walk_of
+from tools.traps import finding
 from tools.traps.finding import target_for
 
 UNUSUAL = SOLUTIONS / "unusual_services"
 NOT_LINEARIZABLE = "history is not linearizable"
 APPEND = 'cfg.walk.begin(0, "Append", "a", "x")', "cfg.walk.settle()"
 
-ONLY_WALKS = """
-from labrun.hunt.search import Hunt
-from labrun.labs.lab3.hunt import ServicePlan
-
-Hunt.run_fixed = lambda *args, **kwargs: ()
-ServicePlan.walk_share = 1
-"""
 ANSWERS_BEFORE_THE_COMMIT = {
     "return self.cond.wait_for(": 'return op.kind != "Get" or self.cond.wait_for(',
 }
@@ -86,7 +82,7 @@ def test_second_echo_judges_gets_too(seed, tmp_path):
         """                        self.last_seq[op""": """                        self.results[op.client_id] = self.data.get(op.key, "")\n                        self.last_seq[op""",
     }
     target = edited("3B", tmp_path / "kv", keeps_results)
-    target.solutions.extras["3B"] = FoundExtras()
+    target.solutions.probed["3B"] = FoundExtras()
     lines = *APPEND, 'cfg.walk.begin(0, "Get", "a")', "cfg.walk.echo()", "cfg.sleep(0.1)", "cfg.walk.restart(0, 1, 2)"
     outcome = run_walk(target, *lines, "cfg.sleep(0.1)", "cfg.walk.echo()", maxraftstate=1, seed=seed)
     assert outcome.message == NOT_LINEARIZABLE
@@ -110,12 +106,12 @@ def test_changed_command_has_its_effect_on_the_stand_in(before, after, tmp_path)
     appends = (APPEND[0], "cfg.sleep(0.2)") * 2
     assert run_walk(target, *appends).message == ""
     outcome = run_walk(target, before, *appends, after)
-    assert (outcome.message, outcome.extra) == (NOT_LINEARIZABLE, "")
+    assert (outcome.message, reason_for_own_raft(outcome)) == (NOT_LINEARIZABLE, "")
 
 
 def test_server_restarts_inside_a_save():
     lines = "cfg.sleep(0.2)", APPEND[0], "cfg.walk.restart_in_save(0, 1, 2)"
-    run = target_for("3B", PLAIN_SERVICE).new_run(walk_of("3B", *lines), 1, None)
+    run = target_for("3B", PLAIN_SERVICE).new_run(walk_of(*lines), 1)
     assert failure_of(run, LabTest()) is None
     assert any("crashes inside a Save" in line for line in run.trial.events)
 
@@ -131,8 +127,44 @@ def test_sizes_are_checked_only_where_a_leader_can_commit(factor, message, tmp_p
     assert outcome.message.partition(" (")[0] == message
 
 
+# --- a bare majority ---
+
+
+def test_clerk_must_find_a_bare_majority(tmp_path):
+    """The wrong clerk waits for a server that is down, so it passes if all servers return first."""
+    leaves_only_after_a_refusal = {
+        "reply.Value\n            self.next": "reply.Value\n            reply.Err and self.next"
+    }
+    wrong = edited("3A", tmp_path / "kv", {}, client=leaves_only_after_a_refusal)
+    lines = "cfg.walk.check_majority()", "cfg.walk.crash(cfg.walk.leader(0))", "cfg.walk.check_majority()"
+    assert run_walk(target_for("3A", PLAIN_SERVICE), *lines, "1 / (not all(cfg.rafts))").message == ""
+    assert run_walk(wrong, *lines).message == "Get('a') has not returned"
+    assert run_walk(wrong, *lines[:-1], "cfg.walk.settle()", lines[-1]).message == ""
+
+
+@pytest.mark.parametrize("kind", ["Put", "Get"])
+def test_written_scenario_finds_an_operation_that_stays_at_a_leader_that_is_cut_off(kind, tmp_path):
+    waits = {"timeout=0.5": f'timeout=None if (op.kind == "Get") == {kind == "Get"} else 0.5'}
+    result = finding.run(edited("3A", tmp_path / "kv", waits), "leaves_a_leader_that_is_cut_off", 1)
+    assert result.finding.endswith("has not returned")
+    assert result.finding.startswith("Get") == (kind == "Get")
+
+
+@pytest.mark.parametrize("part", ["3A", "4B"])
+def test_some_walks_end_with_a_bare_majority(part):
+    walks = target_for(part, HOME / ("kvraft" if part == "3A" else "shardkv")).plan.walks
+    endings = set()
+    for seed in range(30):
+        lines = list(walks.generate(Random(seed), Activity()))
+        ending = lines[: lines.index("cfg.walk.read_at_each_leader()")][-4:]
+        if ending[-1] == "cfg.walk.check_majority()":
+            endings |= {line.partition("(")[0] for line in ending}
+    assert {"cfg.walk.cut_off", "cfg.walk.crash"} <= endings
+
+
 # --- the sweep of stalls ---
 
+SWEEP = "stays_linearizable_with_stalls"
 READS_IN_TWO_STEPS = {
     """            reply.Value = self.data.get(args.Key, "")
 """: """            value = self.data.get(args.Key, "")
@@ -145,31 +177,30 @@ READS_IN_TWO_STEPS = {
 def sweep(target: Target) -> Hunt:
     hunt = Hunt(target, 1, Amount(scenarios=1))
     with no_output():
-        hunt.try_fixed(target.plan.sweeps[-1].functions, stops_at_failure=False)
+        hunt.try_written(target.plan.written[SWEEP], lambda: True)
     return hunt
 
 
 def test_sweep_stalls_each_line_of_the_service_and_finds_the_wrong_one(tmp_path):
     hunt = sweep(edited("3A", tmp_path / "kv", READS_IN_TWO_STEPS))
-    failed = [situation for situation, tries in hunt.fixed.items() if tries.has_failed]
+    failed = [situation for situation, tries in hunt.written.items() if tries.has_failed]
     assert [situation.partition(",")[0] for situation in failed] == [
         "threads stall before occurrence 2 of `with self.mu:` in KVServer.Get"
     ]
-    assert len(hunt.fixed) >= 6
+    assert len(hunt.written) >= 6
 
 
 def test_sweep_leaves_out_the_lines_of_the_own_raft(tmp_path):
     target = edited("3A", tmp_path / "kv", {"self.rf.Start(op)": "self.rf.Start(op)\n        self.rf.log"}, raft=PLAIN)  # fmt: skip
-    cases = target.cases_of(Scenario.of_fixed("3A", "stalled_line"))
-    assert target.solutions.extras["3A"].unserved
-    assert {case.fixed_arguments[0].partition(".")[0] for case in cases} == {"KVServer", "Clerk"}
+    cases = target.cases_of(target.plan.written[SWEEP])
+    assert target.solutions.probed["3A"].unserved
+    assert {case.arguments[0].partition(".")[0] for case in cases} == {"KVServer", "Clerk"}
 
 
 def test_printed_case_of_the_sweep_may_have_any_line():
     line = 'if self.call({"a": "\\N"}, """x"""):'
-    plan = target_for("3A", PLAIN_SERVICE).plan
-    namespace = {}
-    exec(plan.as_test(Scenario.of_fixed("3A", "stalled_line", "f", line, "1"), [], "seed=1"), namespace)
+    case, namespace = Scenario(name=SWEEP, arguments=("f", line, 1)), {}
+    exec(as_test(target_for("3A", PLAIN_SERVICE), Outcome(case, 1)), namespace)
     assert line in namespace["TestHunt3A"].__doc__
 
 
@@ -182,8 +213,8 @@ def election_time(raft: str, tmp_path: Path) -> float:
     lines = [
         f"cfg.walk.elect({server}) or cfg.sleep(0.01) or 1 / (cfg.Leader() == {server})" for server in (0, 1, 2, 0)
     ]
-    run = target.new_run(walk_of("3A", *lines), 1, None, keep_journal=True)
-    run.extra = "the test says so"
+    run = target.new_run(walk_of(*lines), 1, keep_journal=True)
+    run.extras = FoundExtras("the test says so")
     assert failure_of(run, LabTest()) is None
     assert not run.rules.findings
     notes = [e for e in run.journal.events if isinstance(e, j.Noted)]
@@ -229,14 +260,21 @@ def test_clocks_do_not_jump_if_voters_protect_their_leader(edits, tmp_path):
 )
 def test_correct_service_passes_walks_and_the_sweep_of_stalls(part, service):
     target = target_for(part, service)
-    assert findings_of(target, 1, 10, fixed=["stalled_line", "stalled_line_with_snapshots"]) == []
+    hunt = Hunt(target, 1, Amount(scenarios=10))
+    with no_output():
+        for written in target.plan.subjects[-1].scenarios:
+            hunt.try_written(written, lambda: True)
+        while not hunt.is_over:
+            hunt.try_walk()
+    assert hunt.written
+    assert (hunt.found and hunt.found.first.message, hunt.warnings) == (None, {})
 
 
 def test_history_that_is_too_hard_to_decide_is_no_failure(monkeypatch):
     file = HOME / "kvraft/_harness/scenarios/walk.py"
     impatient = changed(file.read_text(), {"MAX_SEARCH = 300_000": "MAX_SEARCH = 1"})
     monkeypatch.setitem(pinned_files.PINNED, str(file), impatient.encode())
-    run = target_for("3A", PLAIN_SERVICE).new_run(walk_of("3A", *APPEND, *APPEND), 1, None)
+    run = target_for("3A", PLAIN_SERVICE).new_run(walk_of(*APPEND, *APPEND), 1)
     assert failure_of(run, LabTest()) is None
     assert run.trial.judgement.verdict == "unknown"
 
@@ -244,68 +282,65 @@ def test_history_that_is_too_hard_to_decide_is_no_failure(monkeypatch):
 # --- hunts ---
 
 
-def test_each_source_of_scenarios_is_inspected():
-    hunt = Hunt(target_for("4B", HOME / "shardkv"), 1, Amount(scenarios=160), inspect=lambda outcome, number: None)
-    depths = []
+def test_inspection_records_some_written_scenarios_but_no_stalls_and_no_walks(monkeypatch):
+    depths = defaultdict(set)
 
-    def run(scenario, seed, depth, **options):
-        depths.append(depth)
-        return Outcome(scenario, seed, False)
+    def note_depth(target, scenario, seed, depth):
+        depths["stalls" if scenario.name == SWEEP else "written" if scenario.name else "walk"].add(depth)
+        return Outcome(scenario, seed)
 
-    hunt._run, inspected = run, []
-    while hunt.left:
-        hunt.try_next()
-        if depths[-1] == "steps":
-            inspected.append(hunt.last.is_short)
-    assert set(inspected) == {True, False}
+    monkeypatch.setattr("labrun.hunt.search.execute", note_depth)
+    Hunt(target_for("3A", PLAIN_SERVICE), 1, Amount(scenarios=3), inspect=lambda outcome: None).run()
+    assert depths == {"written": {"steps", "messages"}, "stalls": {"messages"}, "walk": {"messages"}}
 
 
 @pytest.mark.release
 def test_each_smaller_walk_can_run():
     target = target_for("3B", PLAIN_SERVICE)
-    walk = execute(target, target.plan.walks.generate(Random(1), Activity()), 1).scenario
-    for smaller in Random(1).sample(list(target.plan.walks.smaller(walk)), 8):
-        assert execute(target, smaller, 1).kind is None
+    walk = execute(target, target.walk(1), 1).scenario
+    for lines in Random(1).sample(list(smaller(walk.lines, target.plan.walks)), 8):
+        assert execute(target, Scenario(lines), 1).kind is None
 
 
 def test_failing_walk_is_shrunk_printed_stored_and_explained(lab):
     edited("3A", lab.pytester.path / "mykv", ANSWERS_BEFORE_THE_COMMIT, raft=PLAIN)
-    lab.solution(ONLY_WALKS, "conftest.py")
-    hunt = "-m3A", "--service=mykv", "--hunt=30x", "--seed=1"
-    output = lab.run_as_given(*hunt, "--report=out").stdout.str()
+    hunt = "-m3A", "-kTestHunt3A", "--service=mykv", "--hunt=30x"
+    output = lab.run_as_given(*hunt, "--seed=1", "--report=out").stdout.str()
     (record,) = json.loads(Path("out/results.json").read_text())["trials"]
     assert "controls_raft=True" in record["story"]
     assert len(record["story"].splitlines()) < 20
     screen = output.partition("first failure")[2]
     assert "server.py:56 in submit" in screen
     assert "raft.py" not in screen
-    assert "ran on a stand-in; for your Raft, save the test without controls_raft=True" in screen
+    assert "ran on a stand-in; for your Raft, remove controls_raft=True from the test" in screen
 
+    assert "in the walk that failed in an earlier hunt" in lab.run_as_given(*hunt).stdout.str()
+    assert NOT_LINEARIZABLE in lab.run_as_given(*shlex.split(record["repeat"])[1:]).stdout.str()
     lab.solution(record["story"], "test_scenario.py")
-    assert NOT_LINEARIZABLE in lab.run_as_given("test_scenario.py", "--service=mykv").stdout.str()
     lab.solution(changed(record["story"], {", controls_raft=True": ""}), "test_on_own_raft.py")
     on_own_raft = lab.run_as_given("test_on_own_raft.py", "--service=mykv").stdout.str()
     assert "stand-in" not in on_own_raft
     assert "Error" not in on_own_raft
     lab.run_as_given("test_scenario.py", f"--service={PLAIN_SERVICE}").assert_outcomes(passed=1)
-    assert "the scenario that failed in the last hunt fails again" in lab.run_as_given(*hunt).stdout.str()
 
 
 @pytest.mark.release
 def test_hunt_says_in_one_line_that_it_needs_the_own_raft(lab):
     edited("3A", lab.pytester.path / "mykv", {"self.rf.Start(op)": "self.rf.Start(op)\n        self.rf.commitIndex"}, raft=PLAIN)  # fmt: skip
-    lab.solution(ONLY_WALKS, "conftest.py")
-    result = lab.run_as_given("-m3A", "--service=mykv", "--hunt=3x", "--seed=1")
+    result = lab.run_as_given("-m3A", "-kTestHunt3A", "--service=mykv", "--hunt=3x", "--seed=1")
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["  walks run on your own Raft, * because the service uses `rf.commitIndex`"])
+    result.stdout.fnmatch_lines(["*walks run on your own Raft, * because the service uses `rf.commitIndex`"])
+
+
+def printed(*lines: str) -> str:
+    return as_test(target_for("3A", PLAIN_SERVICE), Outcome(walk_of(), 1, lines=lines))
 
 
 @pytest.mark.parametrize("way", [[], ["--sim", "--isolate"], ["--race"]], ids=["real", "isolated", "race"])
 def test_walk_of_a_student_runs_in_each_way(way, lab):
     lines = *APPEND, "cfg.walk.cut_off(cfg.walk.leader(0))", "cfg.walk.check_majority()", "cfg.walk.echo()"
-    plan = target_for("3A", PLAIN_SERVICE).plan
-    test = plan.as_test(walk_of("3A"), ["cfg.walk.start(2)", *lines, "cfg.walk.finish()"], "")
-    lab.solution(changed(test, {"@pytest.mark.hunt()\n": "", "TestHunt3A": "TestMine3A"}), "test_mine.py")
+    test = printed("cfg.walk.start(2)", *lines, "cfg.walk.finish()")
+    lab.solution(changed(test, {"@pytest.mark.hunt(seed=1)\n": "", "TestHunt3A": "TestMine3A"}), "test_mine.py")
     lab.run_as_given("test_mine.py", f"--service={PLAIN_SERVICE}", *way).assert_outcomes(passed=1)
 
 
@@ -321,17 +356,8 @@ def test_walk_of_a_student_runs_in_each_way(way, lab):
     ],
 )
 def test_printed_walk_explains_the_numbers_that_are_no_servers(lines, comment):
-    test = target_for("3A", PLAIN_SERVICE).plan.as_test(walk_of("3A"), lines, "seed=1")
+    test = printed(*lines)
     assert [line.removeprefix("    # ") for line in test.splitlines() if "#" in line] == comment
-
-
-def test_stored_scenario_that_holds_the_requests_of_clerks_still_runs():
-    """Version 1.10 generated such steps, whose place the walks have taken."""
-    steps = Step("hold_requests", roles=384, receivers=LEADER, pause=100), Step("stop_holding"), Step("release")
-    with no_output():
-        outcome = execute(target_for("3A", HOME / "kvraft"), Scenario("3A", 3, steps), 1)
-    assert outcome.kind is None
-    assert any(line.startswith("cfg.delays.hold_requests([-1, -2], ") for line in outcome.lines)
 
 
 def test_echo_leaves_out_a_get_that_a_stalled_thread_has_sent_after_a_later_operation(lab):

@@ -6,10 +6,10 @@ import re
 
 import pytest
 
-from labrun.labs.lab3.walks.probe import find_extras
+from labrun.labs.lab3.stand_in.probe import find_extras
 from support.changes import INHERITED, changed
 from support.paths import SOLUTIONS
-from test_labrun.labs.lab3.written_walks import edited, run_walk
+from test_labrun.labs.lab3.written_walks import edited, reason_for_own_raft, run_walk
 
 
 def raft_with(methods: str) -> str:
@@ -105,8 +105,11 @@ WHEN_APPLYING = {"op = msg.Command": "op, _ = msg.Command, self.rf.get()"}
 def test_stand_in_serves_a_method_with_exactly_one_meaning(method, service, meaning, tmp_path):
     target = edited("3B", tmp_path / "kv", service, raft=plain_raft_with(method))
     outcome = run_walk(target, 'cfg.walk.begin(0, "Put", "a", "x")', maxraftstate=1)
-    assert (outcome.message, outcome.extra.partition(",")[0]) == ("", "" if meaning else "the service uses `rf.get`")
-    assert target.solutions.extras["3B"].served.get("get()") == meaning
+    assert (outcome.message, reason_for_own_raft(outcome).partition(",")[0]) == (
+        "",
+        "" if meaning else "the service uses `rf.get`",
+    )
+    assert target.solutions.probed["3B"].served.get("get()") == meaning
 
 
 INSTALLS_LATE = {
@@ -156,7 +159,7 @@ def test_stand_in_serves_only_the_entrys_term_in_a_message(value, reason, tmp_pa
     target = edited("3A", tmp_path / "kv", {"op = msg.Command": "op, _ = msg.Command, msg.CommandTerm"}, raft=raft)
     outcome = run_walk(target)
     assert outcome.message == ""
-    assert re.fullmatch(reason, outcome.extra)
+    assert re.fullmatch(reason, reason_for_own_raft(outcome))
 
 
 def test_walk_that_meets_a_rare_extra_runs_again_on_the_own_raft(tmp_path):
@@ -164,4 +167,4 @@ def test_walk_that_meets_a_rare_extra_runs_again_on_the_own_raft(tmp_path):
     target = edited("3A", tmp_path / "kv", rare)
     for value, extra in (("rare", "the service uses `rf.currentTerm`"), ("usual", "")):
         outcome = run_walk(target, f'cfg.walk.begin(0, "Put", "a", "{value}")')
-        assert (outcome.message, outcome.extra) == ("", extra)
+        assert (outcome.message, reason_for_own_raft(outcome)) == ("", extra)

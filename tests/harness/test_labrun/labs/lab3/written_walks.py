@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from labrun.hunt.execute import Target, execute
-from labrun.hunt.plan import Outcome
-from labrun.hunt.steps import Scenario, Step
-from labrun.labs.lab3.walks.lines import config_step, start_step
+from labrun.hunt.execute import Outcome, Target, execute
+from labrun.labs.lab3.hunt.lines import config_line, start_line
+from labrun.scenario import Scenario
 from support.changes import changed
 from support.paths import SOLUTIONS, copy_sources
 from tools.traps.finding import target_for
@@ -16,13 +15,18 @@ PLAIN_SERVICE = SOLUTIONS / "unseen_mistakes/designs/plain_kv"
 PLAIN_SHARDS = SOLUTIONS / "plain_shards/shardkv"
 
 
-def walk_of(part: str, *lines: str, clients: int = 2, maxraftstate: int = -1) -> Scenario:
+def walk_of(*lines: str, clients: int = 2, maxraftstate: int = -1) -> Scenario:
     """Return a walk with these lines of a lab test."""
-    return Scenario(part, 3, (config_step(maxraftstate), start_step(clients), *(Step("line", code=x) for x in lines)))
+    return Scenario((config_line(maxraftstate), start_line(clients), *lines))
 
 
 def run_walk(target: Target, *lines: str, seed: int = 1, **settings: int) -> Outcome:
-    return execute(target, walk_of(target.part, *lines, **settings), seed)
+    return execute(target, walk_of(*lines, **settings), seed)
+
+
+def reason_for_own_raft(outcome: Outcome) -> str:
+    """Return why a walk did not run on the stand-in, or "" if it did."""
+    return "".join(note.partition("because ")[2] for note in outcome.notes)
 
 
 def edited(part: str, folder: Path, server: dict[str, str], *, raft: str = "", **other_files: dict[str, str]) -> Target:

@@ -8,8 +8,9 @@ import pytest
 
 from labrun import HOME
 from labrun.hunt.execute import execute
-from labrun.hunt.steps import Scenario
-from labrun.labs.lab4.hunt.sweep import SWEEP, cases_of, other_shard_at_index
+from labrun.hunt.written import Subject
+from labrun.labs.lab4.scenarios.transfer_messages import SUBJECT
+from labrun.scenario import Scenario
 from support.paths import SOLUTIONS
 from tools.traps import finding, lab4
 from tools.traps.__main__ import PLANTED
@@ -17,15 +18,14 @@ from tools.traps.services import write
 from tools.traps.services.sharded_designs import designs
 
 PLAIN = SOLUTIONS / "plain_shards/shardkv"
-ONLY_THE_SWEEP = """
-from labrun.labs.lab4.hunt.parts import PLANS
-PLANS["4B"].fixed[:] = [function for function in PLANS["4B"].fixed if function.__name__ == "at_deposed_leader"]
-"""
+LOST = "repeats_a_message_that_is_lost_for_long"
+OTHER_SHARD = "tells_the_shards_of_a_move_apart"
 
 
 def messages_of(solution):
-    cases = finding.target_for("4B", solution).cases_of(Scenario.of_fixed("4B", "lost_for_long"))
-    return [message for case in cases for message in case.fixed_arguments]
+    target = finding.target_for("4B", solution)
+    cases = target.cases_of(target.plan.written[LOST])
+    return [message for case in cases for message in case.arguments]
 
 
 @pytest.mark.release
@@ -41,11 +41,11 @@ def test_sweep_learns_who_calls_what(tmp_path):
 @pytest.mark.parametrize(
     "solution", [PLAIN, SOLUTIONS / "shard_styles/slow_without_challenges.py"], ids=["plain", "slow"]
 )
-@pytest.mark.parametrize("scenario", [function.__name__ for function in SWEEP.functions])
+@pytest.mark.parametrize("scenario", [written.name for written in SUBJECT.scenarios])
 def test_correct_service_passes_each_case(solution, scenario):
     target = finding.target_for("4B", solution)
-    cases = target.cases_of(Scenario.of_fixed("4B", scenario))
-    if scenario == "other_shard_at_index" and solution != PLAIN:
+    cases = target.cases_of(target.plan.written[scenario])
+    if scenario == OTHER_SHARD and solution != PLAIN:
         assert not cases  # this design moves all shards in one message
     else:
         assert {execute(target, case, 1).message for case in cases} == {""}
@@ -54,27 +54,27 @@ def test_correct_service_passes_each_case(solution, scenario):
 @pytest.mark.release
 def test_failure_names_the_rpc_and_is_printed_stored_and_repeated(lab):
     solution = PLANTED["confirms-shard-before-commit"].designs["clerk-timeout+pushed"](lab.pytester.mkdir("mine"))
-    lab.solution(ONLY_THE_SWEEP, "conftest.py")
-    output = lab.run_as_given("-m4B", f"--shardkv={solution}", "--hunt=1x", "--seed=1", "--report=out").stdout.str()
+    hunt = "-m4B", "-kconfirms_no_replaced_transfer", f"--shardkv={solution}", "--hunt=1x"
+    output = lab.run_as_given(*hunt, "--seed=1", "--report=out").stdout.str()
     screen = " ".join(output.partition("first failure")[2].split())
-    assert "this scenario aims at: the old owner's Push reaches a replaced leader" in screen
+    assert "the old owner's Push reaches a replaced leader" in screen
     assert "was never committed: does the handler wait until its own entry is applied?" in screen
 
     (record,) = json.loads(Path("out/results.json").read_text())["trials"]
-    assert "fails again" in lab.run_as_given(*shlex.split(record["repeat"])[1:]).stdout.str()
+    assert record["message"] in lab.run_as_given(*shlex.split(record["repeat"])[1:]).stdout.str()
     lab.solution(record["story"], "test_scenario.py")
     assert record["message"] in lab.run_as_given("test_scenario.py", f"--shardkv={solution}").stdout.str()
 
     server = solution / "server.py"
     server.write_text(server.read_text().replace("Push", "Send"))
-    output = lab.run_as_given(*shlex.split(record["repeat"])[1:]).stdout.str()
-    assert "cannot repeat the scenario that failed in the last hunt: it did not reach its situation" in output
-    assert "passes now" not in output
+    output = " ".join(lab.run_as_given(*hunt).stdout.str().split())
+    assert "cannot be repeated, as the messages or lines that it disturbs did not occur" in output
 
 
 def test_other_shard_needs_a_request_for_each_shard():
     requests = ["new owner's Fetch", *["new owner's Delete"] * 5]
-    assert list(cases_of(other_shard_at_index, requests)) == [
+    (sweep,) = (written for written in SUBJECT.scenarios if written.name == OTHER_SHARD)
+    assert list(sweep.learned.cases_of(requests)) == [
         ("new owner's Delete",),
         ("reply to the new owner's Delete",),
     ]
@@ -82,7 +82,7 @@ def test_other_shard_needs_a_request_for_each_shard():
 
 def test_late_transfer_is_found_if_the_sender_calls_all_servers_at_once(tmp_path):
     solution = PLANTED["installs-shard-of-old-configuration"].designs["queues+pushed+calls-all"](tmp_path)
-    case = Scenario.of_fixed("4B", "late_in_later_move", "old owner's Push", "old owner's Push")
+    case = Scenario(name="ignores_a_message_in_a_later_move", arguments=("old owner's Push", "old owner's Push"))
     assert execute(finding.target_for("4B", solution), case, 1).message == "history is not linearizable"
 
 
@@ -91,21 +91,23 @@ def test_hunt_says_if_no_group_calls_another(lab):
     never_moves = {"if shard in state.LastOwner:": "if False:"}
     solution = write("4B", designs("queues+fetched")["queues+fetched"], never_moves, None, lab.pytester.mkdir("mine"))
     assert messages_of(solution) == []
-    lab.solution(f"{ONLY_THE_SWEEP}from labrun.hunt.search import Hunt\nHunt.left = 0\n", "conftest.py")
-    output = lab.run_as_given("-m4B", f"--shardkv={solution}", "--hunt=1x").stdout.str()
-    assert SWEEP.unchecked in " ".join(output.split())
+    result = lab.run_as_given("-m4B", f"-k{LOST}", f"--shardkv={solution}", "--hunt=1x", "-v")
+    result.assert_outcomes(skipped=1)
+    assert "no group called another while a shard moved" in " ".join(result.stdout.str().split())
 
 
 def test_failure_while_the_sweep_learns_is_reported(tmp_path):
     raises = {"def install(self, op):": "def install(self, op):\n        1 / 0"}
     target = finding.target_for("4B", write("4B", {}, raises, None, tmp_path))
-    assert "ZeroDivisionError" in finding.run(target, "lost_for_long", seed=7).finding
+    assert "ZeroDivisionError" in finding.run(target, LOST, seed=7).finding
 
 
-def run(function, monkeypatch):
-    target = finding.target_for("4B", PLAIN)
-    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: function)
-    return execute(target, Scenario.of_fixed("4B", function.__name__), 1)
+def run(function, monkeypatch, target=None):
+    """Run a function as a written scenario."""
+    target, subject = target or finding.target_for("4B", PLAIN), Subject("4B", "own")
+    subject.scenario("this file")(function)
+    monkeypatch.setitem(target.plan.written, function.__name__, subject.scenarios[0])
+    return execute(target, Scenario(name=function.__name__), 1)
 
 
 def test_unknown_name_of_a_message_is_an_error(monkeypatch):
@@ -116,7 +118,7 @@ def test_unknown_name_of_a_message_is_an_error(monkeypatch):
     assert """as in "old owner's PushShard" or""" in run(names_only_a_method, monkeypatch).message
 
 
-def test_server_that_lags_can_be_elected(tmp_path, monkeypatch):
+def test_server_that_lags_can_be_elected(monkeypatch):
     def elects_a_server_that_lags(make_config):
         with make_config(3) as cfg, cfg.scenario as scenario:
             leader, follower, lagging = scenario.wait_for_leader()
@@ -127,8 +129,7 @@ def test_server_that_lags_can_be_elected(tmp_path, monkeypatch):
             assert scenario.leads(lagging)
 
     target = finding.target_for("2B", SOLUTIONS / "../../tools/correct_rafts/plain_raft.py")
-    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: elects_a_server_that_lags)
-    outcome = execute(target, Scenario.of_fixed("2B", "elects_a_server_that_lags"), 1)
+    outcome = run(elects_a_server_that_lags, monkeypatch, target)
     assert (outcome.message, outcome.has_missed_a_state) == ("", False)
 
 

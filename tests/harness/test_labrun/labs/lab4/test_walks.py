@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-from random import Random
-
 import pytest
 
 from labrun import HOME
-from labrun.hunt.activity import Activity
-from labrun.hunt.execute import execute
-from labrun.hunt.steps import Step
+from labrun.hunt.as_test import as_test
+from labrun.hunt.execute import Outcome
+from labrun.scenario import Scenario
 from support.paths import SOLUTIONS
 from test_labrun.labs.lab3.written_walks import PLAIN_SHARDS, edited, run_walk, walk_of
 from tools.traps.finding import target_for
@@ -93,8 +90,7 @@ def test_clerk_must_leave_a_former_owner_that_is_down(tmp_path):
 
 
 def test_walks_know_the_requests_that_move_shards():
-    activity = Activity()
-    execute(target_for("4B", PLAIN_SHARDS), walk_of("4B", *AT_GROUP_0, *TO_GROUP_1), 1, activity=activity)
+    activity = target_for("4B", PLAIN_SHARDS).activity
     assert activity.kinds_of_messages(between_groups=True) == ["DeleteShard", "FetchShard"]
 
 
@@ -124,22 +120,22 @@ def test_lines_of_a_walk_repeat_it_exactly(part):
     target = target_for(part, PLAIN_SHARDS if part == "4B" else PLAIN_SHARDS.with_name("shardctrler"))
 
     def run(scenario):
-        trial = target.new_run(scenario, 5, None)
+        trial = target.new_run(scenario, 5)
         trial.run()
-        return trial.outcome().lines, [str(line) for line in trial.trial.events]
+        return trial.body.executed, [str(line) for line in trial.trial.events]
 
-    walk = target.plan.walks.generate(Random(3), Activity())
+    walk = target.walk(3)
     lines, log = run(walk)
-    as_printed = replace(walk, steps=(walk.steps[0], *(Step("line", code=line) for line in lines[:-1])))
+    as_printed = Scenario((walk.lines[0], *lines[:-1]))
     assert run(as_printed) == (lines, log)
 
 
 def test_comment_of_a_printed_walk_agrees_with_the_trial():
     target = target_for("4B", PLAIN_SHARDS)
-    run = target.new_run(walk_of("4B", 'cfg.walk.move("b", 2)'), 1, None, keep_journal=True)
-    run.extra = ""
+    walk = walk_of('cfg.walk.move("b", 2)')
+    run = target.new_run(walk, 1, keep_journal=True)
     run.run()
-    test = target.plan.as_test(run.scenario, run.outcome().lines, "seed=1")
+    test = as_test(target, Outcome(walk, 1, lines=run.body.executed))
     assert "#   group 2 is gid 102, with servers 9 to 11\n" in test
     assert '"b" in 8' in test
     assert run.journal.groups[range(9, 12)] == "group 102"
