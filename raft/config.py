@@ -338,7 +338,9 @@ class Config(shared.Config, RaftGroup):
     @functools.cached_property
     def walk(self) -> RaftWalk:
         """The steps of a hunt's walks."""
-        return RaftWalk(self)
+        return RaftWalk(
+            self, self._services, self.delays, self.duties, self.random_commands, self.checkOneLeader, self.one
+        )
 
     def snapshot_arrival(
         self, has: str, snapshot: int, committed: int, last: int, service: str = "idle"

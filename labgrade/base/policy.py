@@ -9,7 +9,7 @@
     rule = "all"                          # "all": points only if every trial passes; "share": proportional points
     points = {TestReElection2A = 20}      # points per test; unlisted tests are worth 10, or skipped if optional
     warning_cost = 0.1                    # fraction of a test's points deducted for warnings, 0 to 1
-    hunt = 500                            # number of scenarios for each part in which a test passed (0: no hunt)
+    hunt = 500                            # number of walks for each part in which a test passed (0: no hunt)
     hunt_cost = 0.1                       # fraction of a part's points deducted if a scenario fails, 0 to 1
     due = "2026-12-04 23:59 Europe/Oslo"  # the deadline, with the name of its time zone or its offset from UTC
     worksheet_zone = "Europe/Oslo"        # the time zone in which Moodle's worksheet shows its times
@@ -99,7 +99,7 @@ class Grading:
     rule: Rule = "all"  # points only if all trials pass, or the share of those that pass
     points: dict[str, Amount] = field(default_factory=dict)  # by test; labrun.scoring.POINTS for unlisted tests
     warning_cost: Share = 0.0  # the share of a test's points that it loses if a trial passed with a warning
-    hunt: Count = 0  # scenarios in each part with a passed test (labrun.hunt); 0 for no hunt
+    hunt: Count = 0  # walks in each part with a passed test (labrun.hunt); 0 for no hunt
     hunt_cost: Share = 0.0  # the share of its part's points that a failing scenario costs; 0 only lists it
     late_penalty: Share | Shares = 0.0  # see labgrade.base.delay
     paper: PaperRules = DEFAULT_PAPER  # which broken rules of the paper fail a trial
@@ -458,8 +458,8 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
         said.append("A trial also fails if its messages prove a violation of safety, such as two leaders in one term")
     if g.hunt and g.hunt_cost:
         said.append(
-            f"Then a hunt tries {g.hunt} short scenarios in each part (`--hunt {g.hunt}x`); one that fails costs "
-            f"{100 * g.hunt_cost:g}% of the part's points"
+            f"Then a hunt runs the checklist and {g.hunt} walks in each part (`--hunt {g.hunt}x`); a scenario that "
+            f"fails costs {100 * g.hunt_cost:g}% of the part's points"
         )
     if g.deadline:
         said.append(f"The deadline is {describe_deadline([g.deadline])}")

@@ -61,7 +61,7 @@ from labrun.trials_table import table
 
 IMPROBABLE = 0.01  # a result that is less probable than this contradicts the docstring
 SELDOM = 0.05  # the share of a test's trials that may fail although the docstring says `Caught by: nothing`
-MAX_SCENARIOS = 3000  # of one hunt
+MAX_WALKS = 1000  # of one hunt
 HOPELESS = 2  # a bug that so many hunts do not find is not hunted again
 OWN_FOLDERS = ("broken", "staff/broken", "staff/broken_services")  # for courses without the key `broken`
 FOLDERS = (
@@ -294,7 +294,7 @@ def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> N
                 seconds = f"{statistics.median(hunt.cpu for hunt in found):.1f}"
                 steps = f"{statistics.median(len(hunt.outcome.lines) for hunt in found):g}"
             else:
-                scenarios, seconds, steps = f">{MAX_SCENARIOS}", "", ""
+                scenarios, seconds, steps = f">{MAX_WALKS}", "", ""
             rows.append((bug.name, bug.part, share, scenarios, seconds, steps))
     print("\n".join(table(rows, left=2)))
 
@@ -307,7 +307,7 @@ def _hunt(bug: Bug, seeds: Sequence[int]) -> list[Found | None]:
     said = io.StringIO()
     with warnings.catch_warnings(action="ignore"), redirect_stdout(said), redirect_stderr(said):
         for seed in seeds:
-            hunts.append(Hunt(target, seed, Amount(scenarios=MAX_SCENARIOS)).run())
+            hunts.append(Hunt(target, seed, Amount(scenarios=MAX_WALKS)).run_walks())
             if len(hunts) == HOPELESS and not any(hunts):
                 break
     return hunts

@@ -132,7 +132,7 @@ def _add_grade_command(commands: Commands) -> None:
         type=int,
         metavar="N",
         help="also hunt in each part in which a test passed, as `pytest --hunt Nx` does. Here `--hunt 500` means 500 "
-        f"scenarios, whereas in pytest it means 500 seconds (default: {DEFAULTS.hunt})",
+        f"walks, whereas in pytest it means 500 seconds (default: {DEFAULTS.hunt})",
     )
 
 

@@ -97,7 +97,7 @@ def _parse_seconds(text: str) -> float:
 def parse_amount(text: str) -> Amount:
     amount = Amount.parse(text)
     if amount is None:
-        raise pytest.UsageError(f"--hunt takes seconds (60) or a number of scenarios (500x), not {text!r}")
+        raise pytest.UsageError(f"--hunt takes seconds (60) or a number of walks (500x), not {text!r}")
     return amount
 
 

@@ -6,13 +6,13 @@ and perhaps whether a field of its request is empty, as in "AppendEntries withou
 
 from __future__ import annotations
 
+import json
 import math
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from random import Random
 
 import labgob
-from labrun.hunt.walks import call, literal
 from labrun.trials.stalls import StallLine, Stalls
 from labwatch import journal as j
 
@@ -68,8 +68,9 @@ class Activity:
 
 
 def _stall(line: StallLine, seconds: float) -> str:
-    nth = [f"nth={line.nth}"] if line.nth > 1 else []
-    return call("stalls.before", literal(line.function), literal(line.code), seconds, *nth)
+    function, code = (json.dumps(text, ensure_ascii=False) for text in (line.function, line.code))
+    nth = f", nth={line.nth}" if line.nth > 1 else ""
+    return f"cfg.stalls.before({function}, {code}, {seconds}{nth})"
 
 
 def _loaded_fields(args: bytes) -> frozenset[str]:

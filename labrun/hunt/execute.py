@@ -139,7 +139,8 @@ class Target:
         return WalkBody(scenario.lines, self.plan.walks, is_patient=is_patient)
 
     def new_run(self, scenario: Scenario, seed: int, *, keep_journal: bool = False) -> VirtualTimeRun:
-        return tools_of(self.solutions.lab).virtual_run()(
+        run_class: type[VirtualTimeRun] = tools_of(self.solutions.lab).virtual_run()
+        return run_class(
             solutions=self.solutions,
             file=Path(__file__),
             test=self.test,

@@ -14,10 +14,9 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
 from random import Random
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
-if TYPE_CHECKING:
-    from labrun.hunt.activity import Activity
+from labrun.hunt.activity import Activity
 
 Lines = tuple[str, ...]
 

@@ -50,7 +50,7 @@ class HuntFile(pytest.File):
                 yield self._item(name, hunt_of(part), part, trial=k)
 
     def _item(self, name: str, function: str, part: str, *, case: str = "", trial: int = 0) -> pytest.Item:
-        item = HuntItem.from_parent(self, name=name)
+        item = HuntItem.from_parent(self, name=name, nodeid=f"{self.nodeid}::{name}")  # --lf needs the brackets parsed
         item.stash[TRIAL] = TrialId(
             test=function + case,
             trial=trial,

@@ -11,7 +11,6 @@ from labrun.catalog import DEFAULT_LAB
 from labrun.catalog.description import Lab
 
 if TYPE_CHECKING:
-    from labrun.trials.virtual_time import VirtualTimeRun
     from labrun.watchers.rule_check import RuleSet
     from labwatch import Journal
     from labwatch.findings.evidence import Evidence
@@ -38,6 +37,8 @@ class Tools:
     add `hunts` (labrun.hunt.plan.HuntTools) and `judge` (labrun.isolated.judge.judge.JudgeTools).
     """
 
+    virtual_run_name = "labrun.trials.virtual_time:VirtualTimeRun"  # or a subclass: it runs trials in virtual time
+
     def rules(self) -> RuleSet | None:
         """Return the rules for the messages of every trial, if the protocol has any."""
         return None
@@ -48,11 +49,9 @@ class Tools:
 
         return Diagnostics[PlainModel](PlainModel, DETECTORS, INSPECTIONS)
 
-    def virtual_run(self) -> type[VirtualTimeRun]:
-        """Return the class that runs the lab's trials in virtual time."""
-        from labrun.trials.virtual_time import VirtualTimeRun
-
-        return VirtualTimeRun
+    def virtual_run(self) -> Any:
+        """Return the class that `virtual_run_name` names. It imports this module."""
+        return pkgutil.resolve_name(self.virtual_run_name)
 
     def stuck_at_time_limit(self, trial: Any, journal: Journal) -> float | None:
         """Return the time (s) since which the harness's trial has waited in vain for an operation, if it has."""

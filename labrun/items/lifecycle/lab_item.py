@@ -144,7 +144,8 @@ class HiddenSubtests:
 
 def _run_class(settings: Settings, lab: Lab) -> type[TrialRun]:
     if not settings.isolate:
-        return tools_of(lab).virtual_run() if settings.sim else RealTimeRun
+        virtual_run: type[TrialRun] = tools_of(lab).virtual_run()
+        return virtual_run if settings.sim else RealTimeRun
     from labrun.isolated.judge.run import IsolatedRun, RealTimeIsolatedRun  # not on Windows
 
     return IsolatedRun if settings.sim else RealTimeIsolatedRun

@@ -11,11 +11,12 @@ from labrun.trials.tools import Diagnostics
 if TYPE_CHECKING:
     from labrun.hunt.plan import Plan
     from labrun.isolated.judge.judge import Judge
-    from labrun.trials.virtual_time import VirtualTimeRun
     from labwatch import Journal
 
 
 class ServiceTools(RaftTools):
+    virtual_run_name = "labrun.labs.lab3.stand_in.run:ServiceRun"
+
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.lab3.diagnoses import DETECTORS, INSPECTIONS, KeyValueModel
         from labrun.labs.lab3.diagnoses.raft_below import suspects_raft
@@ -32,11 +33,6 @@ class ServiceTools(RaftTools):
             return None
         faults = [event.time for event in journal.events if isinstance(event, Connect | Crash | Partition | Start)]
         return max([float(operation.called), *faults])
-
-    def virtual_run(self) -> type[VirtualTimeRun]:
-        from labrun.labs.lab3.stand_in.run import ServiceRun
-
-        return ServiceRun
 
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab3.hunt.parts import PLANS

@@ -23,6 +23,7 @@ class RandomCommands:
     """Offers commands to all running servers. Each has a thread of its own, so a slow Start delays no other server."""
 
     def __init__(self, group: RaftGroup, seed: str) -> None:
+        self.has_started = False
         self._group = group
         self._seed = seed
         self._accepted = [0] * group.n  # by server
@@ -38,6 +39,7 @@ class RandomCommands:
         Stop when the servers have accepted about 120 commands in this test.
         """
         self.stop()
+        self.has_started = True
         self._group._cluster._note(f"submit a command to each leader about every {interval:g} s")
         self._stopped = stopped = threading.Event()
         for i in range(self._group.n):

@@ -15,13 +15,13 @@ So a walk stays valid when shrinking removes steps or servers. Only the checks j
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING
 
 import labrpc
-from raft._harness.scenarios.duties import LAST_MOMENT, favouring
-
-if TYPE_CHECKING:
-    from raft.config import Config
+from raft._harness.raft_group import RaftGroup
+from raft._harness.scenarios.delays import Delays
+from raft._harness.scenarios.duties import LAST_MOMENT, Duties, favouring
+from raft._harness.scenarios.random_commands import RandomCommands
+from raft._harness.services import Services
 
 __tracebackhide__ = True
 
@@ -42,12 +42,31 @@ MAX_PATIENCE = 60.0  # s
 
 
 class RaftWalk:
-    """Steers the Rafts of lab 2."""
+    """Steers the Rafts of lab 2.
 
-    def __init__(self, cfg: Config) -> None:
+    `check_one_leader` and `one` are the checks of Config, which have the lab's words for a failure.
+    """
+
+    def __init__(
+        self,
+        group: RaftGroup,
+        services: Services,
+        delays: Delays,
+        duties: Duties,
+        flow: RandomCommands,
+        check_one_leader: Callable[[], int],
+        one: Callable[[int, int, bool], int],
+    ) -> None:
         self.is_patient = True  # False while a hunt shrinks a hang, which a patient run must then confirm
         self.is_overdue = False  # whether the running check has taken longer than SHORT_PATIENCE
-        self._cfg = cfg
+        self._group = group
+        self._cluster = group._cluster
+        self._services = services
+        self._delays = delays
+        self._duties = duties
+        self._flow = flow
+        self._check_one_leader = check_one_leader
+        self._one = one
         self._leader = (0, 0)  # the newest one that the walk has seen: its term and its number
         self._commands = 0
         self._last_index = 0  # of the last command that a server has accepted
@@ -56,28 +75,27 @@ class RaftWalk:
 
     def running(self) -> list[int]:
         """Return the servers that are not down."""
-        return self._cfg._running
+        return self._group._running
 
     def leader(self) -> int:
         """Return the leader of the newest term, or the last leader if there is none."""
         for server in self.running():
-            term, leads = self._cfg.GetState(server)
+            term, leads = self._group.GetState(server)
             if leads:
                 self._leader = max(self._leader, (term, server))
         return self._leader[1]
 
     def elect(self, server: int) -> None:
         """Drop the other servers' requests until this server leads. Give up after a few elections."""
-        cfg = self._cfg
-        if server not in self.running() or not cfg.connected[server]:
+        if server not in self.running() or not self._group.connected[server]:
             return
-        first_term, _ = cfg.GetState(server)
+        first_term, _ = self._group.GetState(server)
 
         def is_decided() -> bool:
-            term, leads = cfg.GetState(server)
+            term, leads = self._group.GetState(server)
             return leads or term > first_term + MAX_LOST_ELECTIONS
 
-        with favouring(cfg, server):
+        with favouring(self._group, server):
             self._wait(f"server {server} leads", is_decided, MAX_ELECTION_TIME)
 
     def wait_for_leader(self) -> None:
@@ -93,10 +111,10 @@ class RaftWalk:
 
     def wait_for_timeout(self, *servers: int) -> None:
         """Wait up to 1.5 s until each of these servers is in a newer term."""
-        terms = {server: self._cfg.GetState(server)[0] for server in servers if server in self.running()}
+        terms = {server: self._group.GetState(server)[0] for server in servers if server in self.running()}
 
         def have_timed_out() -> bool:
-            return all(self._cfg.GetState(server)[0] > term for server, term in terms.items())
+            return all(self._group.GetState(server)[0] > term for server, term in terms.items())
 
         self._wait("the election timers expire", have_timed_out, MAX_TIMEOUT)
 
@@ -107,11 +125,11 @@ class RaftWalk:
         for _ in range(commands):
             self._start(server)
             if commands > LONG_BURST:
-                self._cfg.sleep(BURST_GAP)
+                self._cluster.sleep(BURST_GAP)
 
     def _start(self, server: int) -> tuple[int, int] | None:
         """Submit the next command. Return it with its index, if the server accepts it."""
-        rf = self._cfg.rafts[server]
+        rf = self._group.rafts[server]
         assert rf is not None
         command = FIRST_COMMAND + self._commands
         self._commands += 1
@@ -125,140 +143,133 @@ class RaftWalk:
         """Wait up to 0.5 s until a server has applied the index of the last command that was accepted."""
         if self._last_index and server in self.running():
             state = f"server {server} has applied entry {self._last_index}"
-            self._wait(state, lambda: server in self._cfg._services.applied(self._last_index), MAX_COMMIT_TIME)
+            self._wait(state, lambda: server in self._services.applied(self._last_index), MAX_COMMIT_TIME)
 
     def _wait(self, state: str, condition: Callable[[], object], seconds: float) -> None:
-        cfg = self._cfg
-        deadline = min(cfg.seconds() + seconds, LAST_WAIT)
-        with cfg._checks.step(f"wait until {state}"):
-            while cfg.seconds() < deadline and not condition():
-                cfg.sleep(POLL)
+        deadline = min(self._cluster.seconds() + seconds, LAST_WAIT)
+        with self._cluster._checks.step(f"wait until {state}"):
+            while self._cluster.seconds() < deadline and not condition():
+                self._cluster.sleep(POLL)
 
     # --- servers ---
 
     def cut_off(self, *servers: int) -> None:
         """Disconnect servers until `reconnect`."""
         for server in self.running():
-            if server in servers and self._cfg.connected[server]:
-                self._cfg.disconnect(server)
+            if server in servers and self._group.connected[server]:
+                self._group.disconnect(server)
 
     def reconnect(self) -> None:
         """Connect all running servers."""
         for server in self.running():
-            if not self._cfg.connected[server]:
-                self._cfg.connect(server)
+            if not self._group.connected[server]:
+                self._group.connect(server)
 
     def crash(self, *servers: int) -> None:
         """Crash servers. They stay down until `restart` or `restart_crashed`."""
         for server in self.running():
             if server in servers:
-                self._cfg.crash1(server)
+                self._group.crash1(server)
 
     def restart(self, *servers: int) -> None:
         """Crash servers if they run, start them with their saved state, and connect them."""
-        self._cfg.scenario.restart(*(server for server in range(self._cfg.n) if server in servers))
+        self.crash(*servers)
+        for server in range(self._group.n):
+            if server in servers:
+                self._group.start1(server)
+                self._group.connect(server)
 
     def restart_crashed(self) -> None:
         """Start the servers that are down, and connect them."""
-        self.restart(*set(range(self._cfg.n)).difference(self.running()))
+        self.restart(*set(range(self._group.n)).difference(self.running()))
 
     # --- checks ---
 
     def check_majority(self, *servers: int) -> None:
         """End the faults, but connect only these servers. If they are a majority, they must work as in `finish`."""
-        majority = [server for server in range(self._cfg.n) if server in servers]
-        if len(majority) > self._cfg.n // 2:
+        majority = [server for server in range(self._group.n) if server in servers]
+        if len(majority) > self._group.n // 2:
             self._end_faults(majority)
             self._check_progress(majority)
 
     def check_applied(self) -> None:
         """End the faults. All servers must then apply the leader's entries, although no new command arrives."""
-        self._end_faults(range(self._cfg.n))
-        self._cfg.duties.check_applied()
+        self._end_faults(range(self._group.n))
+        self._duties.check_applied()
 
     def check_leader(self, server: int) -> None:
         """Call `finish`, and let only this server win an election. It must win, send heartbeats, and commit."""
         self.finish()
-        if server < self._cfg.n and self._cfg.seconds() < LAST_MOMENT / 2:
-            self._cfg.duties.check_leader(server, f"led by {server}" if self._has_commands else None)
+        if server < self._group.n and self._cluster.seconds() < LAST_MOMENT / 2:
+            self._duties.check_leader(server, f"led by {server}" if self._has_commands else None)
 
     def finish(self) -> None:
         """End the faults, and wait for a leader. If the walk has had commands, all servers must agree on another one.
 
         A Raft gets 7 s for its open Calls and 0.3 s for each entry before the lab's usual limit begins.
         """
-        everyone = range(self._cfg.n)
+        everyone = range(self._group.n)
         self._end_faults(everyone)
         self._check_progress(everyone)
 
     def _end_faults(self, connected: Collection[int]) -> None:
-        cfg = self._cfg
-        if cfg._random_commands:
-            cfg._random_commands.stop()
-        if cfg._trial.stalls:
-            cfg.stalls.stop()
-        cfg.net.LongDelays(False)  # or a Raft that waits for all of its Calls would need 7 s for each round
-        cfg.net.Reliable(True)
-        cfg.net.LongReordering(False)
-        self.cut_off(*set(range(cfg.n)).difference(connected))
+        self._flow.stop()
+        if stalls := self._cluster._trial.stalls:
+            stalls.stop()
+        self._cluster.net.LongDelays(False)  # or a Raft that waits for all of its Calls would need 7 s for each round
+        self._cluster.net.Reliable(True)
+        self._cluster.net.LongReordering(False)
+        self.cut_off(*set(range(self._group.n)).difference(connected))
         self.restart(*set(connected).difference(self.running()))
         for server in connected:
-            if not cfg.connected[server]:
-                cfg.connect(server)
-        if cfg.delays.delays_a_service:
-            cfg.delays.slow_services([])
-        cfg.delays.stop_holding()
-        cfg.delays.release()
-
-    @property
-    def _entries(self) -> int:
-        """An upper limit for the number of commands in a log."""
-        flow = self._cfg._random_commands
-        return self._commands + (flow.accepted if flow else 0)
+            if not self._group.connected[server]:
+                self._group.connect(server)
+        if self._delays.delays_a_service:
+            self._delays.slow_services([])
+        self._delays.stop_holding()
+        self._delays.release()
 
     @property
     def _has_commands(self) -> bool:
-        return bool(self._commands or self._cfg._random_commands)
+        return bool(self._commands or self._flow.has_started)
 
     def _check_progress(self, servers: Collection[int]) -> None:
         """Wait for as long as a slow design may need. Then let the check of the lab's tests give the verdict."""
-        cfg = self._cfg
-        patience = min(labrpc.LONG_DELAY_MS / 1000 + ENTRY_TIME * self._entries, MAX_PATIENCE)
+        patience = min(labrpc.LONG_DELAY_MS / 1000 + ENTRY_TIME * (self._commands + self._flow.accepted), MAX_PATIENCE)
         if self._makes_progress(servers, SHORT_PATIENCE):
             return
         self.is_overdue = True
         if not self.is_patient:
-            cfg.fail("the servers make no progress", "the walk did not wait long", kind="duty", cause="duty")
-        has_time = cfg.seconds() + patience < LAST_MOMENT  # a slow design may have used it in an earlier check
+            self._cluster.fail("the servers make no progress", "the walk did not wait long", kind="duty", cause="duty")
+        # A slow design may have used up the time in an earlier check.
+        has_time = self._cluster.seconds() + patience < LAST_MOMENT
         if has_time and not self._makes_progress(servers, patience):
-            cfg.checkOneLeader()
+            self._check_one_leader()
             if self._has_commands:
-                cfg.one(FIRST_COMMAND - 1, len(servers), True)
+                self._one(FIRST_COMMAND - 1, len(servers), True)
         self.is_overdue = False
 
     def _makes_progress(self, servers: Collection[int], seconds: float) -> bool:
         """Return whether some servers get a leader in time, and agree on a command if the walk has had any."""
-        cfg = self._cfg
-        deadline = cfg.seconds() + seconds
-        with cfg._checks.step(f"wait until the servers {list(servers)} make progress"):
-            while cfg.seconds() < deadline:
-                (_, leads), newest = max((cfg.GetState(server), server) for server in servers)
+        deadline = self._cluster.seconds() + seconds
+        with self._cluster._checks.step(f"wait until the servers {list(servers)} make progress"):
+            while self._cluster.seconds() < deadline:
+                (_, leads), newest = max((self._group.GetState(server), server) for server in servers)
                 if leads and (not self._has_commands or self._commits(newest, servers)):
                     return True
-                cfg.sleep(POLL)
+                self._cluster.sleep(POLL)
         return False
 
     def _commits(self, leader: int, servers: Collection[int]) -> bool:
-        cfg = self._cfg
         if (accepted := self._start(leader)) is None:
             return False
         command, index = accepted
-        deadline = cfg.seconds() + AGREEMENT_TIME
-        while cfg.seconds() < deadline:
-            cfg.sleep(POLL)
-            count, applied = cfg._count_applied(index)
-            if count >= len(servers):
-                return bool(applied == command)
-            if not cfg.GetState(leader)[1]:
+        deadline = self._cluster.seconds() + AGREEMENT_TIME
+        while self._cluster.seconds() < deadline:
+            self._cluster.sleep(POLL)
+            applied = self._services.applied(index)
+            if applied.keys() >= set(servers):
+                return bool(applied[leader] == command)
+            if not self._group.GetState(leader)[1]:
                 break
         return False

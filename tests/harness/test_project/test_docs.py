@@ -131,7 +131,7 @@ def test_rows_of_a_scenarios_calls_are_up_to_date() -> None:
 
 def test_each_call_of_a_printed_scenario_is_documented() -> None:
     documented = set(re.findall(r"\.(\w+)\(", PAGES["scenarios.md"] + PAGES["api.md"]))
-    assert {"wait_for_transfer", "count_held", "hide_commits", "joinm"} <= scenarios_page.printed_calls()
+    assert {"wait_for_transfer", "count_held", "hide_commits", "check_majority"} <= scenarios_page.printed_calls()
     assert scenarios_page.printed_calls() - documented == set()
 
 

@@ -33,7 +33,7 @@ FOLDERS = {
         "grouped_model",
     ],
     "labrun": [
-        "home pinned_files toml_text trial_id",
+        "home pinned_files scenario toml_text trial_id",
         "catalog",
         "check_python code_origin cores lab_files",
         "mistakes record report scoring tally trials_table version worded_finding",
@@ -55,7 +55,8 @@ FOLDERS = {
         "variables",
         "places narrator",
         "invariants",
-        "rules diagnoses hunt isolated",
+        "rules diagnoses scenarios isolated",
+        "hunt",
         "tools",
     ],
     "labgrade": [

@@ -176,7 +176,7 @@ def test_cache_of_another_format_is_ignored(released: Path) -> None:
     assert list(student.glob(".pytest_cache/d/lab-failures/*.json"))
     done = run_module("pytest", "-m2A", "--raft=myraft.py", "--hunt=1x", cwd=student)
     assert done.returncode == 0, done.stdout
-    assert "the last hunt" not in done.stdout
+    assert "last hunt" not in done.stdout
 
 
 of_4856d3b = pytest.mark.parametrize("released", ["4856d3b"], indirect=True)

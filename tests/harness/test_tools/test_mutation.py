@@ -5,16 +5,13 @@ from __future__ import annotations
 import functools
 import signal
 from pathlib import Path
-from random import Random
 
 import pytest
 
 from conftest import REPOSITORY
 from labrun.command_line.options import Amount
-from labrun.hunt.execute import Target, execute
-from labrun.hunt.plan import Pattern
-from labrun.labs.lab2.hunt import patterns
 from support.fork_server import run_module
+from tools.hunting import hunt
 from tools.mutation import explanations, report, steps
 from tools.mutation.changes import add_probes, find_changes
 from tools.mutation.judgements import FOLDER, Judgement, read_judgements
@@ -250,13 +247,10 @@ def test_summary_of_causes_counts_each_failure_once(measurement: Measurement) ->
     assert nearness.endswith(" 3 neither")
 
 
-def test_cause_in_a_hunt_points_to_the_changed_function(monkeypatch: pytest.MonkeyPatch) -> None:
-    # The warning "snapshot saved alone" would end each hunt before its failure.
-    monkeypatch.setattr("labrun.labs.lab2.rules.storage.SavedSnapshots._check_state", lambda *args: None)
-    mutant = find_mutant("raft", "InstallSnapshot | self.persist(args.Data)", "early")
-    hunts = (steps.run_hunt(subject("raft"), mutant, [], seed, Amount(scenarios=400)) for seed in range(1, 6))
-    finding = next(found for found in hunts if found.is_failure)  # a warning may come first
-    assert "replaced its saved snapshot" in finding.causes[-1]
+def test_cause_in_a_hunt_points_to_the_changed_function() -> None:
+    mutant = find_mutant("raft", "askForVote | self.followNewerTerm", "delete")
+    finding = steps.run_hunt(subject("raft"), mutant, [], 1, Amount(scenarios=1))
+    assert (finding.step, finding.test) == ("hunt", "adopts_a_newer_term_from_a_reply[2D]")
     assert explanations.aim(finding.causes, mutant) == "changed function"
 
 
@@ -296,50 +290,43 @@ def test_sample_of_changes_is_caught_or_listed(tmp_path: Path, solution: str, te
     assert " | 6 | " in output.splitlines()[-1]
 
 
-# --- mistakes that only a pattern of a hunt shows ---
+# --- mistakes that need a rare situation ---
 
 STILL_LEADING = "self.stillLeading(reply.Term, args.Term)"
 NEEDED = [
-    ("late_votes", 3, "askForVote | if reply.VoteGranted", "without self.currentTerm == args.Term", "1 of 3 votes"),
-    ("rival_candidates", 3, "RequestVote | self.persist()", "delete", "RequestVote, rule 2"),
-    ("rival_candidates", 3, "startElection | self.persist()", "delete", "was a candidate and voted"),
-    ("silent_winner", 3, "RequestVote | self.resetElectionTimer()", "delete", "needless election"),
-    ("next_leader", 3, "InstallSnapshot | self.stepDown()", "early", "needless election"),
-    ("outdated_leader", 3, "AppendEntries | self.resetElectionTimer()", "early", "postponed election"),
-    ("outdated_snapshots", 3, "InstallSnapshot | self.resetElectionTimer()", "early", "postponed election"),
-    ("older_snapshot", 3, "InstallSnapshot | self.persist(args.Data)", "early", "apply out of order"),
-    ("outdated_candidates", 5, "RequestVote | self.resetElectionTimer()", "early", "postponed election"),
-    ("server_far_behind", 3, "askForVote | self.followNewerTerm", "delete", "ignores a newer term"),
-    ("lagging_follower", 3, "InstallSnapshot | if index <= self.commitIndex", "never", "older than the server's state"),
-    ("only_a_snapshot", 3, "snapshotSender.send | if not (arrived", "without arrived", "failed to reach agreement"),
-    ("late_acknowledgement", 3, "InstallSnapshot | if index > self.lastIndex()", "always", "acknowledged entry"),
-    ("forgotten_term", 3, "followNewerTerm | self.persist()", "delete", "increases monotonically"),
-    ("conflict_after_snapshot", 3, "backUp | while", "without index > self.lastIncludedIndex", "IndexError"),
-    ("snapshot_after_conflict", 3, "backUp | if index", "without index > self.lastIncludedIndex", "IndexError"),
-    ("two_snapshots", 3, "InstallSnapshot | self.commitIndex = index", "delete", "IndexError"),
-    ("busy_service", 3, "Snapshot | self.persist(snapshot)", "early", "apply out of order"),
-    ("late_entries", 3, "AppendEntries | if min(", "without args.LeaderCommit", "older than the server's state"),
-    ("only_a_snapshot", 3, "InstallSnapshot | self.applying.notify()", "delete", "snapshot not applied"),
-    ("refused_snapshot", 3, "snapshotSender.send | if not", f"without {STILL_LEADING}", "failed to reach agreement"),
-    ("snapshot_over_conflict", 3, "InstallSnapshot | if index > self.lastIndex()", "never", "with LastLogTerm"),
-    ("figure_8", 5, "Start | self.advanceCommitIndex()", "early", "IndexError"),
-    ("conflicting_log", 3, "InstallSnapshot | if index > self.lastIndex()", "never", "with LastLogTerm"),
-    ("two_lost_leaders", 3, "backUp | if index > ", "always", "failed to reach agreement"),
-    ("minority", 5, "AppendEntries | self.commitIndex = ", "without args.LeaderCommit", "2 of 5 servers"),
-    ("late_success", 5, "entriesSender.send | if not", f"without {STILL_LEADING}", "sent LeaderCommit"),
-    ("returning_leader", 5, "becomeLeaderIfElected | self.matchIndex = ", "delete", "sent LeaderCommit"),
+    ("askForVote | if reply.VoteGranted", "without self.currentTerm == args.Term"),
+    ("RequestVote | self.persist()", "delete"),
+    ("startElection | self.persist()", "delete"),
+    ("RequestVote | self.resetElectionTimer()", "delete"),
+    ("InstallSnapshot | self.stepDown()", "early"),
+    ("AppendEntries | self.resetElectionTimer()", "early"),
+    ("InstallSnapshot | self.resetElectionTimer()", "early"),
+    ("InstallSnapshot | self.persist(args.Data)", "early"),
+    ("RequestVote | self.resetElectionTimer()", "early"),
+    ("askForVote | self.followNewerTerm", "delete"),
+    ("InstallSnapshot | if index <= self.commitIndex", "never"),
+    ("snapshotSender.send | if not (arrived", "without arrived"),
+    ("InstallSnapshot | if index > self.lastIndex()", "always"),
+    ("followNewerTerm | self.persist()", "delete"),
+    ("backUp | while", "without index > self.lastIncludedIndex"),
+    ("backUp | if index", "without index > self.lastIncludedIndex"),
+    ("InstallSnapshot | self.commitIndex = index", "delete"),
+    ("Snapshot | self.persist(snapshot)", "early"),
+    ("AppendEntries | if min(", "without args.LeaderCommit"),
+    ("InstallSnapshot | self.applying.notify()", "delete"),
+    ("snapshotSender.send | if not", f"without {STILL_LEADING}"),
+    ("InstallSnapshot | if index > self.lastIndex()", "never"),
+    ("Start | self.advanceCommitIndex()", "early"),
+    ("backUp | if index > ", "always"),
+    ("AppendEntries | self.commitIndex = ", "without args.LeaderCommit"),
+    ("entriesSender.send | if not", f"without {STILL_LEADING}"),
+    ("becomeLeaderIfElected | self.matchIndex = ", "delete"),
 ]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("pattern", "servers", "place", "kind", "words"), NEEDED)
-def test_pattern_shows_a_mistake(pattern: str, servers: int, place: str, kind: str, words: str) -> None:
+@pytest.mark.parametrize(("place", "kind"), NEEDED)
+def test_hunt_finds_a_mistake(place: str, kind: str) -> None:
     mutant = find_mutant("raft", place, kind)
     with subject("raft").copy({mutant.file: mutant.change.source}) as copy:
-        target = Target(copy.solutions_for("2D"), "2D")
-        for seed in range(60):
-            scenario = target.plan.from_pattern(Random(seed), Pattern(getattr(patterns, pattern), (servers,)))
-            outcome = execute(target, scenario, seed)
-            if any(words in text for text in (outcome.message, *outcome.warnings.values())):
-                return
-    pytest.fail("60 runs of the pattern have not shown the mistake")
+        assert hunt([f"--raft={copy.raft.place}", "-m2D", "--hunt=300x", "--seed=1"]).finding

@@ -9,16 +9,17 @@ import tempfile
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 FOUND = "found a failure: "  # a hunt prints this before it shrinks and explains the failure
 
 
 class Hunted(NamedTuple):
-    finding: str  # the first failure, warning or wrong step; "" if there is none
+    finding: str  # the first failure, broken rule, wrong step or warning; "" if there is none
+    is_failure: bool
     seconds: float
     output: str
-    is_failure: bool = False
+    record: dict[str, Any]  # of the finding, as docs/file-formats.md describes it; empty if the hunt was ended
 
 
 def hunt(options: Sequence[str], python: str = sys.executable, *, explains: bool = False) -> Hunted:
@@ -34,18 +35,15 @@ def hunt(options: Sequence[str], python: str = sys.executable, *, explains: bool
                 lines.append(line)
                 if FOUND in line and not explains:
                     run.kill()
-                    return Hunted(line.partition(FOUND)[2].strip(), time.monotonic() - began, "".join(lines), True)
+                    return Hunted(line.partition(FOUND)[2].strip(), True, time.monotonic() - began, "".join(lines), {})
         seconds, output = time.monotonic() - began, "".join(lines)
         if run.returncode not in (0, 1):
             raise ChildProcessError(f"pytest ended with status {run.returncode}:\n{output}")
         records = [json.loads(line) for line in Path(folder, "report/records.jsonl").read_text().splitlines()]
     for record in records:
         if record["outcome"] != "passed":
-            return Hunted(record["message"], seconds, output, True)
-    findings = [finding for record in records for finding in _findings_of(record)]
-    return Hunted(findings[0] if findings else "", seconds, output)
-
-
-def _findings_of(record: dict) -> list[str]:
-    wrong_steps = [finding["text"] for finding in record.get("findings", ())]
-    return [*record.get("broken", ()), *wrong_steps, *record.get("warnings", ())]
+            return Hunted(record["message"], True, seconds, output, record)
+    for record in records:
+        if findings := [*record["broken"], *(step["text"] for step in record["findings"]), *record["warnings"]]:
+            return Hunted(findings[0], False, seconds, output, record)
+    return Hunted("", False, seconds, output, {})

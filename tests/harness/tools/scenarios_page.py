@@ -17,7 +17,6 @@ import kvraft.config
 import shardctrler.config
 import shardkv.config
 from kvraft._harness.client import Client
-from kvraft._harness.scenarios.duties import ServiceDuties
 from kvraft._harness.scenarios.steering import ServiceSteering
 from kvraft._harness.scenarios.walk import Walk
 from labgrade.base.paths import DOCS
@@ -32,9 +31,8 @@ from raft._harness.scenarios.duties import Duties
 from raft._harness.scenarios.random_commands import RandomCommands
 from raft._harness.scenarios.snapshot_arrival import SnapshotArrival
 from raft._harness.scenarios.steering import RaftSteering
-from shardkv._harness.groups import ShardGroup
+from raft._harness.scenarios.walk import RaftWalk
 from shardkv._harness.scenarios.moving_shard import HeldMessage, MovingShard
-from shardkv._harness.scenarios.random_clients import RandomClients
 from shardkv._harness.scenarios.steering import ShardSteering
 from shardkv._harness.scenarios.walk import ShardWalk
 
@@ -42,23 +40,21 @@ COMMAND = "python -m tests.harness.tools.scenarios_page"
 PAGE = DOCS / "scenarios.md"
 ROW = re.compile(r"\| `(?P<result>[^`(]* = )?(?P<owner>[\w.\[\]]+)\.(?P<name>\w+)\(")
 
-# The objects of the harness, as the fixed scenarios name them.
+# The objects of the harness, as the written scenarios name them.
 CALL_IN_A_FUNCTION = re.compile(r"\b(?:cfg(?:\.(?!rng)\w+)*|scenario|arrival|shards?|held)\.(\w+)\(")
 # The generators build their lines from strings.
-CALL_IN_A_STRING = re.compile(r"""(?:"cfg[\w.]*|\{party\}|\{servers\})\.(\w+)\(|walk_step\(\s*"(\w+)\"""")
+CALL_IN_A_STRING = re.compile(r"""(?:"cfg[\w.]*\.(?=\w+\()|\b(?:step|call)\(\s*"(?:\w+\.)?)(\w+)[("]""")
 
 CLASSES: dict[str, tuple[type, ...]] = {  # of each object in a scenario, in the order of the labs
     "arrival": (SnapshotArrival,),
     "cfg": (kvraft.config.Config, shardctrler.config.Config, shardkv.config.Config),
     "cfg.crashes": (Crashes,),
     "cfg.delays": (Delays,),
-    "cfg.duties": (Duties, ServiceDuties),
-    "cfg.groups[g]": (ShardGroup,),
+    "cfg.duties": (Duties,),
     "cfg.net": (Network,),
-    "cfg.random_clients": (RandomClients,),
     "cfg.random_commands": (RandomCommands,),
     "cfg.stalls": (Stalls,),
-    "cfg.walk": (Walk, ShardWalk),
+    "cfg.walk": (RaftWalk, Walk, ShardWalk),
     "client": (Client,),
     "held": (HeldMessage,),
     "scenario": (RaftSteering, ServiceSteering, ShardSteering),
@@ -67,18 +63,19 @@ CLASSES: dict[str, tuple[type, ...]] = {  # of each object in a scenario, in the
 
 
 def render(page: str) -> str:
-    """Return the page with new rows. A row describes the method of the first lab, or in part 4B that of the last."""
+    """Return the page with new rows. A row describes the method of the first lab that its section allows."""
     lines = []
-    is_part_4b = False
+    section = ""
     for line in page.splitlines():
         if line.startswith("## "):
-            is_part_4b = "4B" in line
+            section = line
         if row := ROW.match(line):
             owner, name = row["owner"], row["name"]
-            methods = [getattr(cls, name) for cls in CLASSES[owner] if hasattr(cls, name)]
+            classes = [cls for cls in CLASSES[owner] if cls is not RaftWalk or "Raft" in section]
+            methods = [getattr(cls, name) for cls in classes if hasattr(cls, name)]
             if not methods:
                 raise LookupError(f"{PAGE.name} has a row for {owner}.{name}, which does not exist")
-            line = _format_row(f"{row['result'] or ''}{owner}.{name}", methods[-1 if is_part_4b else 0])
+            line = _format_row(f"{row['result'] or ''}{owner}.{name}", methods[-1 if "4B" in section else 0])
         lines.append(line)
     return "\n".join(lines) + "\n"
 
@@ -97,11 +94,12 @@ def _format_parameters(method: Callable[..., object]) -> str:
 
 
 def printed_calls() -> set[str]:
-    """Return the names of the harness's methods that the fixed scenarios and the generators use."""
-    functions = {function for part in PARTS for function in hunts_of(lab_of_part(part))[part].fixed}
+    """Return the names of the harness's methods that the written scenarios and the generators use."""
+    plans = [hunts_of(lab_of_part(part))[part] for part in PARTS]
+    functions = {written.function for plan in plans for written in plan.written.values()}
     names = set(CALL_IN_A_FUNCTION.findall("".join(map(inspect.getsource, functions))))
-    for file in (HOME / "labrun/labs").rglob("*.py"):
-        names.update(call or step for call, step in CALL_IN_A_STRING.findall(file.read_text(encoding="utf-8")))
+    for file in HOME.glob("labrun/**/hunt/*.py"):
+        names.update(CALL_IN_A_STRING.findall(file.read_text(encoding="utf-8")))
     return names
 
 

@@ -139,7 +139,8 @@ class _Drawing:
             self._elect: 1.5,
             self._let_time_out: 1,
             self._let_candidates_meet: 0.7,
-            self._release: 1.5,
+            self._release: 1,
+            self._overtake: 2,
             self._pause_long: 0.2,
         }
         if self._walks.has_commands:
@@ -208,8 +209,8 @@ class _Drawing:
         rng, server = self._rng, f"[{self._someone()}]"
         peers = sorted(rng.sample(self._all, len(self._all) - rng.choice([0, 0, 1])))
         outgoing, incoming = ("requests", server, peers), ("requests", peers, server)
-        routes = rng.choice([[outgoing, incoming], [outgoing], [incoming], [("replies", peers, server)]])
-        yield from self._disturb(*routes)
+        routes: list[list[Route]] = [[outgoing, incoming], [outgoing], [incoming], [("replies", peers, server)]]
+        yield from self._disturb(*rng.choice(routes))
 
     def _disturb_link(self) -> Iterator[str]:
         server, peer = f"[{self._someone()}]", [self._follower()]
@@ -242,6 +243,16 @@ class _Drawing:
         yield from self._maybe(call("delays.hold_requests", f"[{LEADER}]", [self._follower()], *self._kind(0.3)))
         yield call("delays.release", *selection)
 
+    def _overtake(self) -> Iterator[str]:
+        """Hold a follower's messages for a moment. They arrive after newer ones, perhaps when that follower leads."""
+        rng, follower = self._rng, self._follower()
+        messages = rng.choice(["requests", "requests", "replies"])
+        route = (self._all, [follower]) if messages == "requests" else ([follower], self._all)
+        yield from (call(f"delays.hold_{messages}", *route), *self._commit(), sleep(HEARTBEAT))
+        yield from (call("delays.stop_holding"), sleep(HEARTBEAT))
+        yield from rng.choice([self._commit, self._elect, self._depose_leader, lambda: self._lead(follower)])()
+        yield from (sleep(rng.choice([0, 4 * HEARTBEAT])), call("delays.release"))
+
     def _pause_long(self) -> Iterator[str]:
         yield sleep(self._rng.choice(LONG_PAUSES))
 
@@ -258,16 +269,18 @@ class _Drawing:
         yield from (*self._submit(leader), sleep(rng.choice([0.01, HEARTBEAT])))
         if rng.random() < 0.7:
             yield call("delays.drop_requests", self._all, [leader])
-        self._leaders.append(rng.choice(others))
-        yield step("elect", self._leaders[-1])
+        yield from self._lead(rng.choice(others))
         yield from self._maybe(*self._commit())
 
     def _elect(self) -> Iterator[str]:
         """Half of the new leaders have led before."""
         earlier = [server for server in self._leaders if server != self._leaders[-1]]
-        self._leaders.append(self._rng.choice(earlier) if earlier and self._rng.random() < 0.5 else self._follower())
-        yield step("elect", self._leaders[-1])
-        yield from self._maybe(*self._submit(self._leaders[-1]))
+        yield from self._lead(self._rng.choice(earlier) if earlier and self._rng.random() < 0.5 else self._follower())
+        yield from self._maybe(*self._submit(self._rng.choice(self._leaders[-2:])))
+
+    def _lead(self, server: int) -> Iterator[str]:
+        self._leaders.append(server)
+        yield step("elect", server)
 
     def _let_time_out(self) -> Iterator[str]:
         """A follower gets ahead in terms, and its own requests do not tell the others."""

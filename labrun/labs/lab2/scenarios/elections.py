@@ -97,6 +97,20 @@ def adopts_a_newer_term_from_a_reply(make_config: Callable[..., Config]) -> None
         scenario.wait_for_term([leader], scenario.term(ahead))
 
 
+@TERMS.scenario("Figure 2, AppendEntries, step 1")
+def stays_leader_despite_an_old_heartbeat(make_config: Callable[..., Config]) -> None:
+    """A heartbeat of the previous leader reaches its successor."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old_leader, leader, _ = scenario.wait_for_leader()
+        cfg.delays.hold_requests([old_leader], [leader])
+        scenario.wait_until_held([old_leader], [leader])
+        scenario.elect(leader)
+        cfg.delays.stop_holding()
+        cfg.sleep(0.7)  # its followers answer steadily
+        scenario.deliver([old_leader])
+        cfg.GetState(leader)
+
+
 @VOTES.scenario("Figure 2, Candidates")
 def elects_no_leader_without_a_majority(make_config: Callable[..., Config]) -> None:
     """Two of four servers are alone for several elections."""
@@ -125,6 +139,27 @@ def votes_once_in_a_term(make_config: Callable[..., Config]) -> None:
         scenario.deliver([rival])
         scenario.heal()
         cfg.checkOneLeader()
+
+
+@VOTES.scenario("Figure 2, RequestVote, step 1")
+def refuses_a_candidate_of_an_older_term(make_config: Callable[..., Config]) -> None:
+    """A candidate's request arrives when its receiver is in a newer term, in which it has not voted."""
+    with make_config(5) as cfg, cfg.scenario as scenario:
+        voter, candidate, *others = scenario.wait_for_leader()
+        cfg.delays.drop_requests([voter, *others], [candidate])
+        cfg.delays.drop_requests([candidate], others)
+        cfg.delays.hold_requests([candidate], [voter])
+        scenario.wait_until_held([candidate], [voter])
+        cfg.delays.drop_requests([candidate], [voter])
+        term = scenario.term(candidate)
+
+        cfg.delays.drop_requests([voter, *others], [voter, *others])
+        scenario.wait_for_term(others[:1], term + 1)
+        cfg.delays.delay_requests(others, others, 0.001)  # they are no longer dropped
+        scenario.wait_for_leader(others)
+        cfg.delays.delay_requests(others, [voter], 0.001)
+        scenario.wait_for_term([voter], term + 1)
+        scenario.deliver([candidate])
 
 
 @VOTES.scenario("assignment 2A, Late replies")

@@ -22,6 +22,18 @@ def restores_its_term_and_its_log(make_config: Callable[..., Config]) -> None:
         cfg.one("banana", 3, True)
 
 
+@SAVED_LOG.scenario("assignment 2C, A change that is not saved")
+def saves_a_command_in_start(make_config: Callable[..., Config]) -> None:
+    """A leader commits a command with only one follower, and restarts at once."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.crash1(other)
+        scenario.commit([leader], "apple")
+        cfg.crash1(follower)
+        scenario.restart(leader, other)
+        cfg.one("banana", 2, True)
+
+
 @SAVED_LOG.scenario("Figure 2, Persistent state")
 def saves_an_entry_that_replaces_another(make_config: Callable[..., Config]) -> None:
     """The servers that have committed an entry restart at once, and one has replaced a conflicting entry with it."""

@@ -243,6 +243,50 @@ def commits_only_entries_that_match(make_config: Callable[..., Config]) -> None:
         cfg.duties.check_applied()
 
 
+@COMMITS.scenario("assignment 2B, Committing too much")
+def commits_no_wrong_entry_after_a_long_log(make_config: Callable[..., Config]) -> None:
+    """A deposed leader returns with a wrong entry that follows 260 entries of the same term."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        first_leader, *others = scenario.wait_for_leader()
+        for first in range(0, 260, 20):
+            scenario.commit([first_leader], *range(first, first + 20))
+        scenario.wait_until_applied(others, 260)
+        cfg.disconnect(first_leader)
+        scenario.start(first_leader, "apple")
+        second_leader, third_leader = scenario.wait_for_leader(others)
+        scenario.commit([second_leader, third_leader], "banana", "cherry")
+        scenario.elect(third_leader)  # it begins after the conflict, so it has to back up
+
+        cfg.delays.delay_replies([first_leader], [third_leader], 0.05)  # time to apply after each request
+        cfg.connect(first_leader)
+        cfg.duties.check_applied()
+
+
+@COMMITS.scenario("paper, Figure 8")
+def replaces_uncommitted_entries_of_a_majority(make_config: Callable[..., Config]) -> None:
+    """A leader brings entries of its earlier term to a majority, loses them, and is then offered a command."""
+    with make_config(5) as cfg, cfg.scenario as scenario:
+        first_leader, *others = scenario.wait_for_leader()
+        cfg.disconnect(first_leader)
+        scenario.start(first_leader, 1, 2, 3, "apple")
+        second_leader, *followers = scenario.wait_for_leader(others)
+        cfg.disconnect(second_leader)
+        scenario.start(second_leader, "banana")
+
+        cfg.connect(first_leader)
+        scenario.wait_until("the first leader steps down", lambda: not scenario.leads(first_leader))
+        scenario.elect(first_leader)
+        scenario.wait_until_received(followers, "apple")
+        cfg.disconnect(first_leader)
+        cfg.delays.drop_requests(followers, others)
+        cfg.connect(second_leader)
+        scenario.wait_until("the second leader steps down", lambda: not scenario.leads(second_leader))
+        scenario.elect(second_leader)
+        scenario.heal()
+        cfg.one("cherry", 5, True)
+        cfg.walk.submit(first_leader, 1)
+
+
 @LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3")
 def keeps_entries_after_a_late_heartbeat(make_config: Callable[..., Config]) -> None:
     """A heartbeat arrives after a newer entry is committed."""

@@ -7,7 +7,8 @@ from raft.config import Config
 
 DISCARDING = Subject("2D", "discarding entries")
 INSTALLING = Subject("2D", "installing snapshots")
-SUBJECTS = [DISCARDING, INSTALLING]
+OLD_TERMS = Subject("2D", "snapshots of older terms")
+SUBJECTS = [DISCARDING, INSTALLING, OLD_TERMS]
 
 
 @DISCARDING.scenario("paper, section 7")
@@ -170,18 +171,48 @@ def keeps_the_entries_after_a_snapshot(make_config: Callable[..., Config]) -> No
         cfg.one("cherry", 2, True)
 
 
-@INSTALLING.scenario("Figure 2, All Servers")
-def steps_down_when_a_snapshot_is_refused(make_config: Callable[..., Config]) -> None:
-    """A leader learns of a newer term only from the replies to its snapshot."""
+@INSTALLING.scenario("Figure 2, State: commitIndex")
+def never_lowers_its_commit_index(make_config: Callable[..., Config]) -> None:
+    """A follower has applied entries. It then gets them again with an old LeaderCommit, and an older snapshot."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
         leader, follower, other = scenario.wait_for_leader()
-        cfg.crash1(follower)
-        scenario.commit([leader, other], "apple", *range(2, 10))
-        cfg.sleep(0.2)  # the requests with entries have failed
-        cfg.delays.hold_requests([leader], [follower], containing="apple")
-        scenario.restart(follower)
+        cfg.delays.drop_replies([follower], [leader])
+        cfg.delays.hold_replies([other], [leader], containing="apple")
+        scenario.start(leader, *range(1, 11), "apple")
+        scenario.wait_until_held([other], [leader])
+        cfg.delays.drop_requests([leader], [other])
+        cfg.delays.hold_requests([leader], [follower], containing="banana")
+        scenario.start(leader, "banana")  # it stays uncommitted
         scenario.wait_until_held([leader], [follower])
-        scenario.depose_by_reply(leader, follower, containing="apple")
+        cfg.delays.drop_requests([leader], [follower])
+        cfg.delays.hold_requests([leader], [follower], "InstallSnapshot")
+        scenario.deliver([other])
+        scenario.wait_until_applied([leader], 11)
+        cfg.sleep(0.15)  # the leader sends its snapshot
+
+        cfg.delays.stop_holding()
+        cfg.delays.drop_requests([leader], [other], containing="banana")
+        cfg.delays.drop_replies([follower], [leader], containing="banana")
+        scenario.wait_until_applied([follower], 11)
+        cfg.delays.drop_requests([leader], [follower])
+        cfg.delays.release([leader], "AppendEntries")
+        scenario.deliver([leader])
+        scenario.heal()
+        cfg.one(13, 3, True)
+
+
+@INSTALLING.scenario("paper, section 7")
+def follows_a_leader_that_repeats_a_snapshot(make_config: Callable[..., Config]) -> None:
+    """A follower gets the same snapshot for 2 s, because its replies are lost."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, other, follower = scenario.wait_for_leader()
+        cfg.crash1(follower)
+        scenario.commit([leader, other], "apple", *range(2, 11))
+        cfg.sleep(0.2)  # the requests with entries have failed
+        cfg.delays.drop_replies([follower], [leader], containing="apple")
+        scenario.restart(follower)
+        scenario.wait_until_received([follower], "apple")
+        cfg.sleep(2)
 
 
 @INSTALLING.scenario("assignment 2D, The last discarded entry", cases=[(9, 9), (9, 0), (0, 9), (9, 5), (5, 10)])
@@ -233,3 +264,79 @@ def lets_a_slow_service_catch_up(make_config: Callable[..., Config]) -> None:
         cfg.sleep(0.5)
         cfg.delays.slow_services([])
         cfg.duties.check_applied()
+
+
+@OLD_TERMS.scenario("Figure 2, All Servers")
+def steps_down_when_a_snapshot_is_refused(make_config: Callable[..., Config]) -> None:
+    """A leader learns of a newer term only from the replies to its snapshot."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.crash1(follower)
+        scenario.commit([leader, other], "apple", *range(2, 10))
+        cfg.sleep(0.2)  # the requests with entries have failed
+        cfg.delays.hold_requests([leader], [follower], containing="apple")
+        scenario.restart(follower)
+        scenario.wait_until_held([leader], [follower])
+        scenario.depose_by_reply(leader, follower, containing="apple")
+
+
+@OLD_TERMS.scenario("Figure 13, step 1")
+def stays_leader_despite_an_old_snapshot(make_config: Callable[..., Config]) -> None:
+    """A snapshot of the previous leader reaches its successor."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        old_leader, leader, other = scenario.wait_for_leader()
+        cfg.crash1(leader)
+        scenario.commit([old_leader, other], "apple", *range(2, 11))
+        cfg.sleep(0.2)  # the requests with entries have failed
+        cfg.delays.hold_requests([old_leader], [leader], containing="apple")
+        scenario.restart(leader)
+        scenario.wait_until_held([old_leader], [leader])
+        cfg.delays.stop_holding()
+        scenario.elect(other)
+        scenario.wait_until_applied([leader], 10)
+        scenario.elect(leader)
+        cfg.sleep(0.7)  # its followers answer steadily
+        scenario.deliver([old_leader])
+        cfg.GetState(leader)
+
+
+@OLD_TERMS.scenario("assignment 2A, Late replies")
+def ignores_an_old_reply_to_its_snapshot(make_config: Callable[..., Config]) -> None:
+    """A follower refuses a snapshot of an older term, and the refusal arrives when its sender leads again."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.crash1(follower)
+        scenario.commit([leader, other], "apple", *range(2, 11))
+        cfg.sleep(0.2)  # the requests with entries have failed
+        cfg.delays.drop_requests([leader, other], [follower])
+        cfg.delays.hold_requests([leader], [follower], containing="apple")
+        cfg.delays.drop_requests([follower], [leader, other])
+        scenario.restart(follower)
+        scenario.wait_until_held([leader], [follower])
+        cfg.delays.drop_requests([leader], [follower])
+        scenario.wait_for_term([follower], scenario.term(leader) + 1)
+
+        cfg.delays.hold_replies([follower], [leader])
+        scenario.deliver([leader])
+        cfg.crash1(follower)  # so that its term stays low
+        scenario.elect(other)
+        scenario.elect(leader)
+        scenario.deliver([follower])
+        scenario.heal()
+        cfg.one(11, 3, True)
+
+
+@OLD_TERMS.scenario("Figure 2, Followers")
+def times_out_despite_old_snapshots(make_config: Callable[..., Config]) -> None:
+    """A candidate keeps getting a snapshot of an older term, because its own messages are lost."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, other, candidate = scenario.wait_for_leader()
+        cfg.disconnect(candidate)
+        scenario.commit([leader, other], *range(1, 11))
+        for _ in range(5):  # these elections show how long its timeouts are
+            scenario.wait_for_term([candidate], scenario.term(candidate) + 1)
+        cfg.delays.drop_requests([candidate], [leader, other])
+        cfg.delays.drop_replies([candidate], [leader])
+        cfg.connect(candidate)
+        term = scenario.term(candidate)
+        scenario.wait_until("the candidate starts further elections", lambda: scenario.term(candidate) > term + 1, 12)

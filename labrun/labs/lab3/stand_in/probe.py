@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import Any, NamedTuple
 
 from kvraft._harness.extras import Served
 from labrun.hunt.execute import Target
@@ -27,12 +27,10 @@ from labrun.scenario import Scenario
 from labrun.solution.locate import SolutionError
 from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
+from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.trials.world_run import failure_of
 from labsim import Unsupported
 from labwatch import journal as j
-
-if TYPE_CHECKING:
-    from labrun.labs.lab3.stand_in.run import ServiceRun
 
 SEED = 1  # the answer must be the same in each process
 START_TIME = 0.02  # s by which an entry may be applied before its Start has returned
@@ -61,10 +59,11 @@ def find_extras(solutions: Solutions, part: str) -> FoundExtras:
     if solutions.trusts_base or not solutions.own:
         return FoundExtras("", served)  # the reference Raft has nothing else to rely on
 
+    stand_in: Any
     stand_in, failure = _run(target, scenario, served)
     assert stand_in.journal is not None
-    if stand_in.extras and stand_in.extras.unserved:
-        return stand_in.extras
+    if stand_in.trial and not stand_in.uses_stand_in:  # it has had to begin again
+        return FoundExtras(*stand_in.extras)
     if failure and own_failure:  # the other scenarios will find this mistake
         return FoundExtras("a mistake in simple elections and restarts hides whether the service needs that Raft")
     if failure:
@@ -74,9 +73,9 @@ def find_extras(solutions: Solutions, part: str) -> FoundExtras:
     return FoundExtras("", served)
 
 
-def _run(target: Target, scenario: Scenario, served: Served | None) -> tuple[ServiceRun, Exception | None]:
+def _run(target: Target, scenario: Scenario, served: Served | None) -> tuple[VirtualTimeRun, Exception | None]:
     """Run a walk on the stand-in with some extras. Without them, run it on the own Raft, and learn them."""
-    run = cast("ServiceRun", target.new_run(scenario, SEED, keep_journal=True))
+    run: Any = target.new_run(scenario, SEED, keep_journal=True)  # a ServiceRun, which imports this module
     run.paper, run.learns_extras = "off", served is None
     run.extras = FoundExtras("the probe") if served is None else FoundExtras("", served)
     failure = failure_of(run, LabTest())
@@ -95,7 +94,7 @@ def _has_restarted_with_snapshot(events: Sequence[j.Event]) -> bool:
     return False
 
 
-def _advice(own: ServiceRun) -> str:
+def _advice(own: VirtualTimeRun) -> str:
     """Continue a sentence with a remedy, if the own Raft has begun with a snapshot on applyCh after a restart."""
     assert own.journal is not None
     first_messages: dict[tuple[int, int], j.Event] = {}

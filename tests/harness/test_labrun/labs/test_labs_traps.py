@@ -50,7 +50,7 @@ def test_screen_is_judged(screen, fault, tmp_path):
 
 
 @pytest.mark.release
-@pytest.mark.timeout(1200)  # late_in_later_move records many cases, which takes about six minutes on a shared core
+@pytest.mark.timeout(1200)  # a sweep of part 4B takes minutes on a shared core
 @pytest.mark.parametrize("name", [planted.name for planted in SAMPLE.values()])
 def test_each_scenario_finds_a_mistake(name):
     screen_of(name, list(PLANTED[name].designs)[:2][-1])
@@ -132,7 +132,10 @@ def test_scenario_with_several_situations_finds_a_further_mistake(name, design):
 def test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes(tmp_path):
     target = finding.target_for("4B", CORRECT["4B"]["queues+fetched+offered"](tmp_path))
     results = {name: finding.run(target, name, seed=1) for name in finding.scenarios_of(target)}
-    assert results.pop("other_shard_at_index") == ("", False)  # it logs no shard until it can fetch all of them
+    assert results.pop("tells_the_shards_of_a_move_apart") == (
+        "",
+        False,
+    )  # it logs no shard until it can fetch all of them
     assert {name: result for name, result in results.items() if result != ("", True)} == {}
 
 
@@ -147,4 +150,4 @@ def test_correct_solution_reaches_each_situation_and_passes(part, design, tmp_pa
 
 def test_log_in_two_parts_is_not_accused_of_removing_entries(tmp_path):
     raft = write_raft(tmp_path, named(["long-timeouts", "pipelining", "chunked-snapshots", "log-in-two-parts"]))
-    assert not finding.run(finding.target_for("2D", raft), "snapshot_of_a_prefix", seed=1).finding
+    assert not finding.run(finding.target_for("2D", raft), "keeps_the_entries_after_a_snapshot", seed=1).finding

@@ -76,9 +76,9 @@ def _trials(target: Target, mode: str, first_seed: int) -> Iterator[bool]:
 def _scenarios(target: Target, source: str, seed: int) -> Iterator[bool]:
     """Run the scenarios of one source, and yield whether each has found something."""
     symptoms = []
-    hunt = Hunt(target, seed, Amount(scenarios=10**9), inspect=lambda outcome, _: symptoms.extend(outcome.symptoms))
-    steps = hunt.run_fixed(target.plan.fixed) if source == "fixed" else map(hunt.sources[source], itertools.count(1))
-    for _ in steps:
+    hunt = Hunt(target, seed, Amount(scenarios=10**9), inspect=lambda outcome: symptoms.extend(outcome.symptoms))
+    written = (hunt.try_written(each, lambda: not hunt.found) for each in target.plan.written.values())
+    for _ in written if source == "written" else (hunt.try_walk() for _ in itertools.count()):
         yield bool(hunt.found or hunt.warned) or any(text.startswith(("proved", "warning")) for text in symptoms)
 
 
@@ -106,7 +106,7 @@ def measure(mistake: Mistake, seconds: float, seed: int, *, with_real: bool) -> 
             has_failed = mode != "tests" and results["tests"].is_found
             results[mode] = Result(True, 0.0) if has_failed else _search(_trials(target, mode, seed), seconds)
         isolated.close()
-        for source in ("fixed", *Hunt(target, seed, Amount(scenarios=0)).sources):
+        for source in ("written", "walks"):
             results[source] = _search(_scenarios(target, source, seed), seconds)
         if real:
             _, status, usage = os.wait4(real.pid, 0)

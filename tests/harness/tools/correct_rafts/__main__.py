@@ -2,7 +2,7 @@
 
     python -m tests.harness.tools.correct_rafts --seeds 200 -n 4
     python -m tests.harness.tools.correct_rafts --with ticks pipelining --modes hunt --scenarios 50
-    python -m tests.harness.tools.correct_rafts --modes hunt --part 2D --scenarios 1    # the fixed scenarios
+    python -m tests.harness.tools.correct_rafts --modes hunt --part 2D --scenarios 1    # the written scenarios
     python -m tests.harness.tools.correct_rafts --first 17 --write FOLDER
 
 The tool shrinks each false alarm to the design variations that cause it. The exit status is 1 if it finds any.
@@ -44,7 +44,7 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
         choices=MODES,
         help=f"modes to run (default: {', '.join(USUAL_MODES)}, plus sandbox for every tenth seed)",
     )
-    add("--scenarios", type=int, default=Run.scenarios, metavar="N", help="scenarios per hunt (default: %(default)s)")
+    add("--scenarios", type=int, default=Run.scenarios, metavar="N", help="walks per hunt (default: %(default)s)")
     add("--part", choices=sorted(set(HUNTED_PARTS)), default="", help="part of each hunt (default: chosen by the seed)")
     add("--no-shrink", action="store_true", help="do not shrink false alarms; list all of the Raft's variations")
     add("--python", default=sys.executable, help="interpreter that has another lab version installed")

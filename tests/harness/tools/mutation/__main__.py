@@ -66,7 +66,7 @@ def parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
         "--hunt",
         type=amount_or_zero,
         default="60",
-        help="length of each hunt: CPU seconds, a scenario count such as 100x, or 0 to skip it (default: 60)",
+        help="length of each hunt: seconds, a number of walks such as 100x, or 0 to skip it (default: 60)",
     )
     add(
         "--harmless-hunt",

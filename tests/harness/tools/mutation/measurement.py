@@ -51,7 +51,7 @@ class Measurement:
 
     def _baseline(self, seed: int) -> list[Baseline]:
         if not self._baselines:
-            warm_up(self.subject)
+            warm_up(self.subject, self.tests[0])
         if seed not in self._baselines:
             self._baselines[seed] = measure_baselines(self.subject, self.tests, seed)
         return self._baselines[seed]

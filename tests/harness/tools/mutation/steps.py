@@ -1,7 +1,7 @@
-"""Run the lab's tests and a hunt on a copy of a solution, in virtual time and in a forked process.
+"""Run the lab's tests on a copy of a solution, in virtual time and in a forked process. Then hunt, as a student does.
 
 One trial with the paper's rules serves three steps, because the rules only observe: it gives the lab's verdict, the
-verdict of `--paper`, and the warnings. All limits count CPU time.
+verdict of `--paper`, and the warnings. The limits of the tests count CPU time.
 """
 
 from __future__ import annotations
@@ -23,16 +23,14 @@ from typing import Literal, TypeVar, get_args
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.command_line.options import Amount
-from labrun.hunt.execute import Target
-from labrun.hunt.plan import Outcome
-from labrun.hunt.search import Hunt
 from labrun.record import COSTLY, cause_of, message_of
 from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun, Window
+from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.trials.world_run import no_output
 from labrun.worded_finding import LAB_WARNING
 
+from ..hunting import hunt
 from .changes import add_probes
 from .subject import Copy, Mutant, Subject, test_file
 
@@ -56,7 +54,6 @@ class Finding:
     test: str = ""
     message: str = ""
     causes: tuple[str, ...] = ()  # the likely causes
-    scenarios: int = 0  # of the hunt
     cpu: float = 0.0  # s until this finding
     is_failure: bool = False  # and not a warning
     output: tuple[str, ...] = ()  # the failure, its facts and its likely causes, as with --sim
@@ -99,11 +96,10 @@ def measure_baselines(subject: Subject, tests: Iterable[str], seed: int) -> list
     return sorted(baselines, key=lambda baseline: baseline.cpu)
 
 
-def warm_up(subject: Subject) -> None:
+def warm_up(subject: Subject, test: str) -> None:
     """Fill the caches of this process, so that each forked one finds the lab compiled."""
     with subject.copy({}) as copy:
-        for part in subject.parts:
-            next(_hunt(copy, [part], 0, Amount(scenarios=1)))
+        _run_test(copy, test, 0)
     gc.collect()
     gc.freeze()
 
@@ -135,8 +131,16 @@ def run_hunt(subject: Subject, mutant: Mutant, baselines: Iterable[Baseline], se
     """Hunt in the parts whose tests reach the change, and in the last part. The parts share the `amount`."""
     reached = {baseline.test[-2:] for baseline in _reaching(mutant, baselines)} | {subject.parts[-1]}
     parts = [part for part in subject.parts if part in reached]
+    share = f"{math.ceil(amount.scenarios / len(parts))}x" if amount.scenarios else f"{amount.seconds / len(parts):.1f}"
     with subject.copy({mutant.file: mutant.change.source}) as copy:
-        return in_fork(_hunt(copy, parts, seed, amount, explain=True))[0]
+        solution = copy.service if subject.is_service else copy.raft
+        options = [f"{solution.piece.option}={solution.place}", "-m", " or ".join(parts), f"--seed={seed}"]
+        hunted = hunt([*options, f"--hunt={share}"], explains=True)
+    if not hunted.finding:
+        return Finding("none", cpu=hunted.seconds)
+    causes = tuple(hunted.record["causes"])
+    output = hunted.finding, *hunted.record["facts"], *causes
+    return Finding("hunt", hunted.record["test"], hunted.finding, causes, hunted.seconds, hunted.is_failure, output)
 
 
 def _reaching(mutant: Mutant, baselines: Iterable[Baseline]) -> Iterator[Baseline]:
@@ -166,44 +170,6 @@ def _run_test(copy: Copy, test: str, seed: int, *, explain: bool = False) -> Fin
         *(f"{warning.category.__name__}: {warning.message}" for warning in caught),
     ]
     return Finding("warning", test, warned[0]) if warned else Finding("none")
-
-
-def _hunt(copy: Copy, parts: list[str], seed: int, amount: Amount, *, explain: bool = False) -> Iterator[Finding]:
-    """Hunt without shrinking until the first failure or warning, and yield the result.
-
-    The parts get equal shares of the seconds or of the scenarios. With scenarios, the result is repeatable.
-    """
-    hunts = {part: Hunt(Target(copy.solutions_for(part), part), seed, amount) for part in parts}
-    cpu = dict.fromkeys(parts, 0.0)
-    finding, scenarios = Finding("none"), 0
-    while scenarios < (amount.scenarios or math.inf) and sum(cpu.values()) < (amount.seconds or math.inf):
-        part = parts[scenarios % len(parts)] if amount.scenarios else min(parts, key=cpu.__getitem__)
-        hunt, began = hunts[part], time.process_time()
-        with no_output():
-            hunt.try_next()
-        cpu[part] += time.process_time() - began
-        scenarios += 1
-        if found := hunt.found or hunt.warned:
-            outcome = found.outcome
-            message = outcome.message or next(iter(outcome.warnings.values()))
-            finding = Finding("hunt", hunt.target.test, message, is_failure=hunt.found is not None)
-            finding = _explained(finding, hunt.target, outcome) if explain else finding
-            break
-    yield replace(finding, scenarios=scenarios, cpu=sum(cpu.values()))
-
-
-def _explained(finding: Finding, target: Target, outcome: Outcome) -> Finding:
-    """Run a scenario again with a recording. If it fails, return a finding with facts and causes."""
-    trial = target.new_run(
-        outcome.scenario, outcome.seed, target.profile, wait_for_calls=outcome.waited_for_calls, keep_journal=True
-    )
-    trial.window = Window()
-    try:
-        with no_output():
-            trial.run()
-    except Exception as e:
-        return _failure("hunt", trial, [], e)
-    return finding
 
 
 def _failure(step: Step, trial: VirtualTimeRun, caught: list[warnings.WarningMessage], error: Exception) -> Finding:

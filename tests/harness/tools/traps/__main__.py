@@ -2,9 +2,9 @@
 
     python -m tests.harness.tools.traps [PART or NAME ...]
 
-The tool plants each trap in one or more correct solutions ("designs"), and runs only the test or fixed scenario that
-should find it. It then reproduces the first finding with the command that a student would use, and checks that the
-report's final screen points to the trap (see reports.py).
+The tool plants each trap in one or more correct solutions ("designs"), and runs only the test or written scenario that
+should find it, with the command that a student would use. It then checks that the final screen of the first finding
+points to the trap (see reports.py).
 
 The exit status is 1 if any seed misses a trap. It is also 1 if a report does not point to its trap, unless
 known_misses.py lists that trap.
@@ -21,7 +21,9 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from . import finding, lab2, lab2_independent, lab3, lab4, reports
+from labrun.command_line.collection import names_in_part
+
+from . import lab2, lab2_independent, lab3, lab4, reports
 from .known_misses import KNOWN_MISSES
 
 PLANTED = {planted.name: planted for lab in (lab2, lab2_independent, lab3, lab4) for planted in lab.PLANTED}
@@ -34,7 +36,7 @@ class Measured(NamedTuple):
     name: str
     design: str
     missed_seeds: list[int]
-    first_finding: str  # with its test or scenario
+    first_finding: str  # the test or the scenario
     screen: str  # of the first finding
     fault: str  # of the screen; "" if it leads to the mistake
 
@@ -60,19 +62,19 @@ def measure(case: tuple[str, str], seeds: range, among: str | None = None, pytho
     first_finding = screen = ""
     with tempfile.TemporaryDirectory() as folder:
         solution = planted.designs[design](Path(folder))
-        target = finding.target_for(planted.part, solution)
-        choices = {"tests": finding.tests_of(planted.part), "scenarios": finding.scenarios_of(target)}
+        finders = (
+            {"tests": names_in_part(planted.part), "scenarios": [""]}[among] if among else planted.found_by.split()
+        )
         for seed in seeds:
-            for finder in choices[among] if among else planted.found_by.split():
-                sighting = finding.look(target, finder, seed)
-                if sighting.result.finding:
+            for finder in finders:
+                seen = reports.run_finder(planted.part, solution, finder, seed, python)
+                if seen.has_found:
                     break
             else:
                 missed_seeds.append(seed)
                 continue
-            if not first_finding:
-                first_finding = f"{finder}: {' '.join(sighting.result.finding.split())[:70]}"
-                screen = reports.screen_of(target, solution, finder, sighting, python)
+            if not screen:
+                first_finding, screen = finder, seen.screen
         fault = reports.fault_of(screen, planted, design, solution)
     return Measured(name, design, missed_seeds, first_finding, screen, fault)
 
@@ -103,7 +105,7 @@ def main() -> int:
         help="run all of the part's tests or scenarios until one finds the mistake",
     )
     parser.add_argument("--designs", type=int, help="number of designs per mistake (default: all)")
-    parser.add_argument("--python", help="produce the screens with the lab version installed for this interpreter")
+    parser.add_argument("--python", help="run the lab version installed for this interpreter; 1.12 needs --among")
     parser.add_argument("--screens", type=Path, metavar="FOLDER", help="save the screens in FOLDER")
     parser.add_argument("--write", type=Path, metavar="FOLDER", help="write the broken solutions to FOLDER, and exit")
     parser.add_argument("-n", type=int, default=2, help="number of processes (default: 2)")

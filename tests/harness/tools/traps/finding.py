@@ -1,4 +1,4 @@
-"""Run one test or one fixed scenario on a solution, as the first round of --check does."""
+"""Run one test or one written scenario on a solution in this process, as the first round of --check does."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from labrun.catalog import PARTS, lab_of_part
 from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt
-from labrun.hunt.steps import Scenario
 from labrun.record import message_of
+from labrun.scenario import Scenario
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
 from labrun.trials.trial_run import LabTest
@@ -50,7 +50,7 @@ def tests_of(part: str) -> list[str]:
 
 
 def scenarios_of(target: Target) -> list[str]:
-    return [function.__name__ for function in target.plan.fixed]
+    return list(target.plan.written)
 
 
 def run(target: Target, name: str, seed: int) -> Result:
@@ -74,14 +74,14 @@ def _run_test(target: Target, test: str, seed: int) -> Sighting:
 
 def _run_scenario(target: Target, name: str, seed: int) -> Sighting:
     symptoms = []
-    hunt = Hunt(target, seed, Amount(scenarios=1), inspect=lambda outcome, number: symptoms.extend(outcome.symptoms))
+    hunt = Hunt(target, seed, Amount(scenarios=1), inspect=lambda outcome: symptoms.extend(outcome.symptoms))
     with no_output():
-        hunt.try_fixed([function for function in target.plan.fixed if function.__name__ == name])
+        hunt.try_written(target.plan.written[name], lambda: not hunt.found)
     if hunt.found:
         return Sighting(Result(hunt.found.outcome.message), hunt.found.outcome.seed, True, hunt.found.outcome.scenario)
     if hunt.last is None:  # the hunt says that it cannot check this sweep for the solution
         return Sighting(Result("", is_reached=False), seed, has_failed=False)
-    is_reached = all(tries.is_reached for tries in hunt.fixed.values())
+    is_reached = all(tries.is_reached for tries in hunt.written.values())
     warnings = [f"warning: {kind}" for kind in hunt.warnings]
     steps = [symptom for symptom in symptoms if symptom.startswith(("proved", "warning"))]
     shown = hunt.warned.outcome if hunt.warned else hunt.last

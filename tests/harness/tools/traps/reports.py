@@ -14,43 +14,50 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 from unittest import mock
 
 from labrun.catalog import lab_of_part
-from labrun.hunt.execute import Target
+from labrun.items.run_summary import INSPECTION_TITLE
 from screens import last_screen
 from support.fork_server import run_module
 
-from .finding import Sighting
 from .trap import Planted
 
 SCREEN_SIZE = {"COLUMNS": "80", "LINES": "24"}
 PLACE = re.compile(r"\b(\w+\.py):(\d+)")
 
 
-def screen_of(target: Target, solution: Path, finder: str, sighting: Sighting, python: str | None = None) -> str:
-    """Repeat a finding with the student's command, and return the end of its output.
+class Seen(NamedTuple):
+    """The result of one command."""
+
+    has_found: bool  # a failure, a wrong step or a warning
+    screen: str
+
+
+def run_finder(part: str, solution: Path, finder: str, seed: int, python: str | None = None) -> Seen:
+    """Run a test, a written scenario or with "" all of these scenarios, as a student does. Inspect them if they pass.
 
     `python` belongs to an environment with another version of the lab.
     """
-    lab = lab_of_part(target.part)
-    arguments = [f"{lab.subject.option}={solution}", "-p", "no:hypothesispytest"]
+    arguments = [f"{lab_of_part(part).subject.option}={solution}", "-m", part, "-k", finder, f"--seed={seed}", "-x"]
+    arguments += ["--sim", "--paper"] if finder.startswith("Test") else ["--hunt=1x"]
     if (solution / "raft.py").exists():
         arguments.append(f"--raft={solution / 'raft.py'}")
-    if not sighting.has_failed:
-        arguments.append("--inspect")
+    failure = _run_pytest(arguments, python)
+    if failure.returncode == 1:
+        return Seen(True, "".join(last_screen(failure.stdout)))
+    inspection = _run_pytest([*arguments, "--inspect"], python).stdout
+    screen = "".join(last_screen(inspection, title=f"= {INSPECTION_TITLE}"))
+    return Seen(bool(screen) and "no wrong step and no warning" not in screen, screen)
+
+
+def _run_pytest(arguments: list[str], python: str | None) -> subprocess.CompletedProcess[str]:
+    arguments = ["-p", "no:hypothesispytest", *arguments]
     with tempfile.TemporaryDirectory() as folder, mock.patch.dict(os.environ, SCREEN_SIZE):
-        if finder.startswith("Test"):
-            arguments += ["-m", target.part, "-k", finder, "--sim", "--paper", f"--seed={sighting.seed}", "-x"]
-        else:
-            test = target.plan.as_test(sighting.scenario, [], f"seed={sighting.seed}")
-            Path(folder, "test_scenario.py").write_text(test)
-            arguments.append("test_scenario.py")
         if python:
-            done = subprocess.run([python, "-m", "pytest", *arguments], cwd=folder, capture_output=True, text=True)
-        else:
-            done = run_module("pytest", *arguments, cwd=Path(folder))
-    return "".join(last_screen(done.stdout, title="= lab: "))
+            return subprocess.run([python, "-m", "pytest", *arguments], cwd=folder, capture_output=True, text=True)
+        return run_module("pytest", *arguments, cwd=Path(folder))
 
 
 def fault_of(screen: str, planted: Planted, design: str, solution: Path) -> str:

@@ -16,7 +16,7 @@ class Planted(NamedTuple):
     part: str
     trap: str  # its title in the assignment, or "" if the assignment does not name it
     name: str
-    found_by: str  # the name of a test or of a fixed scenario; further ones follow after spaces
+    found_by: str  # the name of a test or of a written scenario; further ones follow after spaces
     designs: Mapping[
         str, Writer
     ]  # at least three, unless a test of the lab fails at once or the mistake needs a certain design

@@ -9,25 +9,20 @@ machine, so run no more hunts at once than the machine has idle cores.
 from __future__ import annotations
 
 import argparse
-import re
-import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
+from ..hunting import Hunted, hunt
 from . import FOLDER, Mistake, mistakes_in, options_for
 
 
-def hunt(mistake: Mistake, options: argparse.Namespace) -> tuple[bool, str]:
-    """Return whether a hunt finds a mistake, and the hunt's output."""
+def hunt_for(mistake: Mistake, options: argparse.Namespace) -> Hunted:
     with tempfile.TemporaryDirectory() as folder:
-        solution = mistake.write(Path(folder))
-        command = [options.python, "-m", "pytest", *options_for(solution), f"--hunt={options.hunt}"]
-        run = subprocess.run([*command, f"--seed={options.seed}"], cwd=folder, capture_output=True, text=True)
-    if run.returncode not in (0, 1):
-        sys.exit(f"{mistake.name}: pytest ended with status {run.returncode}\n{run.stdout}{run.stderr}")
-    return run.returncode == 1, run.stdout
+        words = [*options_for(mistake.write(Path(folder))), f"--hunt={options.hunt}", f"--seed={options.seed}"]
+        return hunt(words, options.python, explains=options.screens is not None)
 
 
 def main() -> None:
@@ -44,14 +39,12 @@ def main() -> None:
 
     found = 0
     with ThreadPoolExecutor(options.n) as pool:
-        results = pool.map(lambda mistake: hunt(mistake, options), mistakes)
-        for mistake, (is_found, output) in zip(mistakes, results, strict=True):
-            found += is_found
-            effort = re.search(r"\d+ fixed and .*", output)
-            print(f"{'found ' if is_found else 'MISSED'} {mistake.name}: {effort[0] if effort else ''}", flush=True)
+        for mistake, hunted in zip(mistakes, pool.map(partial(hunt_for, options=options), mistakes), strict=True):
+            found += hunted.is_failure
+            print(f"{'found ' if hunted.is_failure else 'MISSED'} {mistake.name}: {hunted.seconds:.0f} s", flush=True)
             if options.screens:
                 options.screens.mkdir(exist_ok=True)
-                (options.screens / f"{mistake.name}.txt").write_text(output, "utf-8")
+                (options.screens / f"{mistake.name}.txt").write_text(hunted.output, "utf-8")
     print(f"{found} of {len(mistakes)} mistakes found")
 
 
