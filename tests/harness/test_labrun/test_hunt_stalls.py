@@ -11,9 +11,9 @@ import pytest
 
 from labrun.command_line.options import Amount
 from labrun.hunt.activity import Activity
+from labrun.hunt.as_test import as_test
 from labrun.hunt.execute import Target, execute
 from labrun.hunt.search import Hunt
-from labrun.hunt.steps import LEADER, Scenario, Step, all_but
 from labrun.trials.stalls import StallLine
 from labrun.trials.virtual_time import Window
 from labwatch import journal as j
@@ -21,6 +21,7 @@ from raft.raft import AppendEntriesArgs, AppendEntriesReply, RequestVoteArgs, Re
 from support.changes import MARK, PLAIN, changed, edit, marked_line, write_raft
 from support.fake_raft_trial import FakeTrial
 from support.fork_server import run_module
+from support.raft_hunts import walk
 from support.solutions import solutions
 
 TWO_SECTIONS = {
@@ -29,12 +30,14 @@ TWO_SECTIONS = {
     )
 }
 SECOND_CHECK = f'{MARK}\n            if self.state != "leader":\n                return -1, 0, False\n'
-SECOND_SECTION = Step("stall", method="Raft.Start", code="with self.mu:", at=2, length=2)
+SECOND_SECTION = 'stalls.before("Raft.Start", "with self.mu:", 2, nth=2)'
 NEW_LEADER = (
-    Step("start_random_commands", at=50),
-    Step("await_leader", beats=2),
-    Step("drop_requests", roles=LEADER, receivers=all_but(LEADER)),
-    Step("await_election", timeouts=1),
+    "walk.elect(0)",
+    "random_commands.start(0.05)",
+    "sleep(0.3)",
+    "delays.drop_requests([0], [1, 2])",
+    "walk.wait_for_leader()",
+    "sleep(0.8)",
 )
 OWN_LOCK_HELPER = """
     @contextlib.contextmanager
@@ -58,16 +61,13 @@ def target(folder: Path, source: str = PLAIN) -> Target:
 
 
 def lines_of(raft: Target) -> Counter[StallLine]:
-    activity = Activity()
-    execute(raft, Scenario("2C", 3, NEW_LEADER), 1, activity=activity)
-    return activity.lines
+    return raft.activity.lines
 
 
 def write_failing_test(folder: Path, raft: Target) -> None:
-    outcomes = (execute(raft, Scenario("2C", 3, (SECOND_SECTION, *NEW_LEADER)), seed) for seed in range(30))
+    outcomes = (execute(raft, walk(SECOND_SECTION, *NEW_LEADER), seed) for seed in range(30))
     outcome = next(outcome for outcome in outcomes if outcome.kind)
-    test = raft.plan.as_test(outcome.scenario, outcome.lines, f"seed={outcome.seed}")
-    (folder / "test_scenario.py").write_text(test)
+    (folder / "test_scenario.py").write_text(as_test(raft, outcome))
 
 
 def run_test(folder: Path, *options: str) -> tuple[int, str]:
@@ -112,7 +112,7 @@ def test_line_exists_if_its_function_has_its_text_often_enough(tmp_path, line, e
 
 def test_seldom_lines_are_chosen_more_often():
     activity = Activity(Counter({StallLine("seldom", ""): 2, StallLine("often", ""): 20_000}))
-    chosen = Counter(step.method for seed in range(200) for step in activity.random_stalls(Random(seed)))
+    chosen = Counter(line.split('"')[1] for seed in range(200) for line in activity.random_stalls(Random(seed)))
     assert chosen["seldom"] > 3 * chosen["often"] > 0
 
 
@@ -121,10 +121,10 @@ def test_seldom_lines_are_chosen_more_often():
 def test_recording_and_counting_repeat_the_same_stalls(tmp_path, race_share):
     raft = Target(solutions(write_raft(tmp_path, PLAIN)), "2C", race_share=race_share)
     lines = lines_of(raft)
-    steps = [Step("stall", method=line.function, code=line.code, at=line.nth, length=0.05) for line in lines]
+    steps = [f"stalls.before({line.function!r}, {line.code!r}, 0.05, nth={line.nth})" for line in lines]
 
     def stalls(**fields):
-        trial = raft.new_run(Scenario("2C", 3, (*NEW_LEADER[:2], *steps, *NEW_LEADER[2:])), 1, None, keep_journal=True)
+        trial = raft.new_run(walk(*NEW_LEADER[:2], *steps, *NEW_LEADER[2:]), 1, keep_journal=True)
         vars(trial).update(fields)
         trial.run()
         return [(e.time, e.server, e.where) for e in trial.journal.events if type(e) is j.Stalled]
@@ -165,10 +165,10 @@ JOINS_ITS_APPLIER = """
 
 def test_stalls_do_not_add_up_to_a_call_that_hangs(tmp_path):
     """After its restart, a server puts the whole log on applyCh in one batch, and Kill waits for that."""
-    stall = Step("stall", method="Raft.applier", code="self.applyCh.put(message)", length=2.5)
-    restart = Step("crash_and_restart", roles=LEADER, timeouts=2)
-    steps = (Step("start_random_commands", at=20), Step("await_leader", timeouts=3), stall, restart, restart)
-    outcome = execute(target(tmp_path, changed(PLAIN, methods=JOINS_ITS_APPLIER)), Scenario("2C", 3, steps), 1)
+    stall = 'stalls.before("Raft.applier", "self.applyCh.put(message)", 2.5)'
+    restart = "walk.restart(cfg.walk.leader())", "sleep(1.6)"
+    scenario = walk("random_commands.start(0.02)", "walk.elect(0)", "sleep(2.4)", stall, *restart, *restart)
+    outcome = execute(target(tmp_path, changed(PLAIN, methods=JOINS_ITS_APPLIER)), scenario, 1)
     assert outcome.message == ""
 
 
@@ -266,13 +266,10 @@ def test_stall_at_the_first_line_of_a_handler_is_listed(tmp_path):
     assert re.search(r"threads stall, as they can on a busy machine; they stalled at myraft.py:\d+", output)
 
 
-def test_hunt_finds_a_second_section(tmp_path):
-    hunt = Hunt(target(tmp_path, changed(PLAIN, TWO_SECTIONS)), 1, Amount(scenarios=100))
-    for number in range(1, 100):
-        hunt.try_dense(number)
-        if hunt.found:
-            break
-    assert any('cfg.stalls.before("Raft.Start", ' in line and "nth=2" in line for line in hunt.found.first.lines)
+def test_walk_can_stall_before_a_second_section(tmp_path):
+    raft = target(tmp_path, changed(PLAIN, TWO_SECTIONS))
+    lines = (line for seed in range(1000) for line in raft.walk(seed).lines)
+    assert any(line.startswith('cfg.stalls.before("Raft.Start", ') and "nth=2" in line for line in lines)
 
 
 @pytest.mark.release
@@ -287,9 +284,8 @@ def test_shrinking_removes_a_stall_that_the_failure_does_not_need(tmp_path):
         ),
     )
     hunt = Hunt(raft, 1, Amount(scenarios=1))
-    stall = Step("stall", method="Raft.applier", code="with self.mu:", length=1)
-    assert hunt.try_scenario(Scenario("2C", 3, (stall, *NEW_LEADER)), 1, number=1)
-    assert not hunt.run().outcome.scenario.has_stalls
+    assert hunt.try_stored(walk('stalls.before("Raft.applier", "with self.mu:", 1)', *NEW_LEADER), 1).kind
+    assert [line for line in hunt.run_walks().outcome.lines if "stalls" in line] == []
 
 
 def test_stalls_need_virtual_time(lab):

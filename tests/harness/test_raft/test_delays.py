@@ -176,9 +176,9 @@ def test_held_service_stops_once_at_its_index(cluster: Cluster, monkeypatch: pyt
 def test_reply_to_a_client_can_be_held(cluster: Cluster) -> None:
     cluster.delays.hold_replies([0], [-1])
     assert cluster.call(1, 0, "of a server")
-    assert not cluster.delays.wait_until_held(0)
+    assert not cluster.delays.has_held
     thread = cluster.call_until_held(-1, 0, "of a client")
-    assert cluster.delays.wait_until_held(3600)
+    assert cluster.delays.has_held
     cluster.delays.lose()
     thread.join()
     assert cluster.results == {"of a server": True, "of a client": False}

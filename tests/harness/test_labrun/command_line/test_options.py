@@ -265,7 +265,7 @@ def test_seed_last_repeats_a_killed_run(lab: Lab) -> None:
 def test_hunt_option_can_be_followed_by_a_path(lab: Lab, words: list[str]) -> None:
     lab.pytester.mkdir("tests")
     result = lab.run_quick(*words, "--collect-only", "-q")
-    result.stdout.re_match_lines([r".*items\.py::TestHunt2A"])
+    result.stdout.re_match_lines([r".*::elects_one_leader\[2A\]", r".*::TestHunt2A"])
 
 
 def test_invalid_ini_value_is_rejected(lab: Lab) -> None:

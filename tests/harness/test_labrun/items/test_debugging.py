@@ -13,19 +13,13 @@ import pytest
 from conftest import REPOSITORY, needs_fork
 from support.changes import changed, edit, write_service
 from support.paths import SOLUTIONS, copy_sources
+from support.raft_hunts import ONLY_WALKS
 from test_labrun.items.pseudo_terminal import run_in_terminal
 from tools.correct_rafts import plain_raft
 
 pytestmark = [needs_fork, pytest.mark.usefixtures("lab")]
 
 RAFT = Path(plain_raft.__file__).read_text()
-ONLY_GENERATED = """
-from labrun.catalog import lab_of_part
-from labrun.hunt.plan import hunts_of
-
-for part in ("2A", "4A"):
-    object.__setattr__(hunts_of(lab_of_part(part))[part], "fixed", ())
-"""
 HALF_IS_ENOUGH = {"count > len(self.peers) // 2": "count >= len(self.peers) // 2"}
 FOLLOW = "    def follow(self, leader):\n"
 FORGETS_VOTE = {FOLLOW: f"{FOLLOW}        self.votedFor = NOBODY\n"}
@@ -48,26 +42,26 @@ class Problem:
 
 
 PROBLEMS = {
-    "generated": Problem(HALF_IS_ENOUGH, "-m 2A --hunt 100x -p only_generated", "shrunk from"),
+    "walk of lab 2": Problem(HALF_IS_ENOUGH, "-m 2A --hunt 100x -p only_walks", "shrunk from"),
     "test": Problem(NO_MAJORITY, "-m 2A -k Initial --sim", "first failure, TestInitialElection2A"),
     "wrong step": Problem(FORGETS_VOTE, "-m 2A -k Initial --inspect", "wrong step at", status=0),
-    "wrong step in a hunt": Problem(FORGETS_VOTE, "-m 2A --hunt 2x --inspect -p only_generated --seed 2", "wrong step", 0),
+    "wrong step in a hunt": Problem(FORGETS_VOTE, "-k steps_down_for_a_newer_leader --inspect", "wrong step", 0),
     "broken rule": Problem(READS_TERM_LATE, "-m 2A -k Many --sim --trials 4", "first failure, TestMany"),
     "race": Problem(
         {"        with self.mu:\n            return self.currentTerm,": "        return self.currentTerm,"},
         "-m 2A -k Initial --race",
         "data race on",
     ),
-    "fixed": Problem(
+    "written": Problem(
         {"self.currentTerm == args.Term and reply.VoteGranted": "reply.VoteGranted"},
-        "-m 2A --hunt 1x",
-        "in a fixed scenario",
+        "-m 2A --hunt 1x -k ignores_votes",
+        "in the scenario: ",
     ),
     "walk": Problem(
         {
             "applied.get(timeout=TIMEOUT) == op and self.rf.GetState()[0] == term": "applied.get(timeout=TIMEOUT)",
         },
-        "-m 4A --shardctrler mine --hunt 60x -p only_generated",
+        "-m 4A --shardctrler mine --hunt 60x -p only_walks",
         "cfg.walk.start",
         file="mine/server.py",
         line="            self.waiting[index] = applied\n",
@@ -83,7 +77,7 @@ PROBLEMS = {
     ),
     "waiting handler of lab 4": Problem(
         {"may have been replaced\n        return False": "may have been replaced\n        return True"},
-        "-m 4A --shardctrler ctrler --hunt 60x -p only_generated",
+        "-m 4A --shardctrler ctrler --hunt 60x -p only_walks",
         "in commit, on server",
         file="ctrler/server.py",
         line="        _, term, leads = self.rf.Start(op)\n",
@@ -140,7 +134,7 @@ def student_with(found, tmp_path_factory):
         problem = PROBLEMS[kind]
         if kind not in found:
             Path("myraft.py").write_text(RAFT)
-            Path("only_generated.py").write_text(ONLY_GENERATED)
+            Path("only_walks.py").write_text(ONLY_WALKS)
             copy_sources(SOLUTIONS / "plain_shards/shardctrler", "mine")
             for folder, package in (("kv", "kvraft"), ("ctrler", "shardctrler")):
                 Path(folder).mkdir()
@@ -225,7 +219,7 @@ def test_printed_command_works_with_the_tool(student_with, kind, tool):
 
 @pytest.mark.release
 @pytest.mark.parametrize(
-    "kind", ["test", "wrong step", "fixed", "walk", "waiting handler of lab 3", "waiting handler of lab 4"]
+    "kind", ["test", "wrong step", "written", "walk", "waiting handler of lab 3", "waiting handler of lab 4"]
 )
 def test_pdb_opens_in_the_visit_that_the_report_shows(student_with, kind):
     """The prompt has the excerpt's server and time, and each number or truth value that its main line has read."""
@@ -246,16 +240,14 @@ def test_pdb_opens_in_the_visit_that_the_report_shows(student_with, kind):
 
 
 @pytest.mark.release
-@pytest.mark.parametrize(
-    ("kind", "note"),
-    [("generated", "the earlier failure seems to be fixed"), ("test", "has failed with this seed before, and passes")],
-)
-def test_last_screen_says_that_the_failure_has_gone(student_with, kind, note):
+@pytest.mark.parametrize("kind", ["walk of lab 2", "test"])
+def test_last_screen_says_that_the_failure_has_gone(student_with, kind):
     student = student_with(kind)
+    student.paste()
     Path("myraft.py").write_text(RAFT)
     session = run_in_terminal(*student.command)
     assert session.status == 0
-    assert note in session.screen
+    assert "has failed with this seed before, and passes" in session.screen
 
 
 @pytest.mark.slow
@@ -264,26 +256,15 @@ def test_last_screen_says_that_the_failure_has_gone(student_with, kind, note):
     [
         ("-m 2A --watch votes", "pytest -m 2A --watch=votes --raft=myraft.py --sim"),
         ("-m 2A --isolate --watch votes", "pytest -m 2A --watch=votes --raft=myraft.py --sim"),
-        ("-m 2A --hunt 1x -p only_generated --picture", "pytest -m 2A --raft myraft.py -p only_generated --sim --picture"),
+        ("-m 2A --hunt 1x -p only_walks --picture", "pytest -m 2A --raft myraft.py -p only_walks --sim --picture"),
         ("-m 2A --check --picture", "add it to the command that the check prints"),
         ("-m 2A -k Initial --check 1 -n 1 -s", "add it to the command that the check prints"),
     ],
 )  # fmt: skip
 def test_impossible_combination_names_the_command_that_works(command, advice):
     Path("myraft.py").write_text(RAFT)
-    Path("only_generated.py").write_text(ONLY_GENERATED)
+    Path("only_walks.py").write_text(ONLY_WALKS)
     assert advice in " ".join(run_in_terminal(*command.split(), "--raft", "myraft.py").text.split())
-
-
-@pytest.mark.release
-def test_last_screen_says_that_one_of_two_failures_has_gone(student_with):
-    student = student_with("fixed")
-    Path("myraft.py").write_text(changed(RAFT, HALF_IS_ENOUGH))
-    stored = shutil.copytree(".pytest_cache", "stored")
-    shutil.rmtree(".pytest_cache")
-    assert run_in_terminal("-m", "2A", "--hunt", "1x", "--raft", "myraft.py", "--seed", 2).status == 1
-    shutil.copytree(stored, ".pytest_cache", dirs_exist_ok=True)
-    assert "the scenario of your command passes now" in student.paste().screen
 
 
 @pytest.mark.release
@@ -296,7 +277,7 @@ def test_real_threads_point_to_virtual_time_for_prints_and_pdb(student_with):
 
 @pytest.mark.release
 def test_quitting_the_debugger_gives_no_all_clear(student_with):
-    student = student_with("fixed")
+    student = student_with("written")
     student.add("breakpoint()")
     screen = run_in_terminal(*student.command, "--inspect", typed="quit\n").screen
     assert "no wrong step" not in screen
@@ -305,7 +286,7 @@ def test_quitting_the_debugger_gives_no_all_clear(student_with):
 
 @pytest.mark.release
 def test_breakpoint_in_a_hunt_with_xdist_gets_a_note(student_with):
-    student = student_with("generated")
+    student = student_with("written")
     student.add("breakpoint()")
     assert "lab: breakpoint() has no effect with -n" in student.paste("-n", "1").screen
 
@@ -321,33 +302,32 @@ def test_breakpoint_in_an_isolated_server_gets_no_likely_cause(student_with):
 
 @pytest.mark.release
 def test_command_continues_shrinking_that_was_cut_short(student_with):
-    student_with("generated").add('print("seen", 6 * 7)')
+    student_with("walk of lab 2").add('print("seen", 6 * 7)')
     shutil.rmtree(".pytest_cache")
-    Path("hasty.py").write_text("import labrun.hunt.search as s\ns.MAX_SHRINK_RUNS = s.MAX_DENSE_SHRINK_RUNS = 1\n")
-    first = run_in_terminal(*PROBLEMS["generated"].command.split(), "-p", "hasty", "--raft", "myraft.py", "--seed", 1)
-    command = re.search(r"to continue it .*\n +(pytest .*)", first.text)[1]
+    Path("hasty.py").write_text("import labrun.hunt.search as s\ns.MAX_SHRINK_RUNS = 1\n")
+    first = run_in_terminal(
+        *PROBLEMS["walk of lab 2"].command.split(), "-p", "hasty", "--raft", "myraft.py", "--seed", 1
+    )
+    command = re.search(r"to give it a few minutes, run:\n +(pytest .*)", first.text)[1]
     second = run_in_terminal(*shlex.split(command)[1:])
     assert "cut short" not in second.text
     assert second.text.count("seen 42") == 1  # the shrinking runs stay hidden
     assert second.text.count("        cfg.") < first.text.count("        cfg.")
-    third = run_in_terminal(*last_command(second))
-    assert third.text.count("        cfg.") == second.text.count("        cfg.")
+    assert Path(last_command(second)[0]).read_text().count("        cfg.") == second.text.count("        cfg.")
 
 
 @pytest.mark.release
 def test_terminal_shows_the_progress_and_a_pipe_does_not(lab, student_with):
-    student = student_with("generated")
+    student = student_with("walk of lab 2")
     Path("eager.py").write_text("import labrun.items.debugging.progress as p\np.DELAY, p.INTERVAL = 0, 0.001\n")
-    again = student.paste("-p", "eager")
-    assert "\r  repeating an earlier scenario, " in again.raw
-    assert "\r  explaining the failure, " in again.raw
-
-    shutil.rmtree(".pytest_cache")
-    first = student.paste("-p", "eager")
+    command = *student.problem.command.split(), "--raft", "myraft.py", "--seed", 1, "-p", "eager"
+    first = run_in_terminal(*command)
+    assert re.search(r"\r  \d+ walks?, \d+ left", first.raw)
+    assert "\r  explaining the failure, " in first.raw
     assert "\r  shrinking: " in first.raw
-    assert not re.search("s so far|shrinking:", first.text + again.text)
+    assert not re.search("s so far|shrinking:", first.text)
 
-    piped = lab.run_as_given(*student.command, "-p", "eager").stdout.str()
+    piped = lab.run_as_given(*command).stdout.str()
     assert not re.search("s so far|\x1b", piped)
 
 
@@ -390,7 +370,7 @@ def test_only_the_code_can_take_a_saved_walk_off_the_stand_in(code, leaves_stand
     session = run_in_terminal(*SAVED, typed="self.rf.currentTerm\ncontinue\n")
     assert session.status == 0
     assert session.text.count("the test begins") == 1
-    assert ("ran on your own Raft, because the service uses" in session.screen) == leaves_stand_in
+    assert ("on your own Raft, and so are slower, because the service uses" in session.screen) == leaves_stand_in
     assert ("stand-in for your Raft, which has no `currentTerm`" in session.text) != leaves_stand_in
 
 

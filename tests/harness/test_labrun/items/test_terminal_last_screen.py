@@ -60,9 +60,10 @@ def test_last_screen_has_the_first_failure(lab: Lab, options: list[str], monkeyp
 
 def test_last_screen_has_the_failure_of_a_hunt(lab: Lab) -> None:
     raft = lab.solution(changed(INHERITED, methods="    def GetState(self):\n        return 1, True"))
-    screen = visible(lab.run("-m", "2A", "--hunt", "20x", "--seed", "1", "--raft", raft.name).outlines)
-    assert re.search(r"first failure, TestHunt2A =+\n\w.*\npytest -m 2A --hunt \d+x --raft raft.py", screen, re.DOTALL)
-    assert "shrunk from" not in screen.partition("first failure")[2]
+    screen = visible(lab.run("-m", "2A", "--hunt", "20x", "-x", "--seed", "1", "--raft", raft.name).outlines)
+    failure = r"first failure, elects_one_leader\[2A\] =+\n\w.*"
+    assert re.search(rf"{failure}\npytest -m 2A --hunt 1x -k elects_one_leader --raft raft.py", screen, re.DOTALL)
+    assert "import pytest" not in screen.partition("first failure")[2]
 
 
 @pytest.mark.release

@@ -6,8 +6,8 @@ import pytest
 
 from labrun import HOME
 from labrun.catalog import lab_of_part
-from labrun.hunt.execute import execute
-from labrun.hunt.steps import Scenario
+from labrun.hunt.as_test import as_test
+from labrun.hunt.execute import Outcome, execute
 from support.paths import copy_sources
 from tools.traps.__main__ import PLANTED
 from tools.traps.finding import target_for
@@ -50,10 +50,10 @@ def test_screen_leads_to_a_planted_trap(lab, last_screen, name):
     selection = f"-k{finder}"
     if not finder.startswith("Test"):
         target = target_for(planted.part, solution)
-        cases = target.cases_of(Scenario.of_fixed(planted.part, finder))
+        cases = target.cases_of(target.plan.written[finder])
         scenario = next((case for case in cases[:-1] if execute(target, case, 1).kind), cases[-1])
         selection = "test_scenario.py"
-        lab.solution(target.plan.as_test(scenario, [], "seed=1"), selection)
+        lab.solution(as_test(target, Outcome(scenario, 1)), selection)
     screen = last_screen(planted.part, solution, selection)
     assert all(text in screen for text in TRAPS[name]), screen
 

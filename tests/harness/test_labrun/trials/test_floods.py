@@ -5,10 +5,10 @@ from types import SimpleNamespace
 import pytest
 
 from labrun.hunt.execute import Target, execute
-from labrun.hunt.steps import Scenario, Step
 from labrun.trials.floods import MAX_REPETITIONS, PERIOD, FloodWatch
 from support.changes import PLAIN, changed
 from support.paths import BROKEN
+from support.raft_hunts import walk
 from support.solutions import solutions
 
 FLOODING_RAFT = BROKEN / "sends_without_pause.py"
@@ -119,9 +119,8 @@ def test_repetitions_count_only_after_a_stall_and_a_delay_of_a_service():
 
 @pytest.mark.slow
 def test_hunt_ends_a_flood():
-    scenario = Scenario("2A", 3, (Step("wait", pause=5000),))
-    outcome = execute(Target(solutions(FLOODING_RAFT), "2A"), scenario, 1)
-    assert outcome.is_flood
+    outcome = execute(Target(solutions(FLOODING_RAFT), "2A"), walk("sleep(5)"), 1)
+    assert "repeats the same AppendEntries without a pause" in outcome.message
     assert outcome.kind[0] == "duty"
 
 
@@ -131,7 +130,8 @@ def test_leader_may_repeat_a_call_whose_reply_is_lost(lab):
             if self.GetState() != (args.Term, True) or self.dead:
                 return"""
     raft = lab.solution(changed(PLAIN, {call: loop}), "myraft.py")
-    lab.run_as_given("-m2A", f"--raft={raft}", "--hunt=1x", "--seed=1").assert_outcomes(passed=1)
+    result = lab.run_as_given("-m2A", f"--raft={raft}", "--hunt=1x", "--seed=1")
+    assert result.ret == pytest.ExitCode.OK
 
 
 @pytest.mark.release
@@ -139,14 +139,14 @@ def test_flood_of_refusals_is_not_blamed_on_the_elections_of_its_scenario(lab):
     backs_up = "self.nextIndex[peer] = max(self.matchIndex[peer] + 1, min(reply.Next, args.PrevLogIndex))"
     repeats = "threading.Thread(target=self.sendEntries, args=(peer, args), daemon=True).start()"
     raft = lab.solution(changed(PLAIN, {backs_up: repeats}), "myraft.py")
-    result = lab.run_as_given("-m2B", f"--raft={raft}", "--hunt=1x", "--seed=1")
+    result = lab.run_as_given("-k", "refuses_a_longer_but_older_log", f"--raft={raft}", "--seed=1")
     result.stdout.fnmatch_lines(["*first failure*", "*without a pause*", "server ? refused * requests in a row*"])
 
 
 def test_hunt_names_a_flood_at_once_and_its_saved_scenario_fails_too(lab):
-    result = lab.run_as_given("-m2A", f"--raft={FLOODING_RAFT}", "--hunt=1x", "--seed=1")
+    result = lab.run_as_given("-m2A", f"--raft={FLOODING_RAFT}", "--hunt=1x", "--seed=1", "-x")
     result.stdout.fnmatch_lines(
-        ["  found a failure: server ? repeats the same AppendEntries without a pause", "*1 fixed*"]
+        ["  found a failure: server ? repeats the same AppendEntries without a pause", "*1 failed*"]
     )
     first, last = result.outlines.index("import pytest"), len(result.outlines)
     last = next(n for n in range(first, last) if result.outlines[n].startswith("---"))

@@ -87,7 +87,15 @@ def applying_twice() -> str:
 def test_unknown_field_is_reported_once_in_every_kind_of_run(lab: Lab, how: str) -> None:
     lab.solution(with_unknown_commit_field())
     result = lab.run(
-        "-m", "2B", "-k", "BasicAgree or RPCBytes or Hunt", *how.split(), "--seed", "1", "--raft", "raft.py"
+        "-m",
+        "2B",
+        "-k",
+        "BasicAgree or RPCBytes or applies_a_command or applies_commands",
+        *how.split(),
+        "--seed",
+        "1",
+        "--raft",
+        "raft.py",
     )
     assert result.ret == pytest.ExitCode.OK
     assert [line for line in result.outlines if "not checked" in line] == [

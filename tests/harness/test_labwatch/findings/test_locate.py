@@ -438,8 +438,12 @@ def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
 
 @pytest.mark.release
 def test_facts_follow_the_message_of_a_hunt(lab: Lab) -> None:
-    result = lab.run("-m", "2A", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "1", "--hunt", "50x")
-    result.stdout.fnmatch_lines(["--- FAIL: TestHunt2A*", "* in RequestVote, on *", "*^ votedFor: ? -> None*"])
+    result = lab.run(
+        "-m", "2A", "--raft", SOLUTIONS / "broken/forgets_vote.py", "--seed", "1", "-k", "votes_once_in_a_term"
+    )
+    result.stdout.fnmatch_lines(
+        ["*first failure, votes_once_in_a_term*", "* in RequestVote, on *", "*^ votedFor: ? -> None*"]
+    )
 
 
 @pytest.mark.release

@@ -1,69 +1,39 @@
-"""Tests that a hunt checks the duties which a scenario has put in question, and accuses no correct design."""
+"""Tests that a walk's checks of duties find a server that neglects one, and accuse no correct design."""
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY, Lab
+from conftest import Lab
 from labrun.command_line.options import Amount
 from labrun.hunt import search
-from labrun.hunt.execute import Target, execute
-from labrun.hunt.plan import Outcome
+from labrun.hunt.as_test import as_test
+from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.search import Hunt
-from labrun.hunt.steps import EVERY_ROLE, FOLLOWER, LEADER, Scenario, Step, all_but
-from labrun.labs.lab2.hunt.phrases import NEW_LEADER, applied, beats, replies, stored
+from labrun.scenario import Scenario
 from labrun.trials.examination import Examination
 from labrun.trials.virtual_time import Window
-from support.changes import INHERITED, changed
-from support.fork_server import run_module
+from support.changes import INHERITED, changed, write_raft
 from support.paths import SOLUTIONS
+from support.raft_hunts import outcomes_of, run_function, walk
 from support.solutions import solutions
 
-REFERENCE = REPOSITORY / "raft/raft.py"
-BEGINNING = (Step("await_leader", beats=2), Step("assign_roles"))
-DEPOSED = (*BEGINNING, Step("disconnect", roles=LEADER), NEW_LEADER, Step("connect_all", beats=3))
-RESTARTED = (
-    *BEGINNING,
-    Step("start_commands"),
-    applied(EVERY_ROLE),
-    Step("crash_and_restart", roles=FOLLOWER, beats=3),
+BEGINNING = "walk.elect(0)", "sleep(0.3)"
+DEPOSED = walk(
+    *BEGINNING, "walk.cut_off(0)", "walk.wait_for_leader()", "walk.reconnect()", "sleep(0.4)", "walk.check_leader(0)"
 )
-BUSY = (
-    *(*BEGINNING, Step("hold_service", roles=FOLLOWER, at=1), Step("start_commands", commands=2), beats(2)),
-    *(Step("start_commands"), beats(2)),
+RESTARTED = walk(*BEGINNING, "walk.submit(0, 1)", "sleep(0.4)", "walk.restart(1)", "sleep(0.4)", "walk.check_leader(1)")
+BUSY = walk(
+    *(*BEGINNING, "delays.hold_service(1, 1)", "walk.submit(0, 2)", "sleep(0.3)"),
+    *("walk.submit(0, 1)", "sleep(0.3)", "walk.check_applied()"),
+    snapshot=True,
 )
 
 
 def broken(name: str) -> Path:
     return SOLUTIONS / f"broken/{name}.py"
-
-
-def scenario(part: str, steps: tuple[Step, ...], servers: int = 3) -> Scenario:
-    return Scenario(part, servers, steps, checks_duties=True)
-
-
-def duties_in(lines: list[str]) -> list[str]:
-    return [line.removeprefix("cfg.duties.") for line in lines if line.startswith("cfg.duties.")]
-
-
-# --- which duties are checked ---
-
-
-def test_duties_follow_what_happened_to_the_servers() -> None:
-    target = Target(solutions(), "2C")
-    assert duties_in(execute(target, scenario("2C", BEGINNING), 1).lines) == []
-    for steps, fault, first in ((DEPOSED, "cfg.disconnect(", []), (RESTARTED, "cfg.start1(", ["check_applied()"])):
-        lines = execute(target, scenario("2C", steps), 1).lines
-        (server,) = (line.removeprefix(fault)[0] for line in lines if line.startswith(fault))
-        assert duties_in(lines) == [*first, f"check_leader({server}, 1)"]
-
-
-def test_one_server_stands_for_all_with_the_same_past() -> None:
-    steps = (*BEGINNING, Step("crash_and_restart", roles=all_but(LEADER), beats=3))
-    assert len(duties_in(execute(Target(solutions(), "2C"), scenario("2C", steps, servers=5), 1).lines)) == 1
 
 
 # --- mistakes ---
@@ -78,9 +48,9 @@ MISTAKES = {
 
 
 def first_failure(name: str) -> tuple[Target, Outcome]:
-    part, steps, _ = MISTAKES[name]
+    part, scenario, _ = MISTAKES[name]
     target = Target(solutions(broken(name)), part)
-    return target, next(outcome for seed in range(20) if (outcome := execute(target, scenario(part, steps), seed)).kind)
+    return target, next(outcome for seed in range(1, 20) if (outcome := execute(target, scenario, seed)).kind)
 
 
 @pytest.mark.slow
@@ -88,7 +58,7 @@ def first_failure(name: str) -> tuple[Target, Outcome]:
 def test_only_a_duty_shows_the_mistake(name: str) -> None:
     target, failed = first_failure(name)
     assert failed.kind == ("duty", MISTAKES[name][2])
-    assert execute(target, replace(failed.scenario, checks_duties=False), failed.seed).kind is None
+    assert execute(target, Scenario(failed.scenario.lines[:-1]), failed.seed).kind is None
 
 
 @pytest.mark.release
@@ -104,7 +74,7 @@ def test_only_a_duty_shows_the_mistake(name: str) -> None:
 )
 def test_explanation_of_a_neglected_duty_names_the_line(name: str, cause: str, word: str) -> None:
     target, failed = first_failure(name)
-    trial = target.new_run(failed.scenario, failed.seed, target.profile)
+    trial = target.new_run(failed.scenario, failed.seed)
     trial.window = Window()
     with pytest.raises(AssertionError) as raised:
         trial.run()
@@ -117,15 +87,14 @@ def test_hunt_shrinks_a_neglected_duty_and_writes_a_test_for_it(lab: Lab, monkey
     monkeypatch.setattr(search, "MAX_SHRINK_RUNS", 15)
     raft = broken("replicators_end_at_step_down")
     target = Target(solutions(raft), "2A")
-    found = Hunt(target, 1, Amount(scenarios=100)).run()
+    hunt = Hunt(target, 1, Amount(scenarios=1))
+    hunt.try_stored(Scenario((DEPOSED.lines[0], "cfg.walk.cut_off(5)", *DEPOSED.lines[1:])), 1)
+    found = hunt.run_walks()
     assert found is not None
-    assert found.outcome.steps < found.first.steps
-    test = target.plan.as_test(found.outcome.scenario, found.outcome.lines, f"seed={found.outcome.seed}")
-    (lab.pytester.path / "test_scenario.py").write_text(test)
-    assert (
-        found.outcome.message in run_module("pytest", "test_scenario.py", "--raft", raft, cwd=lab.pytester.path).stdout
-    )
-    assert run_module("pytest", "test_scenario.py", cwd=lab.pytester.path).returncode == 0
+    assert len(found.outcome.lines) < len(found.first.lines)
+    lab.solution(as_test(target, found.outcome), "test_scenario.py")
+    assert found.outcome.message in lab.run_as_given("test_scenario.py", "--raft", raft).stdout.str()
+    lab.run_as_given("test_scenario.py").assert_outcomes(passed=1)
 
 
 SLOW_FORMER_LEADER = """
@@ -143,10 +112,10 @@ SLOW_FORMER_LEADER = """
 """
 
 
-def test_slow_duty_is_only_a_warning(lab: Lab) -> None:
+def test_slow_duty_is_only_a_warning(tmp_path: Path) -> None:
     outcome = execute(
-        Target(solutions(lab.solution(changed(INHERITED, methods=SLOW_FORMER_LEADER))), "2A"),
-        scenario("2A", DEPOSED),
+        Target(solutions(write_raft(tmp_path, changed(INHERITED, methods=SLOW_FORMER_LEADER))), "2A"),
+        DEPOSED,
         1,
     )
     assert (outcome.kind, list(outcome.warnings)) == (None, ["slow duty"])
@@ -197,36 +166,32 @@ def test_correct_design_does_its_duties(lab: Lab, design: str) -> None:
         ),
         "2C",
     )
-    outcomes = [execute(target, scenario("2C", steps), seed) for steps in (DEPOSED, RESTARTED) for seed in range(2)]
+    outcomes = [execute(target, scenario, seed) for scenario in (DEPOSED, RESTARTED) for seed in range(2)]
     assert [(outcome.message, outcome.warnings) for outcome in outcomes] == [("", {})] * len(outcomes)
-    assert any("check_leader" in line for outcome in outcomes for line in outcome.lines)
 
 
 def test_entries_of_older_terms_need_not_be_applied_without_a_command() -> None:
     """Only the first leader has applied the entry. Its successor may commit it only with an entry of its own term."""
-    steps = (
-        *BEGINNING,
-        replies(all_but(LEADER), LEADER),
-        Step("start_commands", roles=LEADER),
-        stored(all_but(LEADER)),
-        Step("drop_requests", roles=LEADER, receivers=all_but(LEADER)),  # no follower learns of the commit
-        Step("release"),
-        applied(LEADER),
-        Step("disconnect", roles=LEADER),
-        NEW_LEADER,
-    )
-    outcome = execute(Target(solutions(), "2C"), scenario("2C", steps), 1)
-    assert not outcome.has_missed_a_state
-    assert (outcome.message, duties_in(outcome.lines)[0]) == ("", "check_applied()")
+
+    def leaves_an_entry_behind(make_config):
+        with make_config(3) as cfg, cfg.scenario as scenario:
+            leader, *others = scenario.wait_for_leader()
+            cfg.delays.hold_replies(others, [leader])
+            scenario.start(leader, "apple")
+            scenario.wait_until_received(others, "apple")
+            cfg.delays.drop_requests([leader], others)  # no follower learns of the commit
+            cfg.delays.release()
+            scenario.wait_until("the leader has applied its entry", lambda: cfg.nCommitted(1)[0] == 1)
+            scenario.wait_for_leader(others)
+            scenario.heal()
+            cfg.duties.check_applied()
+            assert cfg.nCommitted(1)[0] == 1
+
+    outcome = run_function(Target(solutions(), "2C"), leaves_an_entry_behind)
+    assert (outcome.message, outcome.has_missed_a_state) == ("", False)
 
 
 # --- services ---
-
-
-def test_former_leader_serves_and_clerks_find_the_majority() -> None:
-    outcome = execute(Target(solutions(service="kvraft"), "3A"), scenario("3A", DEPOSED), 1)
-    assert (outcome.message, outcome.warnings) == ("", {})
-    assert [line.partition("(")[0] for line in duties_in(outcome.lines)] == ["check_leader", "check_clerks"]
 
 
 @pytest.mark.release
@@ -240,22 +205,11 @@ def test_former_leader_serves_and_clerks_find_the_majority() -> None:
 )
 def test_operation_that_stays_with_a_cut_off_leader_is_explained(name: str, kind: str, place: str) -> None:
     target = Target(solutions(service=SOLUTIONS / f"broken_services/{name}.py"), "3A")
-    trial = target.new_run(scenario("3A", BEGINNING), 1, target.profile)
+    failed = next(outcome for outcome in outcomes_of(target, "leaves_a_leader_that_is_cut_off") if outcome.kind)
+    trial = target.new_run(failed.scenario, failed.seed)
     trial.window = Window()
-    with pytest.raises(AssertionError, match="has not returned: client 10 reaches server") as raised:
+    with pytest.raises(AssertionError, match="has not returned") as raised:
         trial.run()
     explanation = Examination(trial, raised.value).explain()
     assert explanation.kinds[0] == kind
     assert any(f"{place}{name}.py:" in text for text in (*explanation.facts, *explanation.causes))
-
-
-# --- grading ---
-
-
-@pytest.mark.slow
-def test_some_scenarios_of_a_hunt_check_duties() -> None:
-    hunt = Hunt(Target(solutions(), "2A"), 1, Amount(scenarios=4))
-    checked = []
-    hunt.progress = lambda hunt: checked.append(hunt.last and hunt.last.scenario.checks_duties)
-    hunt.run()
-    assert any(checked)

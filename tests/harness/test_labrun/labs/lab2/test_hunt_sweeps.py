@@ -5,10 +5,11 @@ import itertools
 import pytest
 
 from labrun.catalog import lab_of_part
-from labrun.hunt.execute import execute
+from labrun.hunt.as_test import as_test
+from labrun.hunt.execute import Outcome, execute
 from labrun.hunt.plan import hunts_of
-from labrun.hunt.steps import Scenario
-from labrun.labs.lab2.hunt.fixed.snapshot_arrivals import ARRIVALS
+from labrun.labs.lab2.scenarios.snapshot_arrivals import ARRIVALS
+from labrun.scenario import Scenario
 from labrun.trials.stalls import StallLine
 from raft._harness.scenarios.snapshot_arrival import SNAPSHOT
 from support.paths import SOLUTIONS
@@ -18,11 +19,11 @@ from tools.traps import finding, lab2
 from tools.traps.__main__ import PLANTED
 
 SWEEPS = [
-    "snapshot_arrives",
-    "stalled_leader",
-    "stalled_deposed_leader",
-    "stalled_with_entries",
-    "stalled_with_a_snapshot",
+    "installs_a_snapshot_in_any_state",
+    "checks_its_term_again_after_a_stall",
+    "checks_its_role_again_after_a_stall",
+    "handles_a_snapshot_during_a_stall",
+    "handles_entries_during_a_stall",
 ]
 REPORTS_ITS_STATE = Variation(
     "reports-its-state",
@@ -40,9 +41,9 @@ SNAPSHOT_AFTER_A_REFUSAL = Variation(
 
 
 def test_situation_says_what_each_index_is():
-    case = Scenario.of_fixed("2D", "snapshot_arrives", "the leader's entries", "2", "8", "13", "busy")
+    case = Scenario(name=SWEEPS[0], arguments=("the leader's entries", 2, 8, 13, "busy"))
     situation = hunts_of(lab_of_part("2D"))["2D"].situation_of(case)
-    assert "its own snapshot ends at index 2, its commit index is 8, its log ends at 13" in situation
+    assert "Its own snapshot ends at index 2, its commit index is 8, its log ends at 13" in situation
     assert "the reader of its applyCh is busy" in situation
 
 
@@ -60,23 +61,24 @@ def test_table_has_each_order_of_the_indices():
 )
 def test_snapshot_finds_the_follower_in_the_state_of_its_row(design, tmp_path):
     target = finding.target_for("2D", write_raft(tmp_path, [*design, REPORTS_ITS_STATE]))
-    cases = target.plan.sweeps[0].cases_of(None, [True])
-    for has, own, committed, last, service in cases:
-        if (has, own) != ("another snapshot", "10"):  # there, the first copy raises the error
-            outcome = execute(target, Scenario.of_fixed("2D", SWEEPS[0], has, own, committed, last, service), 1)
+    sweep = target.plan.written[SWEEPS[0]]
+    for arguments in sweep.learned.cases_of([True]):
+        has, own, committed, last, _ = arguments
+        if (has, own) != ("another snapshot", 10):  # there, the first copy raises the error
+            outcome = execute(target, Scenario(name=sweep.name, arguments=arguments), 1)
             assert f"state {own} {committed} {last} ends" in outcome.message
 
 
 def test_arrivals_are_checked_for_a_leader_that_waits_for_a_refusal(tmp_path):
     target = finding.target_for("2D", write_raft(tmp_path, [SNAPSHOT_AFTER_A_REFUSAL]))
-    assert target.cases_of(Scenario.of_fixed("2D", "snapshot_arrives"))
+    assert len(target.cases_of(target.plan.written[SWEEPS[0]])) > 1
 
 
 @pytest.mark.parametrize(("lowest", "is_wrong"), [("0", True), ("self.base", False)])
 def test_commit_index_may_fall_only_as_far_as_the_snapshot(lowest, is_wrong, tmp_path):
     edits = {"if index > self.commitIndex:": f"index = max(index, {lowest})\n        if index != self.commitIndex:"}
     target = finding.target_for("2D", write_raft(tmp_path, [Variation("lowers", edits=edits)]))
-    outcome = execute(target, Scenario.of_fixed("2D", "leader_without_a_snapshot"), 1, depth="steps")
+    outcome = execute(target, Scenario(name="leads_followers_that_have_snapshots"), 1, depth="steps")
     assert any("commit index below the snapshot" in symptom for symptom in outcome.symptoms) == is_wrong
 
 
@@ -84,8 +86,8 @@ def test_livelock_needs_a_snapshot_that_only_the_follower_has(tmp_path):
     """The follower asks for the last entry of its snapshot, and refuses it. Only the leader's snapshot ends that."""
     edits = {"ConflictIndex = self.commitIndex + 1": "ConflictIndex = self.base or 1"}
     target = finding.target_for("2D", write_raft(tmp_path, [Variation("livelock", edits=edits)]))
-    assert not finding.run(target, "conflict_after_snapshot", 1).finding
-    assert finding.run(target, "conflict_after_snapshot_with_9_own_0_others", 1).finding
+    cases = [Scenario(name="repairs_a_conflict_next_to_a_snapshot", arguments=(9, others)) for others in (9, 0)]
+    assert [bool(execute(target, case, 1).kind) for case in cases] == [False, True]
 
 
 @pytest.mark.parametrize(
@@ -123,22 +125,16 @@ def test_printed_case_fails_like_its_scenario(name, lab, tmp_path):
     raft = next(iter(planted.designs.values()))(tmp_path)
     target = finding.target_for(planted.part, raft)
     sighting = finding.look(target, planted.found_by, 1)
-    lab.solution(target.plan.as_test(sighting.scenario, [], f"seed={sighting.seed}"), "test_scenario.py")
+    lab.solution(as_test(target, Outcome(sighting.scenario, sighting.seed)), "test_scenario.py")
     result = lab.run_as_given("test_scenario.py", f"--raft={raft}")
     result.assert_outcomes(failed=1)
     assert sighting.result.finding in result.stdout.str()
 
 
-@pytest.mark.release
-def test_stored_name_of_a_replaced_scenario_runs_the_sweep(tmp_path):
-    target = finding.target_for("2D", PLANTED["snapshot-rolls-back"].designs["at-once"](tmp_path))
-    assert any(execute(target, case, 1).kind for case in target.cases_of(Scenario.of_fixed("2D", "late_snapshot")))
-
-
 def test_hold_at_a_line_that_is_gone_misses_its_situation(tmp_path):
     line = StallLine("Raft.gone", "with self.locks['` in a']:", 2)
     target = finding.target_for("2B", write_raft(tmp_path, []))
-    outcome = execute(target, Scenario.of_fixed("2B", "stalled_leader", str(line)), 1)
+    outcome = execute(target, Scenario(name="checks_its_term_again_after_a_stall", arguments=(str(line),)), 1)
     assert (outcome.has_missed_a_state, outcome.unreached_stalls) == (True, [line])
 
 
@@ -167,5 +163,5 @@ BATCHING_LOOP = Variation(
 
 def test_loop_that_runs_start_and_a_handler_in_one_step_is_not_accused(tmp_path):
     target = finding.target_for("2B", write_raft(tmp_path, [BATCHING_LOOP]))
-    case = Scenario.of_fixed("2B", "stalled_deposed_leader", "`with self.mu:` in Raft.ticker")
+    case = Scenario(name="checks_its_role_again_after_a_stall", arguments=("`with self.mu:` in Raft.ticker",))
     assert [execute(target, case, seed, depth="steps").symptoms for seed in (1, 2, 3)] == [[], [], []]

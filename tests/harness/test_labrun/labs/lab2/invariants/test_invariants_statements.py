@@ -5,20 +5,21 @@ import re
 import pytest
 
 from labrun.hunt.execute import execute
-from labrun.hunt.steps import Scenario
+from labrun.scenario import Scenario
 from labrun.trials.world_run import no_output
+from support.raft_hunts import with_scenario
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft
 from tools.traps.finding import target_for
 
 
 def steps_in(target, name, seed=1, may_fail=False):
-    """Run a fixed scenario, and return its wrong steps and warnings as "proved: KIND" or "warning: KIND".
+    """Run a written scenario, and return its wrong steps and warnings as "proved: KIND" or "warning: KIND".
 
     Without any, the scenario must pass unless it `may_fail`, because a failure hides the steps after it.
     """
     with no_output():
-        outcome = execute(target, Scenario.of_fixed("2D", name), seed, depth="steps")
+        outcome = execute(target, Scenario(name=name), seed, depth="steps")
     assert not any("internal error" in symptom for symptom in outcome.symptoms)
     steps = [each.partition(" at myraft")[0] for each in outcome.symptoms if each.startswith(("proved", "warning"))]
     assert steps or may_fail or not outcome.message
@@ -28,15 +29,15 @@ def steps_in(target, name, seed=1, may_fail=False):
 # --- wrong fields ---
 
 LAST_ENTRY = "self.me, self.last_index(), self.term_at(self.last_index()))"
-WRONG_FIELDS = {  # by finding: a fixed scenario, and the edits
-    "proved: wrong last entry": ("commits_again", {LAST_ENTRY: "self.me, self.last_index(), term)"}),
-    "warning: wrong last entry": ("commits_again", {LAST_ENTRY: "self.me, self.last_index(), 0)", "not self.is_up_to_date(args)": "False"}),
-    "proved: vote for an older log": ("crash_in_an_append", {"(args.LastLogTerm, args.LastLogIndex) >= (self.term_at(self.last_index()), self.last_index())": "args.LastLogIndex >= self.last_index()"}),
-    "proved: sends another log": ("commits_again", {"previous, self.term_at(previous), entries": "previous, self.term_at(previous) and self.term_at(self.last_index()), entries"}),
-    "proved: wrong LastIncludedTerm": ("passed_on_snapshot", {"self.base, self.term_at(self.base), self.snapshot)": "self.base, self.currentTerm, self.snapshot)"}),
-    "proved: acknowledges an entry that it lacks": ("restart_after_a_conflict", {" or self.term_at(index) != entry.Term": ""}),
-    "proved: Start returns another entry": ("commits_again", {"self.currentTerm, True": "self.currentTerm - 1, True"}),
-    "proved: saves before restoring": ("restarted_followers", {"    rf = Raft(": "    persister.Save(b'', b'')\n    rf = Raft("}),
+WRONG_FIELDS = {  # by finding: a written scenario, and the edits
+    "proved: wrong last entry": ("commits_again_after_stepping_down", {LAST_ENTRY: "self.me, self.last_index(), term)"}),
+    "warning: wrong last entry": ("commits_again_after_stepping_down", {LAST_ENTRY: "self.me, self.last_index(), 0)", "not self.is_up_to_date(args)": "False"}),
+    "proved: vote for an older log": ("saves_an_append_in_one_step", {"(args.LastLogTerm, args.LastLogIndex) >= (self.term_at(self.last_index()), self.last_index())": "args.LastLogIndex >= self.last_index()"}),
+    "proved: sends another log": ("commits_again_after_stepping_down", {"previous, self.term_at(previous), entries": "previous, self.term_at(previous) and self.term_at(self.last_index()), entries"}),
+    "proved: wrong LastIncludedTerm": ("passes_on_an_installed_snapshot", {"self.base, self.term_at(self.base), self.snapshot)": "self.base, self.currentTerm, self.snapshot)"}),
+    "proved: acknowledges an entry that it lacks": ("saves_an_entry_that_replaces_another", {" or self.term_at(index) != entry.Term": ""}),
+    "proved: Start returns another entry": ("commits_again_after_stepping_down", {"self.currentTerm, True": "self.currentTerm - 1, True"}),
+    "proved: saves before restoring": ("waits_for_its_timeout_after_a_restart", {"    rf = Raft(": "    persister.Save(b'', b'')\n    rf = Raft("}),
 }  # fmt: skip
 
 
@@ -60,7 +61,7 @@ UNDERSTATEMENTS = {
 @pytest.mark.parametrize("name", UNDERSTATEMENTS)
 def test_safe_understatement_is_correct(name, tmp_path):
     target = target_for("2D", write_raft(tmp_path, [Variation(name, edits=UNDERSTATEMENTS[name])]))
-    assert steps_in(target, "commits_again") == []
+    assert steps_in(target, "commits_again_after_stepping_down") == []
 
 
 # --- split critical sections ---
@@ -126,8 +127,8 @@ SPLIT = {
 """In each Raft, the comment `again` marks the line before which another thread can get in between."""
 
 
-def with_stalls(raft, pattern, monkeypatch):
-    """Return a target whose fixed scenario changes leaders, while threads stall at the lines that match a pattern."""
+def with_stalls(raft, pattern):
+    """Return a target whose written scenario changes leaders, while threads stall at the lines that match a pattern."""
     stalls = []
     for function, body in re.findall(r"(?m)^    def (\w+)\(.*\n((?:        .*\n)+)", raft.read_text()):
         seen = []
@@ -152,27 +153,25 @@ def with_stalls(raft, pattern, monkeypatch):
             cfg.random_commands.stop()
             cfg.stalls.stop()
 
-    target = target_for("2D", raft)
-    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: changing_leaders)
-    return target
+    return with_scenario(target_for("2D", raft), changing_leaders)
 
 
 @pytest.mark.release
 @pytest.mark.parametrize("kind", SPLIT)
-def test_stall_shows_a_split_critical_section(kind, tmp_path, monkeypatch):
-    target = with_stalls(write_raft(tmp_path, [SPLIT[kind]]), "# again", monkeypatch)
+def test_stall_shows_a_split_critical_section(kind, tmp_path):
+    target = with_stalls(write_raft(tmp_path, [SPLIT[kind]]), "# again")
     assert any(f"proved: {kind}" in steps_in(target, "changing_leaders", seed, may_fail=True) for seed in range(20))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("design", ["pipelining", "prevote-method", "saves-before-assigning"])
 @pytest.mark.parametrize("lines", [r"\.Call\(", "with self.mu"])
-def test_late_requests_and_reactions_are_correct(design, lines, tmp_path, monkeypatch):
-    target = with_stalls(write_raft(tmp_path, named([design])), lines, monkeypatch)
+def test_late_requests_and_reactions_are_correct(design, lines, tmp_path):
+    target = with_stalls(write_raft(tmp_path, named([design])), lines)
     assert steps_in(target, "changing_leaders") == []
 
 
-def test_former_leader_may_send_an_entry_that_it_has_replaced(tmp_path, monkeypatch):
+def test_former_leader_may_send_an_entry_that_it_has_replaced(tmp_path):
     call = '`if not self.peers[peer].Call("Raft.AppendEntries", args, reply):` in Raft.send_entries'
     was_stalled = []
 
@@ -188,13 +187,12 @@ def test_former_leader_may_send_an_entry_that_it_has_replaced(tmp_path, monkeypa
             cfg.stalls.stop()
             cfg.sleep(0.5)
 
-    target = target_for("2D", write_raft(tmp_path, []))
-    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: late_request)
+    target = with_scenario(target_for("2D", write_raft(tmp_path, [])), late_request)
     assert steps_in(target, "late_request") == []
     assert set(was_stalled) == {True}
 
 
-def test_former_leader_may_finish_its_count(tmp_path, monkeypatch):
+def test_former_leader_may_finish_its_count(tmp_path):
     later = Variation(
         "commits in a later critical section",
         edits={
@@ -222,13 +220,12 @@ def test_former_leader_may_finish_its_count(tmp_path, monkeypatch):
             cfg.sleep(0.5)
             states.append((True, cfg.nCommitted(index)[0]))
 
-    target = target_for("2D", write_raft(tmp_path, [later]))
-    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: late_count)
+    target = with_scenario(target_for("2D", write_raft(tmp_path, [later])), late_count)
     assert steps_in(target, "late_count") == []
     assert set(states) == {(True, 0), (True, 1)}, "the leader must commit after its term has ended"
 
 
-def test_handler_may_trim_its_log_and_append_an_equal_entry(tmp_path, monkeypatch):
+def test_handler_may_trim_its_log_and_append_an_equal_entry(tmp_path):
     postponed = Variation(
         "trims its log with the next entries",
         first={
@@ -252,19 +249,18 @@ def test_handler_may_trim_its_log_and_append_an_equal_entry(tmp_path, monkeypatc
                 cfg.one(7, 3, True)
             bases.append(max(raft.base for raft in cfg.rafts))
 
-    target = target_for("2D", write_raft(tmp_path, [postponed]))
-    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: equal_commands)
+    target = with_scenario(target_for("2D", write_raft(tmp_path, [postponed])), equal_commands)
     assert steps_in(target, "equal_commands") == []
     assert min(bases) > 0
 
 
 @pytest.mark.release
-def test_former_candidate_may_describe_a_later_log(tmp_path, monkeypatch):
-    target = with_stalls(write_raft(tmp_path, named(["late-vote-requests"])), "with self.mu:  # late", monkeypatch)
+def test_former_candidate_may_describe_a_later_log(tmp_path):
+    target = with_stalls(write_raft(tmp_path, named(["late-vote-requests"])), "with self.mu:  # late")
     assert [step for seed in range(4) for step in steps_in(target, "changing_leaders", seed)] == []
 
 
-def test_list_that_hands_all_its_entries_to_another_is_not_the_log(tmp_path, monkeypatch):
+def test_list_that_hands_all_its_entries_to_another_is_not_the_log(tmp_path):
     def one_commit(make_config):
         with make_config(3) as cfg:
             leader = cfg.checkOneLeader()
@@ -272,6 +268,7 @@ def test_list_that_hands_all_its_entries_to_another_is_not_the_log(tmp_path, mon
             cfg.rafts[leader].Start(1)
             cfg.sleep(0.02)
 
-    target = target_for("2D", write_raft(tmp_path, named(["log-in-two-parts", "heartbeat-rpc"])))
-    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: one_commit)
+    target = with_scenario(
+        target_for("2D", write_raft(tmp_path, named(["log-in-two-parts", "heartbeat-rpc"]))), one_commit
+    )
     assert [step for seed in range(6) for step in steps_in(target, "one_commit", seed)] == []

@@ -3,27 +3,28 @@
 import pytest
 
 from labrun.hunt.execute import execute
-from labrun.hunt.steps import Scenario
+from labrun.scenario import Scenario
 from support.paths import SOLUTIONS
+from support.raft_hunts import run_function
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft
 from tools.traps import finding
 
 CACHED_END = {"RequestVoteArgs(term, self.me, self.last_index(),": "RequestVoteArgs(term, self.me, self.end,"}
-CONFLICT = ("snapshot_arrives", "entries of an older term", "2", "5", "13", "idle")
+CONFLICT = ("installs_a_snapshot_in_any_state", "entries of an older term", 2, 5, 13, "idle")
 
 
-def symptoms_of(folder, variations, *scenario):
+def symptoms_of(folder, variations, name, *arguments):
     target = finding.target_for("2D", write_raft(folder, variations))
-    return execute(target, Scenario.of_fixed("2D", *scenario), 1, depth="steps").symptoms
+    return execute(target, Scenario(name=name, arguments=arguments), 1, depth="steps").symptoms
 
 
 @pytest.mark.parametrize(
     ("design", "scenario", "remedy"),
     [
-        ("log-with-its-end", "longer_but_older_log", "delete them after a conflict"),
-        ("log-with-an-overlap", "election_after_snapshot", "no items before the snapshot's last index"),
-        ("heartbeat-placeholder", "late_entry", "send an empty list"),
+        ("log-with-its-end", "refuses_a_longer_but_older_log", "delete them after a conflict"),
+        ("log-with-an-overlap", "votes_by_the_last_discarded_entry", "no items before the snapshot's last index"),
+        ("heartbeat-placeholder", "keeps_entries_after_a_late_request", "send an empty list"),
     ],
 )
 def test_correct_design_gets_only_a_remedy(design, scenario, remedy, tmp_path):
@@ -34,14 +35,15 @@ def test_correct_design_gets_only_a_remedy(design, scenario, remedy, tmp_path):
 
 @pytest.mark.release
 @pytest.mark.parametrize(
-    ("design", "scenario"), [("heartbeat-placeholder", "late_rival"), ("heartbeat-rpc", "election_after_snapshot")]
+    ("design", "scenario"),
+    [("heartbeat-placeholder", "votes_once_in_a_term"), ("heartbeat-rpc", "votes_by_the_last_discarded_entry")],
 )
 def test_unreadable_messages_are_not_blamed_on_the_log(design, scenario, tmp_path):
     symptoms = symptoms_of(tmp_path, named([design, "own-words-in-messages"]), scenario)
     assert not any("does not agree" in symptom for symptom in symptoms)
 
 
-@pytest.mark.parametrize("scenario", ["late_entry", "reply_of_an_earlier_term"])
+@pytest.mark.parametrize("scenario", ["keeps_entries_after_a_late_request", "ignores_a_success_of_an_earlier_term"])
 def test_placeholders_in_heartbeats_do_not_make_a_length_look_like_an_index(scenario, tmp_path):
     symptoms = symptoms_of(tmp_path, named(["heartbeat-placeholder", "matched-is-a-length"]), scenario)
     assert [symptom for symptom in symptoms if not symptom.startswith("not checked")] == []
@@ -73,10 +75,9 @@ VOTE_WITH_AN_ENTRY = Variation(
 
 
 @pytest.mark.parametrize("variations", [[], [VOTE_WITH_AN_ENTRY], named(["votedFor-as-choice"])], ids=str)
-def test_vote_is_not_taken_for_the_end_of_a_short_log(variations, tmp_path, monkeypatch):
+def test_vote_is_not_taken_for_the_end_of_a_short_log(variations, tmp_path):
     target = finding.target_for("2B", write_raft(tmp_path, variations))
-    monkeypatch.setattr(type(target.plan), "fixed_of", lambda plan, scenario: vote_falls_after_one_entry)
-    outcome = execute(target, Scenario.of_fixed("2B", "vote_falls_after_one_entry"), 1, depth="steps")
+    outcome = run_function(target, vote_falls_after_one_entry, depth="steps")
     assert (outcome.kind, outcome.has_missed_a_state) == (None, False)
     assert [symptom for symptom in outcome.symptoms if "no usual name" not in symptom] == []
 
@@ -99,7 +100,7 @@ def test_wrong_description_of_the_log_is_still_found(mistake, tmp_path):
 
 def test_snapshot_that_keeps_an_item_too_many_is_still_found(tmp_path):
     edits = {"self.term_at(index), self.entries_from(index + 1))": "self.term_at(index), self.entries_from(index))"}
-    symptoms = symptoms_of(tmp_path, [Variation("keeps-one-more", edits=edits)], "passed_on_snapshot")
+    symptoms = symptoms_of(tmp_path, [Variation("keeps-one-more", edits=edits)], "passes_on_an_installed_snapshot")
     assert any("proved: snapshot moves entries" in symptom for symptom in symptoms)
 
 
@@ -112,7 +113,7 @@ def test_entries_with_their_own_index_are_checked_after_a_snapshot(tmp_path):
             "snap_index", "floor"
         )
     )
-    case = Scenario.of_fixed("2D", "snapshot_arrives", "the leader's entries", "2", "8", "13", "idle")
+    case = Scenario(name="installs_a_snapshot_in_any_state", arguments=("the leader's entries", 2, 8, 13, "idle"))
     symptoms = execute(finding.target_for("2D", raft), case, 1, depth="steps").symptoms
     assert any("proved: removes an entry" in symptom for symptom in symptoms)
 
@@ -129,5 +130,5 @@ def test_entries_with_their_own_index_are_checked_after_a_snapshot(tmp_path):
 )
 def test_trial_that_is_too_short_to_show_a_design_accuses_nobody(names, tmp_path):
     assert not finding.run(
-        finding.target_for("2D", write_raft(tmp_path, named(names))), "newer_term_for_entries", 3
+        finding.target_for("2D", write_raft(tmp_path, named(names))), "steps_down_when_entries_are_refused", 3
     ).finding

@@ -1,4 +1,4 @@
-"""Tests of the warnings that cost no points, and of the fixed scenarios about timers."""
+"""Tests of the warnings that cost no points, and of the written scenarios about timers."""
 
 import re
 from random import Random
