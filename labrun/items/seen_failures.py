@@ -6,10 +6,11 @@ import contextlib
 import functools
 from collections.abc import Iterable
 from dataclasses import replace
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 from labrun.command_line.settings import Settings
 from labrun.known_failures import KnownFailure, KnownFailures, StoredSolution
+from labrun.lab_files import SCENARIOS
 from labrun.record import Record
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.locate import SolutionError
@@ -37,15 +38,16 @@ class SeenFailures:
         if self._settings.trials > 1 or _is_stored(record) or trial.address not in self._solutions:
             return ""
         failure, seed = self._as_stored(trial, record)
-        if failure.is_real:
+        version = self._solutions[trial.address].version
+        has_failed = PurePosixPath(trial.file).parent.name == SCENARIOS or any(  # a hunt writes only failures there
+            earlier.seed == seed and earlier.version != version for earlier in self._store.failed_trials(failure)
+        )
+        if failure.is_real or not has_failed:
             return ""
-        for earlier in self._store.failed_trials(failure):
-            if earlier.seed == seed and earlier.version != self._solutions[trial.address].version:
-                return (
-                    f"{trial.test} has failed with this seed before, and passes now. An edit that takes a lock or "
-                    "reads the clock changes the run, so confirm the fix with --trials 50"
-                )
-        return ""
+        return (
+            f"{trial.test} has failed with this seed before, and passes now. An edit that takes a lock or "
+            "reads the clock changes the run, so confirm the fix with --trials 50"
+        )
 
     def remember(self, trial: TrialId, record: Record) -> None:
         """Store a trial that has failed, even on a busy machine, or that has broken a rule or taken a wrong step."""

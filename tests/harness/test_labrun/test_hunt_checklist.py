@@ -23,7 +23,7 @@ from support.paths import BROKEN, SOLUTIONS
 HUNT = "-m2A", "--hunt=2x", "--seed=1"
 VOTES_TWICE = f"--raft={BROKEN / 'forgets_vote.py'}"
 FAILING = "votes_once_in_a_term"
-VOTES = "elects_no_leader_without_a_majority", FAILING, "ignores_votes_of_an_earlier_term"
+VOTES = FAILING, "refuses_a_candidate_of_an_older_term", "ignores_votes_of_an_earlier_term"
 TERMS = "steps_down_for_a_newer_leader", "adopts_a_newer_term_from_a_reply"
 SHORT_PLAN = """
 from labrun.labs.lab2.hunt.parts import PLANS
@@ -89,7 +89,7 @@ def test_failure_is_the_next_thing_to_fix_and_ends_the_hunt_before_its_walks(lab
 def test_list_goes_on_only_for_a_while_after_a_failure(lab: Lab) -> None:
     lab.solution("from labrun.items.hunts import budget\nbudget.WORK_AFTER_FAILURE = 0\n", "hasty.py")
     result = lab.run_as_given(*HUNT, VOTES_TWICE, only(lab, "2A", *VOTES, "times_out_after_stepping_down"), "-phasty")
-    assert rows(result) == {"votes": "1 FAILED, 1 passed, 1 not run", "election timer": "not run", "walks": "not run"}
+    assert rows(result) == {"votes": "1 FAILED, 2 not run", "election timer": "not run", "walks": "not run"}
 
 
 @pytest.mark.slow
@@ -146,9 +146,9 @@ def test_name_selects_one_scenario(lab: Lab, options: tuple[str, ...]) -> None:
 
 @pytest.mark.slow
 def test_option_x_stops_at_the_failure(lab: Lab) -> None:
-    result = lab.run_as_given(*HUNT, VOTES_TWICE, only(lab, "2A", *VOTES), "-x")
-    result.assert_outcomes(passed=1, failed=1)
-    assert rows(result) == {"votes": "1 FAILED, 1 passed, 1 not run", "walks": "not run"}
+    result = lab.run_as_given(*HUNT, VOTES_TWICE, only(lab, "2A", *TERMS, *VOTES), "-x")
+    result.assert_outcomes(passed=2, failed=1)
+    assert rows(result) == {"terms": "2 passed", "votes": "1 FAILED, 2 not run", "walks": "not run"}
 
 
 @pytest.mark.slow

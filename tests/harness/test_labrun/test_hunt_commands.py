@@ -12,7 +12,7 @@ import pytest
 
 from conftest import Lab
 from support.changes import PLAIN, changed
-from support.paths import BROKEN
+from support.paths import BROKEN, SOLUTIONS
 
 pytestmark = pytest.mark.slow
 
@@ -70,6 +70,9 @@ def test_shrunk_walk_needs_only_the_file_that_its_command_names(lab: Lab) -> Non
     file = shlex.split(record["repeat"])[1]
     assert (Path(file).parent.name, Path(file).read_text()) == ("lab-scenarios", record["story"])
     assert_repeats_elsewhere(lab, record, file)
+    shutil.copy(SOLUTIONS / "styles/ticker.py", "my.py")
+    mended = lab.run_as_given(*shlex.split(record["repeat"])[1:])
+    assert "confirm the fix with --trials 50" in " ".join(mended.stdout.str().split())
 
 
 def test_failure_behind_an_ignored_rule(lab: Lab) -> None:

@@ -11,7 +11,7 @@ import pytest
 
 import labsim
 from conftest import REPOSITORY
-from support import go_idiom_checks
+from test_project import go_idiom_checks
 
 CHECKS_FILE = Path(go_idiom_checks.__file__)
 CHECKS = [name for name in vars(go_idiom_checks) if name.startswith("check_")]

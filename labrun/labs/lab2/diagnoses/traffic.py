@@ -23,6 +23,7 @@ MAX_RPCS_PER_COMMAND = 4  # in addition
 
 ANNOUNCEMENTS = "that carried only a new LeaderCommit, which can wait for the next entry or heartbeat"
 REPETITIONS = "with entries that were all sent before: repeat them after a refusal, or with the next heartbeat"
+REFUSALS = "that the follower had refused before: after a refusal, decrement nextIndex (Figure 2, Leaders)"
 HEARTBEATS = "that carried nothing new: the lab allows about ten a second to each follower"
 TO_ITSELF = "to itself: leave out the server's own number"
 
@@ -138,10 +139,15 @@ def _purposes(trial: RaftModel, calls: Iterable[RaftCall]) -> Iterator[tuple[Raf
         # In the order in which the leader has made them: their threads may send them in another one.
         link.sort(key=lambda call: (call.last, call.commit))
         last = commit = 0
+        refused: set[int | None] = set()  # values of PrevLogIndex
         for call in link:
+            if call.previous in refused and call.reply.success is False:
+                yield call, REFUSALS
             # Each new leader must send a first heartbeat. If there are many of these, the elections are the surplus.
-            if call is not link[0] and not (call.entries and call.last > last):
+            elif call is not link[0] and not (call.entries and call.last > last):
                 yield call, ANNOUNCEMENTS if call.commit > commit else REPETITIONS if call.entries else HEARTBEATS
+            if call.reply.success is False:
+                refused.add(call.previous)
             last, commit = max(last, call.last), max(commit, call.commit)
 
 

@@ -117,10 +117,10 @@ class _Drawing:
             yield from (call("delays.snapshot_every", [server], rng.choice(INTERVALS)) for server in self._all)
         if rng.random() < STALL_SHARE:
             yield from self._activity.random_stalls(rng)
-        if self._has_flow:
-            yield call("random_commands.start", rng.choice(FLOW_INTERVALS))
         if rng.random() < 0.9:
             yield from (step("elect", 0), sleep(rng.choice([0, HEARTBEAT])))
+        if self._has_flow:
+            yield call("random_commands.start", rng.choice(FLOW_INTERVALS))
         if self._has_long_log:
             yield from self._maybe(step("cut_off", self._follower()))
             yield from (step("submit", LEADER, rng.randint(*LONG_LOG)), step("wait_until_applied", LEADER))

@@ -35,6 +35,18 @@ def replaces_a_disconnected_leader(make_config: Callable[..., Config]) -> None:
         cfg.checkOneLeader()
 
 
+@ELECTIONS.scenario("Figure 2, Candidates")
+def elects_no_leader_without_a_majority(make_config: Callable[..., Config]) -> None:
+    """Two of four servers are alone for several elections."""
+    with make_config(4) as cfg, cfg.scenario as scenario:
+        leader, follower, *pair = scenario.wait_for_leader()
+        term = scenario.term(leader)
+        cfg.partition([leader, follower], pair)
+        scenario.wait_for_term(pair, term + 6)
+        scenario.heal()
+        cfg.checkOneLeader()
+
+
 @ELECTIONS.scenario("assignment 2A, Waiting for one peer", cases=[(3,), (4,)])
 def wins_without_a_silent_peer(make_config: Callable[..., Config], servers: int) -> None:
     """All but one of {servers} servers need a second election while their Calls to that one take 7 s."""
@@ -109,18 +121,6 @@ def stays_leader_despite_an_old_heartbeat(make_config: Callable[..., Config]) ->
         cfg.sleep(0.7)  # its followers answer steadily
         scenario.deliver([old_leader])
         cfg.GetState(leader)
-
-
-@VOTES.scenario("Figure 2, Candidates")
-def elects_no_leader_without_a_majority(make_config: Callable[..., Config]) -> None:
-    """Two of four servers are alone for several elections."""
-    with make_config(4) as cfg, cfg.scenario as scenario:
-        leader, follower, *pair = scenario.wait_for_leader()
-        term = scenario.term(leader)
-        cfg.partition([leader, follower], pair)
-        scenario.wait_for_term(pair, term + 6)
-        scenario.heal()
-        cfg.checkOneLeader()
 
 
 @VOTES.scenario("Figure 2, RequestVote")

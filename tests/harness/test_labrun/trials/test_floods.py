@@ -135,12 +135,19 @@ def test_leader_may_repeat_a_call_whose_reply_is_lost(lab):
 
 
 @pytest.mark.release
-def test_flood_of_refusals_is_not_blamed_on_the_elections_of_its_scenario(lab):
+@pytest.mark.parametrize(
+    ("scenario", "cause"),
+    [
+        ("refuses_a_longer_but_older_log", "server ? refused * requests in a row*"),
+        ("backs_up_for_a_follower_that_is_behind", "*had refused before: after a refusal, decrement nextIndex*"),
+    ],
+)
+def test_flood_of_refusals_is_not_blamed_on_the_elections_of_its_scenario(lab, scenario, cause):
     backs_up = "self.nextIndex[peer] = max(self.matchIndex[peer] + 1, min(reply.Next, args.PrevLogIndex))"
     repeats = "threading.Thread(target=self.sendEntries, args=(peer, args), daemon=True).start()"
     raft = lab.solution(changed(PLAIN, {backs_up: repeats}), "myraft.py")
-    result = lab.run_as_given("-k", "refuses_a_longer_but_older_log", f"--raft={raft}", "--seed=1")
-    result.stdout.fnmatch_lines(["*first failure*", "*without a pause*", "server ? refused * requests in a row*"])
+    result = lab.run_as_given("-k", scenario, f"--raft={raft}", "--seed=1")
+    result.stdout.fnmatch_lines(["*first failure*", "*without a pause*", cause])
 
 
 def test_hunt_names_a_flood_at_once_and_its_saved_scenario_fails_too(lab):
