@@ -70,7 +70,7 @@ class Amount(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> Amount | None:
-        """Read seconds, as in "60", or a number of scenarios, as in "500x". Return None for any other text."""
+        """Read seconds, as in "60", or a number of walks, as in "500x". Return None for any other text."""
         found = re.fullmatch(r"(?P<scenarios>\d{1,9})x|(?P<seconds>\d{1,9}(\.\d+)?)", text, re.ASCII)
         if not found or not float(found["scenarios"] or found["seconds"]):
             return None

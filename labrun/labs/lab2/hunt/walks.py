@@ -250,7 +250,8 @@ class _Drawing:
         route = (self._all, [follower]) if messages == "requests" else ([follower], self._all)
         yield from (call(f"delays.hold_{messages}", *route), *self._commit(), sleep(HEARTBEAT))
         yield from (call("delays.stop_holding"), sleep(HEARTBEAT))
-        yield from rng.choice([self._commit, self._elect, self._depose_leader, lambda: self._lead(follower)])()
+        moves: list[Move] = [self._commit, self._elect, self._depose_leader, lambda: self._lead(follower)]
+        yield from rng.choice(moves)()
         yield from (sleep(rng.choice([0, 4 * HEARTBEAT])), call("delays.release"))
 
     def _pause_long(self) -> Iterator[str]:

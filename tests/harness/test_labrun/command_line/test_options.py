@@ -125,8 +125,8 @@ def test_lab_tests_keep_the_global_random_state(lab: Lab) -> None:
             "--picture shows a single run: with --trials use --report DIR",
         ),
         (["--hunt", "--which-half"], "--which-half repeats the lab's tests: remove --hunt"),
-        (["--hunt=soon"], "--hunt takes seconds (60) or a number of scenarios (500x), not 'soon'"),
-        (["--hunt=0x"], "--hunt takes seconds (60) or a number of scenarios (500x), not '0x'"),
+        (["--hunt=soon"], "--hunt takes seconds (60) or a number of walks (500x), not 'soon'"),
+        (["--hunt=0x"], "--hunt takes seconds (60) or a number of walks (500x), not '0x'"),
         pytest.param(
             ["--hunt", "--isolate"], "--hunt runs all servers in one process: remove --isolate", marks=needs_fork
         ),
@@ -159,7 +159,7 @@ def test_invalid_option_value_is_rejected_with_advice(
 def test_wrong_amount_after_hunt_is_not_taken_for_a_path(lab: Lab, amount: str) -> None:
     result = lab.run_quick("--hunt", amount)
     assert result.ret == pytest.ExitCode.USAGE_ERROR
-    result.stderr.fnmatch_lines([f"*--hunt takes seconds (60) or a number of scenarios (500x), not '{amount}'"])
+    result.stderr.fnmatch_lines([f"*--hunt takes seconds (60) or a number of walks (500x), not '{amount}'"])
 
 
 @pytest.mark.parametrize(

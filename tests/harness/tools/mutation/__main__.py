@@ -36,7 +36,7 @@ def amount_or_zero(text: str) -> Amount | None:
         return None
     if amount := Amount.parse(text):
         return amount
-    raise argparse.ArgumentTypeError(f"write seconds (60) or a number of scenarios (500x), not {text!r}")
+    raise argparse.ArgumentTypeError(f"write seconds (60) or a number of walks (500x), not {text!r}")
 
 
 def regex(text: str) -> re.Pattern[str]:
