@@ -123,6 +123,24 @@ def lab_of_named_scenario(config: pytest.Config) -> int:
     return 0
 
 
+def is_scenario_named(config: pytest.Config) -> bool:
+    """Whether -k has the whole name of a written scenario, and selects none of the project's own tests by it."""
+    if not lab_of_named_scenario(config):
+        return False
+    words = _selecting_words(config.option.keyword) - PARTS.keys()
+    own = (name for file in _test_files(config) for name in re.findall(r"def (test\w*)", _read(file)))
+    return config.rootpath == HOME or not any(word in name for name in own for word in words)
+
+
+def last_failed_hunts(config: pytest.Config, nodeids: Sequence[str]) -> list[str]:
+    """Return paths for the failures that --lf repeats, if all are items of hunts that the command line may select."""
+    items = [re.fullmatch(rf"(.*{HUNTS.name})?::(\w+\[\d[A-D]\]|TestHunt\d[A-D])(\[\w+\])?", id) for id in nodeids]
+    names = [item[2] for item in items if item]
+    if len(names) < len(nodeids) or config.args_source is config.ArgsSource.ARGS or config.option.keyword:
+        return []
+    return [f"{HUNTS}::{name}" for name in names if config.option.markexpr in name]
+
+
 def hunted_parts(config: pytest.Config, lab: Lab) -> list[str]:
     """Return the parts of a lab that -m or -k names, or else those whose tests this copy of the lab has."""
     text = selecting_text(config).upper()
@@ -136,8 +154,8 @@ def selecting_text(config: pytest.Config) -> str:
 
 
 def is_named(config: pytest.Config, test: str) -> bool:
-    """Whether a word of -k or a path asks for a test by its name."""
-    words = _selecting_words(config.option.keyword.lower())
+    """Whether a word of -k or a path asks for a test by its name. The name of a part does not."""
+    words = _selecting_words(config.option.keyword.lower()) - {part.lower() for part in PARTS}
     return any(word in test.lower() for word in words) or any(f"::{test}" in path for path in config.args)
 
 
@@ -203,17 +221,18 @@ def is_part_selected(config: pytest.Config) -> bool:
         return True
     has_paths = config.args_source is config.ArgsSource.ARGS
     has_solution = any(is_chosen(config, piece) for piece in PIECES)
-    return not has_paths and (has_solution or any(_lab_files(config.args)) or not _has_tests(config))
+    return not has_paths and (has_solution or any(_lab_files(config.args)) or not any(_test_files(config)))
 
 
 def _names_a_part(config: pytest.Config) -> bool:
     return any(part in config.option.markexpr for part in PARTS)
 
 
-def _has_tests(config: pytest.Config) -> bool:
-    """Whether pytest's usual paths contain a file of tests."""
-    patterns = config.getini("python_files")
-    return any(any(_files_below(Path(path), pattern)) for path in config.args for pattern in patterns)
+def _test_files(config: pytest.Config) -> Iterator[Path]:
+    """Yield the files of tests in pytest's usual paths, or in those of the command line."""
+    for path in (Path(path.partition("::")[0]) for path in config.args):
+        for pattern in config.getini("python_files"):
+            yield from [path] if path.is_file() else _files_below(path, pattern)
 
 
 def note_for_missing_lab_tests(config: pytest.Config, tests: Iterable[str]) -> str | None:

@@ -137,7 +137,7 @@ def read_seeds(config: pytest.Config) -> Seeds:
         return Seeds(int(first))
     failed = known_failures(config).last_run()
     if not failed:
-        raise pytest.UsageError("--seed failed: no trial failed in the previous run")
+        raise pytest.UsageError("--seed failed: no trial failed in the previous run. After a hunt, use --lf")
     return Seeds(int(first), failed, _failed_seeds(cache))
 
 
@@ -158,7 +158,8 @@ def save_seeds(
         return
     addresses = {trial.test: portable(trial.address) for trial in selected}
     failed = {addresses.get(test, test): set(trials) for test, trials in (seeds.only or {}).items()}
-    for record in records:
+    of_hunts = {trial.test for trial in selected if trial.is_hunt}
+    for record in (record for record in records if record.test not in of_hunts):
         trials = failed.setdefault(addresses.get(record.test, record.test), set())
         if record.passed:
             trials.discard(record.trial)

@@ -66,6 +66,7 @@ class Outcome:
     is_hang: bool = False  # whether it has failed in a check that was overdue
     # Of a written scenario:
     has_missed_a_state: bool = False  # whether it has waited in vain
+    missed_state: str = ""  # for which state, unless it has waited for a thread to stall
     learned: Sequence[Any] = ()  # its result, or the lines at which it could hold threads
 
 
@@ -209,7 +210,8 @@ def _add_facts_of_walk(outcome: Outcome, body: WalkBody, first_lines: int) -> No
 
 def _add_facts_of_written(outcome: Outcome, body: WrittenBody, run: VirtualTimeRun) -> None:
     outcome.learned = body.result or (sorted(run.stalls.holdable) if run.stalls else ())
-    outcome.has_missed_a_state = body.cfg is None or bool(body.cfg.scenario.missed)
+    outcome.missed_state = body.cfg.scenario.missed if body.cfg else ""
+    outcome.has_missed_a_state = body.cfg is None or bool(outcome.missed_state)
     if run.stalls:
         outcome.has_missed_a_state |= run.stalls.has_held_in_vain
     if run.rules:

@@ -39,7 +39,7 @@ class SeenFailures:
             return ""
         failure, seed = self._as_stored(trial, record)
         version = self._solutions[trial.address].version
-        has_failed = PurePosixPath(trial.file).parent.name == SCENARIOS or any(  # a hunt writes only failures there
+        has_failed = PurePosixPath(trial.file).parent.name == SCENARIOS or any(  # a hunt has reported it
             earlier.seed == seed and earlier.version != version for earlier in self._store.failed_trials(failure)
         )
         if failure.is_real or not has_failed:

@@ -22,7 +22,7 @@ class Coverage:
 
     tried: int = 0  # cases of a written scenario, or walks
     cases: int = 0
-    missed: tuple[str, ...] = ()  # the situations that were tried in vain
+    missed: tuple[str, ...] = ()  # the situations that were tried in vain, with the reasons
 
 
 @dataclass(frozen=True, kw_only=True)

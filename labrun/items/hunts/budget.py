@@ -25,7 +25,7 @@ class Budget:
 
     seconds: dict[str, float] = field(default_factory=lambda: defaultdict(float))  # by part: used so far
     has_failed: bool = False
-    work_after_failure: int = 0
+    work_after_failure: float = 0
     shown_warnings: set[str] = field(default_factory=set)  # their kinds
 
     @property

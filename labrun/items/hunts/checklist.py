@@ -49,6 +49,7 @@ class Checklist:
             self._subjects.setdefault((trial.part, *subject), []).append(entry)
         self._shown = 0  # the number of subjects that `new_lines` has returned
         self._titled_part = ""
+        self._is_void = False  # whether the solution cannot run at all. The list then says nothing about it
 
     def add(self, report: pytest.TestReport) -> None:
         entry = self._entries.get(report.nodeid)
@@ -59,13 +60,15 @@ class Checklist:
             entry.state = "not run" if NOT_RUN in str(report.longrepr) else "not reached"
         elif report.failed:
             entry.state = "FAILED"
+            self._is_void |= hasattr(report, "lab") and report.lab.cause in ("import", "unsupported")
         else:
             record = report.lab
             entry.state = "with a warning" if record.printed_findings or record.findings else "passed"
 
     @property
     def has_problem(self) -> bool:
-        return any(entry.state in ("FAILED", "with a warning") for entry in self._entries.values())
+        states = {entry.state for entry in self._entries.values()}
+        return not (self._is_void or states.isdisjoint(["FAILED", "with a warning"]))
 
     def new_lines(self) -> Iterator[Line]:
         """Yield the lines of the subjects that have ended since the last call, in the order of the list."""
@@ -73,7 +76,7 @@ class Checklist:
             if key[0] != self._titled_part:
                 self._titled_part = key[0]
                 yield _title_of(key[0])
-            if not all(entry.state for entry in entries):
+            if self._is_void or not all(entry.state for entry in entries):
                 return
             self._shown += 1
             yield _line_of_subject(key, entries)
@@ -91,7 +94,7 @@ class Checklist:
 
     def notes(self) -> Iterator[str]:
         """Yield sentences for the end of the output: what to do next, or what a pass has left out."""
-        written = [entry for entry in self._entries.values() if entry.written]
+        written = [entry for entry in self._entries.values() if entry.written and not self._is_void]
         passed = sum(entry.state in ("passed", "with a warning") for entry in written)
         first = next((entry.written for entry in written if entry.state == "FAILED"), None)
         if first and len(written) > 1:
@@ -99,7 +102,7 @@ class Checklist:
         if self.has_problem:
             return
         if missed := sum(entry.state == "not reached" for entry in written):
-            yield f"your design did not reach {counted(missed, 'scenario')}. That is no mistake; -v says why"
+            yield f"{counted(missed, 'scenario')} not reached: no mistake if the whole list passes. -v says why"
         if untried := sum(entry.coverage.cases - entry.coverage.tried for entry in written):
             yield f"the time was too short for {counted(untried, 'case')} of the sweeps; --hunt 1x runs them all"
 

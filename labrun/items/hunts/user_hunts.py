@@ -14,7 +14,8 @@ from types import FrameType
 
 import pytest
 
-from labrpc.harness.wording import shown
+from labrpc.harness.wording import counted, shown
+from labrun.command_line.collection import is_named
 from labrun.command_line.options import Amount, get_option
 from labrun.command_line.repeat_command import command_for_tests
 from labrun.command_line.seeds import known_failures
@@ -26,10 +27,12 @@ from labrun.items.identities import TRIAL
 from labrun.items.lifecycle.judging import is_debugger_exit
 from labrun.items.terminal_details import NOT_RUN, Coverage
 from labrun.known_failures import KnownFailure, SavedScenario, StoredSolution, has_tried_enough, lasting_doubt
+from labrun.solution.locate import SolutionError
 from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import Window
 from labrun.worded_finding import WordedFinding, first_wrong_step
+from labsim import Unsupported
 
 __tracebackhide__ = True
 
@@ -44,7 +47,7 @@ class UserHunt(HuntRunner):
         config = item.config
         self._name = name
         self._budget = budget_of(config)
-        self._is_chosen = bool(config.option.keyword) or any("::" in path for path in config.args)  # by its name
+        self._is_chosen = is_named(config, self.node.function)
         self._store = known_failures(config)
         self._solution = StoredSolution.of(self.target.solutions, config.rootpath)
         self._with_wrong_step: dict[object, Outcome] = {}  # by the key of each finding of --inspect
@@ -55,6 +58,9 @@ class UserHunt(HuntRunner):
         try:
             super().run()
             has_failed = False
+        except (SolutionError, Unsupported):  # no scenario can run
+            self._budget.work_after_failure = math.inf
+            raise
         finally:
             self._budget.count(self.node.part, hunt.seconds, hunt.work, has_failed=has_failed)
         if self.explained.polling:
@@ -85,10 +91,12 @@ class UserHunt(HuntRunner):
                 return
             self._store.drop(failure)
             doubt, has_passed = doubt or lasting_doubt(self.doubts), True
+        if self.hunt.warned or self.explained.findings:  # the store also has such scenarios
+            return
         if doubt:
             self.notes.append(f"an earlier failure may still be there: its scenario cannot be repeated, as {doubt}")
         elif has_passed and not self._name:
-            self.notes.append("the walk that failed in the last hunt passes now")
+            self.notes.append("the walk that the last hunt reported passes now")
 
     def _fails_again(self, saved: SavedScenario) -> bool:
         """After an edit, a walk may need another seed. A written scenario runs with new seeds anyway."""
@@ -176,7 +184,7 @@ class WrittenHunt(UserHunt):
         if not self._is_chosen and (budget.is_used_up or (budget.has_failed and self._written.learned)):
             pytest.skip(NOT_RUN)
         super().run()
-        missed = tuple(situation for situation, tries in hunt.written.items() if not tries.is_reached)
+        missed = tuple(hunt.missed.values())
         self.coverage = Coverage(len(hunt.written), len(hunt.cases[self._name]), missed)
         if len(missed) == len(hunt.written) and not (self.warnings or self.explained.findings):
             reason = missed[0] if missed else next(iter(hunt.unchecked), "your design rules out its cases")
@@ -211,12 +219,16 @@ class WalksHunt(UserHunt):
             pytest.skip(NOT_RUN)
         try:
             super().run()
+        except KeyboardInterrupt:
+            self.print_line(f"  {counted(self.hunt.walks, 'walk')} until Ctrl-C")
+            raise
         finally:
             self.coverage = Coverage(self.hunt.walks, self.hunt.walks)
 
     def search(self) -> None:
         hunt = self.hunt
         self._try_known_failures()
+        hunt.began = time.monotonic()  # the limit is for new walks
         is_shrunk = hunt.found is not None and len(hunt.found.first.lines) <= MAX_READABLE_LINES
         if not is_shrunk and (found := hunt.run_walks()):
             self._remember(found.outcome)

@@ -95,7 +95,7 @@ def test_found_walk_is_shown_and_tried_first_next_time(lab: Lab) -> None:
         run_pytest(lab, *command, "3x", *options).stdout.no_fnmatch_line("*the last hunt*")
     mended = run_pytest(lab, *command, "3x")
     mended.assert_outcomes(passed=1)
-    mended.stdout.fnmatch_lines(["*the walk that failed in the last hunt passes now"])
+    mended.stdout.fnmatch_lines(["*the walk that the last hunt reported passes now"])
 
 
 @pytest.mark.release
@@ -151,7 +151,7 @@ def test_worker_that_finds_nothing_keeps_the_walk_that_another_one_found(
     )
     command = ["-m", "2A", "-k", "TestHunt", "--raft", "raft.py", "--hunt"]
     run_pytest(lab, *command, "4x", "-n", "2").assert_outcomes(passed=1, failed=1)
-    run_pytest(lab, *command, "1x").stdout.fnmatch_lines(["*the walk that failed in the last hunt passes now"])
+    run_pytest(lab, *command, "1x").stdout.fnmatch_lines(["*the walk that the last hunt reported passes now"])
 
 
 def test_hunt_finds_a_race_and_writes_a_failing_test(lab: Lab) -> None:

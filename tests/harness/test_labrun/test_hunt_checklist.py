@@ -17,7 +17,7 @@ from conftest import REPOSITORY, Lab
 from labgrade.handout.contents import Handout
 from labrun.items.hunts import budget
 from labrun.labs.lab2.hunt.parts import PLANS
-from support.changes import INHERITED, changed
+from support.changes import INHERITED, PLAIN, changed
 from support.paths import BROKEN, SOLUTIONS
 
 HUNT = "-m2A", "--hunt=2x", "--seed=1"
@@ -86,9 +86,27 @@ def test_failure_is_the_next_thing_to_fix_and_ends_the_hunt_before_its_walks(lab
 
 
 @pytest.mark.slow
-def test_list_goes_on_only_for_a_while_after_a_failure(lab: Lab) -> None:
+def test_solution_that_cannot_be_loaded_fails_once_and_gets_no_list(lab: Lab) -> None:
+    result = lab.run_as_given(*HUNT, f"--raft={lab.solution('def Make(:')}")
+    assert (result.parseoutcomes()["failed"], rows(result)) == (1, {})
+    result.stdout.no_fnmatch_line("*Next:*")
+
+
+@pytest.mark.release
+def test_missing_election_restriction_is_not_blamed_on_the_repairs(lab: Lab) -> None:
+    raft = lab.solution(changed(PLAIN, {" and self.isUpToDate(args)": ""}))
+    for seed in range(1, 6):
+        result = lab.run_as_given("-m2B", "--hunt", "-k", "repairing or up-to-date", f"--raft={raft}", f"--seed={seed}")
+        assert rows(result)["repairing logs"] == "3 passed"
+        result.stdout.fnmatch_lines(["*Next: refuses a candidate with a shorter log*"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("part", ["-m2A", "-k2A"])
+def test_list_goes_on_only_for_a_while_after_a_failure(lab: Lab, part: str) -> None:
     lab.solution("from labrun.items.hunts import budget\nbudget.WORK_AFTER_FAILURE = 0\n", "hasty.py")
-    result = lab.run_as_given(*HUNT, VOTES_TWICE, only(lab, "2A", *VOTES, "times_out_after_stepping_down"), "-phasty")
+    plan = only(lab, "2A", *VOTES, "times_out_after_stepping_down")
+    result = lab.run_as_given(part, "--hunt=2x", "--seed=1", VOTES_TWICE, plan, "-phasty")
     assert rows(result) == {"votes": "1 FAILED, 2 not run", "election timer": "not run", "walks": "not run"}
 
 
@@ -100,10 +118,20 @@ def test_scenario_that_the_design_rules_out_is_no_mistake(lab: Lab) -> None:
     result.stdout.fnmatch_lines(
         [
             "      not reached: ignores_votes_of_an_earlier_term",
-            "          not reached: a vote arrives when its candidate *",
-            "lab: your design did not reach * That is no mistake*",
+            "          not reached: a vote arrives when its candidate *; it waited in vain until *",
+            "lab: * not reached: no mistake *",
         ]
     )
+
+
+@pytest.mark.release
+def test_warning_of_the_last_hunt_is_not_called_a_failure(lab: Lab) -> None:
+    stale = "if args.Term < self.currentTerm:\n                return"
+    raft = lab.solution(changed(PLAIN, {stale: f"self.resetElectionTimer()\n            {stale}"}))
+    for _ in range(2):
+        result = lab.run_as_given("-k", "times_out_despite_an_old_leader", f"--raft={raft}")
+        assert rows(result) == {"election timer": "1 with a warning"}
+    result.stdout.no_fnmatch_line("*earlier failure*")
 
 
 @pytest.mark.slow
@@ -152,10 +180,11 @@ def test_option_x_stops_at_the_failure(lab: Lab) -> None:
 
 
 @pytest.mark.slow
-def test_option_lf_repeats_only_the_failed_scenario(lab: Lab) -> None:
-    command = *HUNT, VOTES_TWICE, only(lab, "2A", *VOTES)
-    lab.run_as_given(*command, "-x")
-    again = lab.run_as_given(*command, "--lf")
+@pytest.mark.parametrize("options", [HUNT, ("-m2A",), ()], ids=str)
+def test_option_lf_repeats_only_the_failed_scenario(lab: Lab, options: tuple[str, ...]) -> None:
+    lab.run_as_given(*HUNT, VOTES_TWICE, only(lab, "2A", *VOTES), "-x")
+    lab.run_as_given("-m2A", "--seed=failed").stderr.fnmatch_lines(["*After a hunt, use --lf"])
+    again = lab.run_as_given(*options, VOTES_TWICE, "--lf")
     again.assert_outcomes(failed=1)
     assert rows(again) == {"votes": "1 FAILED"}
 

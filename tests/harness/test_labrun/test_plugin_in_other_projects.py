@@ -54,6 +54,13 @@ def test_plugin_is_invisible_in_an_unrelated_project(project: pytest.Pytester, a
     assert not (project.path / ".pytest_cache/v/lab").exists()
 
 
+def test_own_test_with_the_name_of_a_scenario_runs(project: pytest.Pytester) -> None:
+    project.makepyfile(test_own="def test_elects_one_leader():\n    assert False\n")
+    result = run(project, "-k", "elects_one_leader")
+    result.assert_outcomes(failed=1, deselected=1)
+    assert_unnoticed(result)
+
+
 def test_time_limit_without_pytest_timeout_is_reported(project: pytest.Pytester) -> None:
     project.makeini("[pytest]\ntimeout = 1\n")
     run(project, "-p", "no:timeout").stdout.fnmatch_lines("*Unknown config option: timeout*")

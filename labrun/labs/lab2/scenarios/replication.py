@@ -100,6 +100,7 @@ def backs_up_for_a_follower_that_is_behind(make_config: Callable[..., Config]) -
         cfg.disconnect(follower)
         scenario.commit([leader, successor], 1, 2, 3)
         scenario.elect(successor)
+        cfg.delays.drop_requests([follower], [leader, successor])  # so that it cannot win an election
         cfg.connect(follower)
         cfg.one(4, 3, True)
 
@@ -113,6 +114,7 @@ def replaces_conflicting_entries(make_config: Callable[..., Config]) -> None:
         scenario.start(old_leader, 1, 2)
         new_leader, follower = scenario.wait_for_leader(others)
         scenario.commit([new_leader, follower], 3)
+        cfg.delays.drop_requests([old_leader], others)  # so that it cannot win an election
         cfg.connect(old_leader)
         cfg.one(4, 3, True)
 
@@ -128,6 +130,7 @@ def backs_up_after_a_refused_heartbeat(make_config: Callable[..., Config]) -> No
         second_leader, third_leader = scenario.wait_for_leader(others)
         scenario.commit([second_leader, third_leader], 4, 5)
         scenario.elect(third_leader)
+        cfg.delays.drop_requests([first_leader], others)  # so that it cannot win an election
         cfg.connect(first_leader)
         cfg.duties.check_applied()
 

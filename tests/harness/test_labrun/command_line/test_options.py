@@ -97,7 +97,7 @@ def test_seed_failed_repeats_the_failed_trials(lab: Lab) -> None:
     )
     again.stdout.fnmatch_lines(["*2 of 2 trials; seeds 6, 9"])
     lab.run_quick("--sim").assert_outcomes(passed=2)
-    lab.run_quick("--seed", "failed").stderr.fnmatch_lines(["*--seed failed: no trial failed in the previous run"])
+    lab.run_quick("--seed", "failed").stderr.fnmatch_lines(["*--seed failed: no trial failed in the previous run. *"])
 
 
 def test_lab_tests_keep_the_global_random_state(lab: Lab) -> None:
