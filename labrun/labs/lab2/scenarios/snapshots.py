@@ -119,6 +119,26 @@ def survives_replies_about_discarded_entries(make_config: Callable[..., Config])
         cfg.one(12, 3, True)
 
 
+@DISCARDING.scenario("assignment 2D, Indices again")
+def survives_a_conflict_in_discarded_entries(make_config: Callable[..., Config]) -> None:
+    """A follower's refusal of a conflicting entry arrives after the leader has discarded that entry."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        follower, *others = scenario.wait_for_leader()
+        cfg.disconnect(follower)
+        scenario.start(follower, "apple")
+        old_leader, leader = scenario.wait_for_leader(others)
+        scenario.commit([old_leader, leader], 1)
+        scenario.elect(leader)
+        cfg.delays.drop_requests([follower], others)
+        cfg.delays.hold_replies([follower], [leader])
+        cfg.connect(follower)
+        scenario.wait_until_held([follower], [leader])
+        scenario.commit([leader, old_leader], *range(2, 22))
+        cfg.delays.stop_holding()
+        scenario.deliver([follower])
+        cfg.one(22, 3, True)
+
+
 @INSTALLING.scenario("paper, Figure 13")
 def sends_a_snapshot_to_a_lagging_follower(make_config: Callable[..., Config]) -> None:
     """A follower returns when the leader has discarded the entries that it lacks."""

@@ -79,6 +79,7 @@ MISTAKES = {  # the part, the source, the scenario that shows the mistake, and w
     "snapshot resets no timer": ("2D", NO_RESET, ONLY_SNAPSHOTS_ARRIVE, "needless election"),
     "skips too few discarded entries": ("2D", reference("self.lastIncludedIndex - prev :]", "self.lastIncludedIndex - prev - 1 :]"), "accepts_entries_that_it_has_discarded", "apply error"),
     "refuses discarded entries": ("2D", reference("entries = entries[self.lastIncludedIndex - prev :]", "return"), "accepts_entries_that_it_has_discarded", "agreement"),
+    "backs up into its snapshot": ("2D", reference("if index > self.lastIncludedIndex and self.term(index) ==", "if self.term(index) =="), "survives_a_conflict_in_discarded_entries", "IndexError"),
     "searches a term in the snapshot": ("2D", reference("reply.XIndex - 1 > self.lastIncludedIndex", "reply.XIndex > 1"), "repairs_a_conflict_next_to_a_snapshot", "IndexError"),
     "sends the last discarded entry": ("2D", reference("[peer] <= self.lastIncludedIndex", "[peer] < self.lastIncludedIndex"), "votes_by_the_last_discarded_entry", "the command None"),
 }  # fmt: skip
