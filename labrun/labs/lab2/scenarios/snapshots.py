@@ -235,6 +235,25 @@ def follows_a_leader_that_repeats_a_snapshot(make_config: Callable[..., Config])
         cfg.sleep(2)
 
 
+@INSTALLING.scenario("Figure 2, Leaders")
+def counts_only_the_snapshot_that_it_sent(make_config: Callable[..., Config]) -> None:
+    """The leader takes a newer snapshot while InstallSnapshot is under way, and then needs this follower."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, other, follower = scenario.wait_for_leader()
+        cfg.crash1(follower)
+        scenario.commit([leader, other], "apple", *range(2, 11))
+        cfg.sleep(0.2)  # the requests with entries have failed
+        cfg.delays.hold_replies([follower], [leader], containing="apple")
+        scenario.restart(follower)
+        scenario.wait_until_held([follower], [leader])
+        cfg.delays.drop_requests([leader], [follower])
+        scenario.commit([leader, other], *range(11, 21))
+        scenario.deliver([follower])
+        cfg.delays.stop_holding()
+        cfg.disconnect(other)
+        cfg.one(21, 2, True)
+
+
 @INSTALLING.scenario("assignment 2D, The last discarded entry", cases=[(9, 9), (9, 0), (0, 9), (9, 5), (5, 10)])
 def repairs_a_conflict_next_to_a_snapshot(make_config: Callable[..., Config], own: int, others: int) -> None:
     """A deposed leader's wrong entries begin at 10. Its snapshot ends at {own}, and the next leader's at {others}."""

@@ -45,6 +45,7 @@ TWO_THREADS_PUT = f"""
 SAVES_ITS_TERM = "self.currentTerm = term\n            self.votedFor = None\n            self.persist()"
 SAVES_TOO_EARLY = "self.votedFor = None\n            self.persist()\n            self.currentTerm = term"
 APPENDS = "            self.log.append(LogEntry(self.currentTerm, command))\n"
+SENDS_SNAPSHOT = 'Call("Raft.InstallSnapshot", args, reply)'
 BATCHES = {"entries = self.log[prev + 1 :]": "entries = self.log[prev + 1 :][:100]"}
 COMMITS_ITS_WHOLE_LOG = {"LeaderCommit, prev + len(args.Entries))": "LeaderCommit, len(self.log) - 1)"}
 NO_RESET = reference("            self.resetElectionTimer()\n            index, term", "            index, term")
@@ -80,6 +81,7 @@ MISTAKES = {  # the part, the source, the scenario that shows the mistake, and w
     "skips too few discarded entries": ("2D", reference("self.lastIncludedIndex - prev :]", "self.lastIncludedIndex - prev - 1 :]"), "accepts_entries_that_it_has_discarded", "apply error"),
     "refuses discarded entries": ("2D", reference("entries = entries[self.lastIncludedIndex - prev :]", "return"), "accepts_entries_that_it_has_discarded", "agreement"),
     "backs up into its snapshot": ("2D", reference("if index > self.lastIncludedIndex and self.term(index) ==", "if self.term(index) =="), "survives_a_conflict_in_discarded_entries", "IndexError"),
+    "counts its newest snapshot": ("2D", reference(SENDS_SNAPSHOT, f"{SENDS_SNAPSHOT}; last = self.lastIncludedIndex"), "counts_only_the_snapshot_that_it_sent", "agreement"),
     "searches a term in the snapshot": ("2D", reference("reply.XIndex - 1 > self.lastIncludedIndex", "reply.XIndex > 1"), "repairs_a_conflict_next_to_a_snapshot", "IndexError"),
     "sends the last discarded entry": ("2D", reference("[peer] <= self.lastIncludedIndex", "[peer] < self.lastIncludedIndex"), "votes_by_the_last_discarded_entry", "the command None"),
 }  # fmt: skip
