@@ -29,8 +29,8 @@ from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import command_for_file, repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import Settings, get_settings, scenario_folder
-from labrun.hunt.as_test import as_test
 from labrun.hunt.execute import Outcome, Target
+from labrun.hunt.printing import as_test
 from labrun.hunt.search import Found, Hunt
 from labrun.items.debugging.progress import progress_line
 from labrun.items.identities import TRIAL

@@ -11,8 +11,8 @@ import pytest
 
 from labrun.command_line.options import Amount
 from labrun.hunt.activity import Activity
-from labrun.hunt.as_test import as_test
 from labrun.hunt.execute import Target, execute
+from labrun.hunt.printing import as_test
 from labrun.hunt.search import Hunt
 from labrun.trials.stalls import StallLine
 from labrun.trials.virtual_time import Window

@@ -14,9 +14,9 @@ import pytest
 
 from labrun.catalog import LABS
 from labrun.command_line.collection import lab_of_named_scenario
-from labrun.hunt.as_test import as_test
 from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.plan import hunts_of
+from labrun.hunt.printing import as_test
 from labrun.scenario import Scenario
 from support.raft_hunts import run_function
 from support.solutions import solutions

@@ -305,3 +305,7 @@ def test_helpers_of_tests_lie_in_support_and_not_in_test_modules() -> None:
     modules = "|".join(file.stem for file in files if file.stem.startswith("test_"))
     imports = re.compile(rf"^ *from (\w+\.)+({modules}) import", re.MULTILINE)
     assert not [file.name for file in files if imports.search(file.read_text())]
+
+
+def test_pytest_takes_no_module_of_a_handout_for_a_file_of_tests() -> None:
+    assert not [file for file in FILES.values() if file.match("test_*.py") or file.match("*_test.py")]

@@ -163,7 +163,8 @@ def with_print(student):
 def with_print_and_s(student):
     student.add('print("seen", 6 * 7)')
     session = student.paste("-s")
-    assert [line for line in session.lines if "seen 42" in line] in (["seen 42"], ["test_3a.py seen 42"])
+    (line,) = (line for line in session.lines if "seen 42" in line)
+    assert re.fullmatch(r"(\S+\.py )?seen 42", line)  # pytest may have begun the line with the test's file
     assert "your prints (without -s, they get their times)" in session.screen
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from labrun import HOME
 from labrun.catalog import lab_of_part
-from labrun.hunt.as_test import as_test
 from labrun.hunt.execute import Outcome, execute
+from labrun.hunt.printing import as_test
 from support.paths import copy_sources
 from tools.traps.__main__ import PLANTED
 from tools.traps.finding import target_for

@@ -9,8 +9,8 @@ import pytest
 from conftest import Lab
 from labrun.command_line.options import Amount
 from labrun.hunt import search
-from labrun.hunt.as_test import as_test
 from labrun.hunt.execute import Outcome, Target, execute
+from labrun.hunt.printing import as_test
 from labrun.hunt.search import Hunt
 from labrun.scenario import Scenario
 from labrun.trials.examination import Examination

@@ -5,9 +5,9 @@ import itertools
 import pytest
 
 from labrun.catalog import lab_of_part
-from labrun.hunt.as_test import as_test
 from labrun.hunt.execute import Outcome, execute
 from labrun.hunt.plan import hunts_of
+from labrun.hunt.printing import as_test
 from labrun.labs.lab2.scenarios.snapshot_arrivals import ARRIVALS
 from labrun.scenario import Scenario
 from labrun.trials.stalls import StallLine

@@ -13,8 +13,8 @@ import pytest
 from labrun import HOME, pinned_files
 from labrun.command_line.options import Amount
 from labrun.hunt.activity import Activity
-from labrun.hunt.as_test import as_test
 from labrun.hunt.execute import Outcome, Target, execute
+from labrun.hunt.printing import as_test
 from labrun.hunt.search import Hunt
 from labrun.hunt.shrink import smaller
 from labrun.labs.lab3.stand_in.probe import FoundExtras

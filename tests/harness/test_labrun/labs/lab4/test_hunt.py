@@ -6,8 +6,8 @@ import pytest
 
 from labrun import HOME
 from labrun.command_line.options import Amount
-from labrun.hunt.as_test import as_test
 from labrun.hunt.execute import execute
+from labrun.hunt.printing import as_test
 from labrun.hunt.search import Hunt
 from labrun.trials.world_run import no_output
 from support.paths import SOLUTIONS

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from labrun import HOME
-from labrun.hunt.as_test import as_test
 from labrun.hunt.execute import Outcome
+from labrun.hunt.printing import as_test
 from labrun.scenario import Scenario
 from support.paths import SOLUTIONS
 from test_labrun.labs.lab3.written_walks import PLAIN_SHARDS, edited, run_walk, walk_of
