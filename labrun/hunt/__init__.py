@@ -11,7 +11,7 @@ lab's generator has drawn. Each runs in its own simulated world, under the lab's
     execute    run one scenario in one simulated world
     search     the hunt: run scenarios until one fails
     shrink     make a failing walk shorter
-    as_test    print a scenario as a file with a lab test
+    printing   print a scenario as a file with a lab test
 
 `labrun.items.hunt_items` makes an item of pytest for each written scenario, and one for a part's walks.
 
