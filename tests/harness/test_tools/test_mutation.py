@@ -248,7 +248,7 @@ def test_summary_of_causes_counts_each_failure_once(measurement: Measurement) ->
 
 
 def test_cause_in_a_hunt_points_to_the_changed_function() -> None:
-    mutant = find_mutant("raft", "RequestVote | self.votedFor = ", "delete")
+    mutant = find_mutant("raft", "becomeLeaderIfElected | if self.votes", "always")
     finding = steps.run_hunt(subject("raft"), mutant, [], 1, Amount(scenarios=1))
     assert (finding.step, finding.is_failure) == ("hunt", True)
     assert explanations.aim(finding.causes, mutant) == "changed function"

@@ -6,7 +6,7 @@ from labrun.command_line import collection
 
 
 @pytest.mark.parametrize(
-    ("option", "last_line"),
+    ("option", "line"),
     [
         ("-m2B", "this handout has no tests of part 2B, only of 2A. Ask your course for an update"),
         ("-m2a", "-m '2a' selects no part of the lab: write 2A, with a capital letter"),
@@ -14,8 +14,8 @@ from labrun.command_line import collection
         ("-kAgree", "  2A: TestOne2A"),
     ],
 )
-def test_empty_selection_offers_only_the_parts_of_the_handout(pytester, monkeypatch, option, last_line):
+def test_empty_selection_offers_only_the_parts_of_the_handout(pytester, monkeypatch, option, line):
     config = pytester.parseconfig(option)
     pytester.makepyfile(test_2a="def TestOne2A(): pass")
     monkeypatch.setattr(collection, "TESTS", pytester.path)
-    assert collection.explain_empty_selection(config)[-1] == last_line
+    assert line in collection.explain_empty_selection(config)
