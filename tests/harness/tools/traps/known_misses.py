@@ -5,6 +5,7 @@ IN_THE_THREAD = "the screen has both numbers, but shows the thread that makes th
 KNOWN_MISSES = {
     "leads-only-once": "in the design with-heartbeats, a scenario's own check fails first, and that check gets no cause",
     "adds-up-successes": "the screen shows the wrong matchIndex in a helper, but not the caller that has computed it",
+    "matches-its-whole-log": "in the design with-heartbeats, the screen shows the early commit, but not the line that has set matchIndex",
     "locks-twice": "the screen has both lines of the lock and the call between them, but not the function in the middle",
     "election-at-restart": "the warning says that the timeout is missing, but a hunt's warning has no excerpt",
     "restores-no-term": "the screen shows the wrong term at the restart, but in the helper that has stored it",
