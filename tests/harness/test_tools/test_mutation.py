@@ -11,9 +11,9 @@ import pytest
 from conftest import REPOSITORY
 from labrun.command_line.options import Amount
 from support.fork_server import run_module
-from tools.hunting import hunt
 from tools.mutation import explanations, report, steps
 from tools.mutation.changes import add_probes, find_changes
+from tools.mutation.hunting import hunt
 from tools.mutation.judgements import FOLDER, Judgement, read_judgements
 from tools.mutation.measurement import Measurement
 from tools.mutation.results import Results

@@ -30,8 +30,8 @@ from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.trials.world_run import no_output
 from labrun.worded_finding import LAB_WARNING
 
-from ..hunting import hunt
 from .changes import add_probes
+from .hunting import hunt
 from .subject import Copy, Mutant, Subject, test_file
 
 Step = Literal["crash", "lab", "paper", "warning", "hunt", "none"]

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
-from ..hunting import Hunted, hunt
+from ..mutation.hunting import Hunted, hunt
 from . import FOLDER, Mistake, mistakes_in, options_for
 
 
