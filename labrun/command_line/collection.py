@@ -128,8 +128,9 @@ def is_scenario_named(config: pytest.Config) -> bool:
     if not lab_of_named_scenario(config):
         return False
     words = _selecting_words(config.option.keyword) - PARTS.keys()
-    own = (name for file in _test_files(config) for name in re.findall(r"def (test\w*)", _read(file)))
-    return config.rootpath == HOME or not any(word in name for name in own for word in words)
+    files = (file for file in _test_files(config) if not any(map(is_harness_folder, file.parents)))
+    own = (name for file in files for name in re.findall(r"def (test\w*)", _read(file)))
+    return not any(word in name for name in own for word in words)
 
 
 def last_failed_hunts(config: pytest.Config, nodeids: Sequence[str]) -> list[str]:
