@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+import msgspec
+
 MAX_TRIES = 3  # of a written scenario that misses its situation. The value is a guess
 
 Arguments = tuple[int | str, ...]
@@ -30,3 +32,13 @@ class Tries:
     @property
     def is_enough(self) -> bool:
         return self.is_reached or self.has_failed or self.count >= MAX_TRIES
+
+
+class Tried(msgspec.Struct, frozen=True, tag=True):
+    """A hunt of --check has finished a scenario of its task, or with a `situation` one case of that scenario."""
+
+    seed: int
+    has_failed: bool
+    is_reached: bool  # whether it has reached its situation, or that of any of its cases
+    situation: str = ""
+    notes: tuple[str, ...] = ()  # about what the hunt could not check

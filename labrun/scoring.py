@@ -97,6 +97,7 @@ class Policy:
     hunt_cost: float = 0.0  # 0 without a hunt
     parts: dict[str, str] = field(default_factory=dict)  # of each graded test; earlier releases did not store them
     hidden_points: float = 0.0  # of further tests, which a handout lacks
+    walks: int = 0  # of each part's hunt
 
     @classmethod
     def of(cls, settings: Mapping[str, Any], tests: Mapping[str, str]) -> Policy:
@@ -108,6 +109,7 @@ class Policy:
             points={test: round(settings["points"].get(test, POINTS), 2) for test in tests},
             hunt_cost=settings["hunt_cost"] if settings.get("hunt") else 0,
             parts=dict(tests),
+            walks=settings.get("hunt", 0),
         )
 
     def score(self, test: str, share: float) -> float:

@@ -14,11 +14,12 @@ from labrun.tally import Tally
 LOAD_REMEDY = "use a smaller -n, close other programs, or add --sim"
 
 
-def trials_table(records: Iterable[Record]) -> list[str]:
+def trials_table(records: Iterable[Record], width: int | None = None) -> list[str]:
     """Return the lines of the table, one for each test, and then the warnings.
 
     A line has the numbers of failed and of all trials, and the mean ± standard deviation of each figure. If the
-    machine was too busy to judge some trials, a last column counts them, and they do not count as failed.
+    machine was too busy to judge some trials, a last column counts them, and they do not count as failed. A name that
+    does not fit into `width` beside its figures gets a line of its own.
     """
     by_test: dict[str, list[Record]] = {}
     for record in sorted(records, key=lambda r: r.nodeid.partition("::")[0]):  # by file, so by part of the lab
@@ -32,8 +33,18 @@ def trials_table(records: Iterable[Record]) -> list[str]:
         size = _mean_and_spread([r.bytes for r in trials if r.bytes is not None], 0)
         rows.append((test, str(failed), str(len(trials)), seconds, rpcs, size, str(unjudged)))
     has_unjudged = any(row[-1] != "0" for row in rows[1:])
-    lines = table([row if has_unjudged else row[:-1] for row in rows])
+    cells = [row if has_unjudged else row[:-1] for row in rows]
+    lines = _narrow_table(cells, width) if width else table(cells)
     return [*lines, *(line for trials in by_test.values() for line in _warnings(trials))]
+
+
+def _narrow_table(rows: Sequence[Sequence[str]], width: int) -> list[str]:
+    room = width - max(map(len, table([("", *figures) for _, *figures in rows], left=0)))  # for the names
+    lines = table([(name if len(name) <= room else "", *figures) for name, *figures in rows])
+    narrow = []
+    for (name, *_), line in zip(rows, lines, strict=True):
+        narrow += [line] if len(name) <= room else [name, line]
+    return narrow
 
 
 def _warnings(trials: Sequence[Record]) -> Iterator[str]:

@@ -150,7 +150,7 @@ class Handout:
         solution = destination / self.syllabus.piece.main_file
         lines = [
             f"{destination}: the lab for students, with {', '.join(contents)}",
-            f"students write {solution}; all tests fail until then. Try it there: pytest -m {first} --sim",
+            f"students write {solution}; all tests fail until then. Try it there: pytest -m {first} --check -x",
         ]
         graded = [part for part in self.parts if part in self.names.values()]
         if graded and graded[-1] != last and not self.part:

@@ -137,8 +137,7 @@ def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: Rules) -> d
     rows = []
     for name in parts:
         part = syllabus.parts[name]
-        options = "--sim -n auto" if part.is_slow else "--sim"
-        rows.append(f"| {name} | {part.subject} | `pytest -m {name} {options}` |")
+        rows.append(f"| {name} | {part.subject} | `pytest -m {name} --check -x` |")
     return {
         "parts": "\n".join(rows),
         "graded": _describe_graded_parts(syllabus, parts, rules),

@@ -18,10 +18,9 @@ class Part:
     name: str
     subject: str
     file: str  # with its tests, in Lab.tests
-    weight: int = 2  # its share of the time in which --check repeats trials
+    trials: int = 5  # of each test in virtual time, which "Done" needs without a policy
     saves_state: bool = False  # whether servers must save their state before they answer
     current_names: tuple[str, ...] = ()  # of the parts with this subject on MIT's current pages (6.5840)
-    is_slow: bool = False  # whether its tests take so long in virtual time that a handout suggests `-n auto`
     # Tests that together reach the code that all its tests reach. With the race detector and with isolated servers,
     # "Done" needs only these of the lab's tests. If there are none, it needs all. The shortest one comes first.
     broad_tests: tuple[str, ...] = ()

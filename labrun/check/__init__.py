@@ -1,17 +1,19 @@
-"""`pytest --check`: run all of the lab's checks for a limited time, and answer "Am I done?" with a list of mistakes.
+"""`pytest --check`: run all of the lab's checks, print each mistake when it is found, and answer "Am I done?".
 
 session        the pytest plugin, which runs the check in place of the collected tests
+selection      the selected tests, by their parts, and the files on which their results depend
 checks         the kinds of runs: the tests, a hunt or inspections, the race detector, isolated servers, real threads
-runner         runs the planner's jobs on all cores, until it has none left or the time is over
-repetitions    decides when known failures run again, and whether they prevent "Done"
-planner        chooses the next job: the trials that "Done" needs, and then further ones
+queue          the trials that "Done" needs, in the order in which they run
+runner         runs the queue on all cores, until it is empty or the check must stop
 jobs           a job is a session of pytest in a worker (labrun.worker)
 workers        the processes, each of which runs one job after another
 interruptions  signals and changed files, which end the check early
-results        adds up the records, and keeps the counts for the next check
+results        this check's entries and verdicts, and their connection to the store (labrun.result_store)
 entries        what a record shows, and which entries belong to one mistake
 listing        the report of each mistake, and their index
+live_view      the output while the check runs: the checklist and the reports
 estimate       the points that a handout's policy gives for these results
+course_python  the lines that the course's older Python cannot load
 screen         the end of the output, and the exit status
 junit          the same for --junitxml
 """

@@ -2,16 +2,31 @@
 
 from __future__ import annotations
 
-import importlib.util
 import json
+import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from labrun.check.lazy_annotations import PEP_649, find_lazy_annotation
-from labrun.check.newer_syntax import find_newer_syntax
-from labrun.lab_files import HOME, MANIFEST
+import msgspec
+
+from labrpc.harness.stacks.source_files import no_syntax_warnings
+from labrun.lab_files import HOME, MANIFEST, install_command
 from labrun.version import running_python, version_numbers
+
+PEP_649 = (3, 14)  # from this version on, Python evaluates an annotation only when a program asks for it
+# ruff's names for an undefined name, an import that only type checkers make, and a string in a union.
+ANNOTATION_RULES = ("F821", "TC004", "TC010")
+ADVICE = "it evaluates this annotation at once, so begin the file with `from __future__ import annotations`"
+
+
+class _Problem(msgspec.Struct, frozen=True):
+    """An item of ruff's output."""
+
+    code: str | None
+    filename: str
+    location: dict[str, int]
+    message: str
 
 
 def _older_python() -> str:
@@ -35,20 +50,40 @@ def note_on_python() -> str:
 
 def syntax_errors_in_grading(modules: Iterable[Path]) -> list[str]:
     """Return a message for each module that the running Python can load and the course's Python cannot."""
-    python = _older_python()
-    if not python:
+    python, files = _older_python(), sorted(filter(_compiles, modules))
+    if not (python and files):
         return []
-    major, minor = version_numbers(python)
-    has_lazy_annotations = (major, minor) < PEP_649 <= version_numbers(running_python())
-    messages = []
-    for module in sorted(modules):
-        try:
-            source = importlib.util.decode_source(module.read_bytes())
-        except (OSError, SyntaxError, ValueError):  # the trials report an unreadable file
-            continue
-        name = module.relative_to(HOME) if module.is_relative_to(HOME) else module
-        if found := find_newer_syntax(source, (major, minor)):
-            messages.append(f"the grader's Python {python} cannot parse {name}:{found.line}: {found.reason}")
-        elif has_lazy_annotations and (found := find_lazy_annotation(source, (major, minor))):
-            messages.append(f"the grader's Python {python} cannot load {name}:{found.line}: {found.reason}")
-    return messages
+    try:
+        problems = _ask_ruff(files, python)
+        has_lazy_annotations = version_numbers(python) < PEP_649 <= version_numbers(running_python())
+        in_any_version = _ask_ruff(files, "{}.{}".format(*PEP_649)) if has_lazy_annotations else problems
+    except (OSError, ValueError):
+        return [f"could not look for lines that Python {python} lacks, because ruff does not run: {install_command()}"]
+    messages: dict[Path, str] = {}
+    for problem in problems:
+        file = Path(problem.filename)
+        place = f"{file.relative_to(HOME) if file.is_relative_to(HOME) else file}:{problem.location['row']}"
+        if problem.code not in ANNOTATION_RULES:
+            messages.setdefault(file, f"the grader's Python {python} cannot parse {place}: {problem.message}")
+        elif problem not in in_any_version:
+            messages.setdefault(file, f"the grader's Python {python} cannot load {place}: {ADVICE}")
+    return list(messages.values())
+
+
+def _compiles(file: Path) -> bool:
+    """The trials report a file that the running Python cannot read either."""
+    try:
+        with no_syntax_warnings():
+            compile(file.read_bytes(), file, "exec", dont_inherit=True)
+    except (OSError, SyntaxError, ValueError, RecursionError):
+        return False
+    return True
+
+
+def _ask_ruff(files: Sequence[Path], python: str) -> list[_Problem]:
+    """Return the syntax errors and the annotations that fail in a version of Python. Raises OSError and ValueError."""
+    options = ["--isolated", "--no-cache", "--ignore-noqa", "--output-format=json"]
+    options += [f"--target-version=py{python.replace('.', '')}", f"--select={','.join(ANNOTATION_RULES)}"]
+    command = [sys.executable, "-P", "-m", "ruff", "check", *options, "--", *map(str, files)]
+    output = subprocess.run(command, capture_output=True, stdin=subprocess.DEVNULL, check=False).stdout
+    return msgspec.json.decode(output, type=list[_Problem])

@@ -22,11 +22,12 @@ class Entry(Occurrence):
     """An occurrence, and where it was found. Its record has the explanation of its own finding."""
 
     part: str
-    check: str
+    check: Check
+    position: int  # of its trial in the queue
 
     @property
     def key(self) -> tuple[object, ...]:
-        where = self.part, self.check, self.record.test
+        where = self.part, self.check.name, self.record.test
         return *where, self.level, self.finding.key, self.symptom, self.stands_alone, bool(self.reported_rules)
 
     @property
@@ -64,9 +65,9 @@ def group_entries(entries: Iterable[Entry]) -> list[list[Entry]]:
     return groups
 
 
-def entries_of(outcome: Outcome, part: Part, check: Check) -> Iterator[Entry]:
+def entries_of(outcome: Outcome, part: Part, check: Check, position: int) -> Iterator[Entry]:
     record = outcome.record
-    entry = partial(Entry, part=part.name, check=check.name, reported_rules=outcome.reported_rules)
+    entry = partial(Entry, part=part.name, check=check, position=position, reported_rules=outcome.reported_rules)
     steps = record.found_by("inspection")
     for step in steps:
         yield entry(step, about_finding(record, step))

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from typing import Literal, get_args
 
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Check
+from labrun.check.entries import Entry
 from labrun.check.results import Results
 from labrun.scoring import Counted, PaperRules, Policy, cost_of_hunt
-from labrun.tally import Verdict
+from labrun.tally import Verdict, verdict_of
 from labrun.trial_id import hunt_of
+
+Cost = Literal["costs points", "may cost points", "costs no points"]
 
 FAILING_RULES: dict[PaperRules, list[Verdict]] = {
     "off": [],
@@ -20,11 +24,6 @@ FAILING_RULES: dict[PaperRules, list[Verdict]] = {
 """For each value of a policy's `paper`: the verdicts about broken rules that fail a trial."""
 
 
-def graded_tests(policy: Policy) -> set[str]:
-    """Return the tests that give points, and the hunts that can cost some."""
-    return {*policy.points, *(hunt_of(part) for part in policy.parts.values() if policy.hunt_cost)}
-
-
 @dataclass(frozen=True)
 class Estimate:
     """The points for some graded tests."""
@@ -32,8 +31,6 @@ class Estimate:
     points: float  # of the tests that have run
     max_points: float  # of all tests
     not_run: tuple[str, ...]  # tests without a trial, whose points are unknown
-    has_lost: bool  # whether the trials so far have cost points
-    lacks_hunt: bool  # whether a hunt that can cost points has not run
 
 
 def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) -> Estimate:
@@ -41,17 +38,38 @@ def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) 
     graded = [test for test in tests if test in policy.points]
     shares = {test: _share(policy, results, test) for test in graded}
     points = sum(policy.score(test, share or 0) for test, share in shares.items())
-    hunt = results.tally(HUNT).count(hunt_of(part))
-    cases = results.parts[part].tried.values() if part in results.parts else ()
-    has_failed_scenario = hunt.failed or any(tries.has_failed for tries in cases)
+    has_failed_scenario = results.tally(HUNT).count(hunt_of(part)).failed
     cost = cost_of_hunt(points, policy.hunt_cost) if has_failed_scenario else 0
     return Estimate(
         round(points - cost, 2),
         round(sum(policy.points[test] for test in graded), 2),
         tuple(test for test, share in shares.items() if share is None),
-        has_lost=bool(cost) or any(share is not None and share < 1 for share in shares.values()),
-        lacks_hunt=bool(policy.hunt_cost and points and not hunt.known),
     )
+
+
+def cost_of(policy: Policy, entries: Iterable[Entry]) -> Cost:
+    """Say whether the mistake with these entries costs points."""
+    return min((_cost_of_entry(policy, entry) for entry in entries), key=get_args(Cost).index)
+
+
+def _cost_of_entry(policy: Policy, entry: Entry) -> Cost:
+    """A mistake *may* cost points if a graded trial could show it, although none has."""
+    if entry.level == "wrong step":
+        return "may cost points"
+    verdict = "warning" if entry.level == "warning" else verdict_of(entry.record)
+    if entry.check == HUNT and verdict != "warning" and policy.hunt_cost and entry.part in policy.parts.values():
+        return "costs points"
+    if verdict == "warning":
+        is_ignored = policy.paper == "off" and entry.finding.found_by == "rules"
+        can_cost = bool(policy.scoring.warning_cost) and entry.finding.cost == "points" and not is_ignored
+    else:
+        can_cost = verdict in _failing(policy) or bool(policy.scoring.warning_cost and verdict in _warning(policy))
+    is_as_graded = entry.record.test in policy.points and (policy.mode == "real" or not entry.check.is_real)
+    if can_cost:
+        return "costs points" if is_as_graded else "may cost points"
+    # A broken rule can make a test fail in another trial. So can a race, but only if threads switch at any time.
+    is_harmless = verdict == "warning" or (verdict == "race" and policy.mode == "sim")
+    return "costs no points" if is_harmless else "may cost points"
 
 
 def _share(policy: Policy, results: Results, test: str) -> float | None:

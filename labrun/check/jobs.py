@@ -11,21 +11,19 @@ from typing import NamedTuple
 import msgspec
 
 from labrun.check.checks import HUNT, Check, Part
+from labrun.check.queue import Item
 from labrun.check.workers import Workers
 from labrun.items.lifecycle.claims import Answer
-from labrun.known_failures import KnownFailure, SavedScenario
 from labrun.record import from_line
+from labrun.scenario import Tried
 from labrun.trial_id import Key
 from labrun.worker.exchange import (
     CURRENT,
     OUTCOMES,
-    PROGRESS,
     UNEXPLAINED,
     Outcome,
-    Progress,
     Skip,
     Task,
-    decode_line,
     worker_arguments,
 )
 
@@ -34,50 +32,51 @@ UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")
 # These signals come from outside, so the running trial is not blamed. A crash has other signals, such as SIGSEGV.
 KILLING_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP")
 
+_decoder = msgspec.json.Decoder(Outcome | Tried | Skip)
+
 
 @dataclass(frozen=True, eq=False)
 class Job:
-    """Trials of one part in one check. The check numbers each trial by its seed."""
+    """Items of one batch of the queue. The check numbers each trial by its seed."""
 
-    part: Part
-    check: Check
-    trials: tuple[Key, ...]
-    seconds: float  # the estimated duration; for a hunt's search, the time limit
-    repeats: KnownFailure | None = None  # the earlier failure that this job runs again
-    scenarios: tuple[SavedScenario, ...] = ()  # a hunt runs these stored scenarios in place of a search
-    checklist: Mapping[str, list[str]] = field(default_factory=dict)  # the same for written scenarios; see Task
-    is_retry: bool = False  # whether these trials run again, because their first process ended too early
-    is_first_hunt: bool = False  # whether the hunt ends before `seconds` once it has the walks that "Done" needs
+    items: tuple[Item, ...]
+    is_retry: bool = False  # whether they run again, because their first process ended too early
+    settings: tuple[str, ...] = ()  # the options of pytest and of the project, such as ("-W", "error")
+    written: Mapping[str, list[str]] = field(default_factory=dict)  # as in Task
     # Earlier jobs have recorded these symptoms already, so this job need not record them again.
     recorded: Mapping[str, Answer] = field(default_factory=dict)
-    settings: tuple[str, ...] = ()  # the options of pytest and of the project, such as ("-W", "error")
     # --check has reported these already. A trial continues past them, to find other mistakes.
     reported_rules: frozenset[str] = frozenset()
 
     @property
-    def is_real(self) -> bool:
-        return self.check.is_real
+    def part(self) -> Part:
+        return self.items[0].part
+
+    @property
+    def check(self) -> Check:
+        return self.items[0].check
 
     @property
     def way(self) -> tuple[str, ...]:
         """The options that choose the kind of run, such as ("--race",)."""
-        return self.repeats.way if self.repeats else self.check.options
+        return self.items[0].way
 
     @property
     def first_seed(self) -> int:
-        return min((seed for test, seed in self.trials if test not in self.part.scenarios), default=0)
+        return min((item.seed for item in self.items if item.test not in self.part.scenarios), default=0)
 
-    def number_of(self, key: Key) -> int:
+    def number_of(self, item: Item) -> int:
         """Return pytest's number for a trial. A test that a hunt has written counts from the seed in its marker."""
-        return key.trial if key.test in self.part.scenarios else key.trial - self.first_seed
+        if self.check == HUNT:  # one item of pytest runs all scenarios
+            return 0
+        return item.seed if item.test in self.part.scenarios else item.seed - self.first_seed
 
     @property
     def options(self) -> list[str]:
         if self.check == HUNT:
-            amount = "1x" if self.scenarios else f"{self.seconds:.1f}"
-            words = ["-m", self.part.name, f"--hunt={amount}", "--inspect", *self.way]
+            words = ["-m", self.part.name, f"--hunt={len(self.items)}x", "--inspect", *self.way]
         else:
-            words = [*self.way, f"--trials={max(Counter(test for test, _ in self.trials).values())}"]
+            words = [*self.way, f"--trials={max(Counter(item.test for item in self.items).values())}"]
             if self.part.has_rules:
                 words.append("--paper")
         return [*words, *self.settings, f"--seed={self.first_seed}"]
@@ -87,7 +86,7 @@ class EarlyEnd(NamedTuple):
     """The reason why a job has ended before all of its trials had an outcome."""
 
     description: str
-    crash: Outcome | None  # the failure of the running trial, unless there was none or the process was killed
+    crash: tuple[Item, Outcome] | None  # the running trial's failure, unless the process was killed
     is_refused: bool = False  # whether pytest has ended by itself before the first trial
 
 
@@ -107,21 +106,20 @@ class RunningJob:
         project: Sequence[str] = (),
     ) -> None:
         self.job = job
-        self.waiting = list(job.trials)  # the trials that have no outcome yet
+        self.waiting = list(job.items)  # those that have not ended
         addresses = {} if job.check == HUNT else addresses
-        self._trials = {Key(addresses.get(k.test, k.test), job.number_of(k)): k for k in job.trials}
+        self._items = {Key(addresses.get(item.test, item.test), job.number_of(item)): item for item in job.items}
         self._workers = workers
-        self._worker = workers.take(is_real=job.is_real)
+        self._worker = workers.take(is_real=job.check.is_real)
         self._folder = self._worker.folder / f"job{self._worker.jobs}"
         self._folder.mkdir()
         Task(
-            list(self._trials),
+            list(self._items),
             settings=[*project, *job.settings],
-            hunts_one_round=job.is_first_hunt,
             recorded=dict(job.recorded),
             reported_rules=job.reported_rules,
-            scenarios=job.scenarios,
-            written=dict(job.checklist),
+            scenarios=tuple(item.stored_scenario for item in job.items if item.stored_scenario),
+            written=dict(job.written),
         ).write(self._folder)
         self._outcomes = (self._folder / OUTCOMES).open("w+b")
         self._unread = b""
@@ -131,36 +129,40 @@ class RunningJob:
     def has_ended(self) -> bool:
         return self._worker.status is not None
 
-    def new_outcomes(self) -> list[Outcome | Skip]:
-        """Return the outcomes since the last call, with the job's names and numbers for their trials."""
+    def news(self) -> list[tuple[Item, Outcome | Tried | Skip]]:
+        """Return the outcomes since the last call, each with its item."""
         *lines, self._unread = (self._unread + self._outcomes.read()).split(b"\n")
-        outcomes = [self._renamed(decode_line(line)) for line in lines]
-        ended = {outcome.key for outcome in outcomes if isinstance(outcome, Skip) or not outcome.scenario}
-        self.waiting[:] = [key for key in self.waiting if key not in ended]
-        return outcomes
+        news: list[tuple[Item, Outcome | Tried | Skip]] = []
+        for outcome in map(_decoder.decode, lines):
+            item = self._item_of(outcome)
+            if item is None:  # the end of a hunt repeats what it has reported
+                continue
+            if isinstance(outcome, Outcome):
+                outcome = self._renamed(item, outcome)
+            news.append((item, outcome))
+            if not (getattr(outcome, "scenario", None) or getattr(outcome, "situation", "")):
+                self.waiting.remove(item)
+        return news
 
-    def _renamed(self, outcome: Outcome | Skip) -> Outcome | Skip:
-        key = self._trials[outcome.key]
-        if isinstance(outcome, Skip):
-            return Skip(key, outcome.reason)
-        return msgspec.structs.replace(outcome, record=outcome.record.changed(test=key.test, trial=key.trial))
+    def _item_of(self, outcome: Outcome | Tried | Skip) -> Item | None:
+        """Return the waiting item of an outcome. A hunt runs its items in their order."""
+        if isinstance(outcome, Tried) or self.job.check == HUNT:
+            return self.waiting[0] if self.waiting else None
+        item = self._items[outcome.key]
+        return item if item in self.waiting else None
 
-    def unexplained(self) -> Outcome | None:
+    def _renamed(self, item: Item, outcome: Outcome) -> Outcome:
+        seed = self.job.first_seed if item.check == HUNT else item.seed
+        return msgspec.structs.replace(outcome, record=outcome.record.changed(test=item.test, trial=seed))
+
+    def unexplained(self) -> tuple[Item, Outcome] | None:
         """Return the failure that the worker is explaining, if there is one."""
         try:
-            outcome = self._renamed(decode_line((self._folder / UNEXPLAINED).read_bytes()))
+            outcome = msgspec.json.decode((self._folder / UNEXPLAINED).read_bytes(), type=Outcome)
         except OSError:
             return None
-        return outcome if isinstance(outcome, Outcome) and outcome.key in self.waiting else None
-
-    def progress(self) -> Progress | None:
-        """Return the scenarios that a hunt has finished, until its outcome has them."""
-        if not self.waiting or self.job.repeats:
-            return None
-        try:
-            return msgspec.json.decode((self._folder / PROGRESS).read_bytes(), type=Progress)
-        except OSError:
-            return None
+        item = self._item_of(outcome)
+        return (item, self._renamed(item, outcome)) if item else None
 
     def early_end(self) -> EarlyEnd:
         """Describe the end of a job that has trials waiting."""
@@ -170,11 +172,12 @@ class RunningJob:
         description = f"pytest ended with status {status}:\n{self._worker.last_lines()}"
         current = self._folder / CURRENT
         record = from_line(current.read_bytes()) if current.exists() else None
-        if record is None or self._trials[record.key] not in self.waiting:
+        item = self._item_of(Outcome(record)) if record else None
+        if record is None or item is None:
             return EarlyEnd(description, None, is_refused=record is None)
-        key, message = self._trials[record.key], f"{record.message} (exit status {status})"
-        record = record.changed(test=key.test, trial=key.trial, message=message)
-        return EarlyEnd(description, Outcome(record, f"{message}\n{self._worker.last_lines()}"))
+        message = f"{record.message} (exit status {status})"
+        crash = Outcome(record.changed(message=message), f"{message}\n{self._worker.last_lines()}")
+        return EarlyEnd(description, (item, self._renamed(item, crash)))
 
     def close(self) -> None:
         """End the job. If it still runs, its worker ends, too."""

@@ -7,23 +7,25 @@ from collections.abc import Iterator
 import pytest
 
 from labrun.check.screen import Screen
+from labrun.layout.sections import FULL_HEIGHT
 
 WIDTH = 120  # characters
 
 
 def junit_reports(screen: Screen) -> Iterator[pytest.TestReport]:
     """Yield the cases. The verdict passes only with "Done", and is skipped after another check with status 0."""
-    listing = screen.listing
-    for number, entry in listing.numbered():
-        if entry.level != "warning":
-            report = _passed(listing.title(number))
+    reports = []
+    for mistake in screen.listing.mistakes:
+        reports += [mistake.title, *mistake.report(WIDTH, FULL_HEIGHT), ""]
+        if mistake.best.level != "warning":
+            report = _passed(mistake.title)
             report.outcome = "failed"
-            report.longrepr = "\n".join(listing.report(number, WIDTH))
+            report.longrepr = "\n".join(mistake.report(WIDTH, FULL_HEIGHT))
             yield report
     if screen.is_wrong:
         return
     report = _passed("done")
-    text = "\n".join([*screen.reports(WIDTH), *screen.lines(WIDTH)])
+    text = "\n".join([*reports, *screen.lines(WIDTH)])
     if screen.status != pytest.ExitCode.OK:
         report.outcome = "failed"
         report.when = "setup"  # JUnit then counts an error, and no failure

@@ -2,62 +2,101 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from labrpc.harness.wording import joined, shown
 from labrun.check.checks import HUNT
 from labrun.check.entries import Entry
-from labrun.layout.sections import fit_failure, rows_of
+from labrun.check.estimate import cost_of
+from labrun.layout.sections import fit_failure, rows_of, with_next_step
 from labrun.layout.wrapping import wrap
+from labrun.scoring import Policy
 from labrun.trials_table import table
 
-MAX_REPORT = 20  # rows
 MAX_SUMMARY = 150  # characters of a message in the index
-WAYS = {
-    "tests": "in virtual time",
-    "steps": "in virtual time",
-    "race": "with the race detector",
-    "isolated": "with isolated servers",
-    "real": "on real threads",
-}
 NAMES_OF_KINDS = {"slow duty": "slow in a liveness check"}  # scripts read the stored kinds, which cannot change
 
 
-@dataclass(frozen=True)
-class Listing:
-    """`groups` has the entries of each mistake, the best one first. Mistakes are numbered from 1."""
+@dataclass(eq=False)
+class Mistake:
+    """A numbered group of entries, the best one first."""
 
-    groups: Sequence[Sequence[Entry]]
+    number: int
+    entries: Sequence[Entry]
 
-    def numbered(self) -> Iterator[tuple[int, Entry]]:
-        return enumerate((best for best, *_ in self.groups), 1)
+    @property
+    def best(self) -> Entry:
+        return self.entries[0]
 
-    def number_of(self, entry: Entry) -> int:
-        """Return the number of the mistake to which an entry belongs."""
-        return next(number for number, group in enumerate(self.groups, 1) if entry in group)
-
-    def title(self, number: int) -> str:
-        entry = self.groups[number - 1][0]
+    @property
+    def title(self) -> str:
+        entry = self.best
         part = f"{entry.part}, " if entry.part else ""
-        where = "a hunt" if entry.check == HUNT.name else f"{entry.record.test} {WAYS[entry.check]}"
+        where = "a hunt" if entry.check == HUNT else f"{entry.record.test} {entry.check.manner}"
         line = f", at {entry.place}" if entry.finding.found_by == "python" and entry.place else ""  # it has no excerpt
-        return f"{number}. {part}{entry.level} in {where}{line}"
+        return f"{self.number}. {part}{entry.level} in {where}{line}"
 
-    def report(self, number: int, width: int) -> list[str]:
-        """Show a mistake as a run of the tests shows its first failure."""
-        entry, *others = self.groups[number - 1]
-        screen = fit_failure(entry.record, entry.finding.text, width, MAX_REPORT)
-        return [*screen.message, *_other_failures(entry, others, width), *rows_of(screen.sections, width)]
+    def report(self, width: int, height: int) -> list[str]:
+        """Show the mistake as a run of the tests shows its first failure. `height` includes a row for the title."""
+        others = self.other_failures(width)
+        screen = fit_failure(self.best.record, self.best.finding.text, width, height - len(others))
+        return [*screen.message, *others, *rows_of(with_next_step(screen, self.best.record).sections, width)]
 
-    def index(self, width: int) -> list[str]:
+    def other_failures(self, width: int) -> list[str]:
+        return _other_failures(self.best, self.entries[1:], width)
+
+
+class Listing:
+    """Numbers the mistakes in the order in which they are shown. A number stays when further entries arrive."""
+
+    def __init__(self) -> None:
+        self.mistakes: list[Mistake] = []  # those that have a number
+        self._numbers: list[tuple[Entry, int]] = []  # for each entry whose report has been shown
+
+    @property
+    def shown(self) -> list[Entry]:
+        return [entry for entry, _ in self._numbers]
+
+    def regroup(self, groups: Iterable[Sequence[Entry]]) -> list[Sequence[Entry]]:
+        """Update the mistakes, and return the groups that have no number. A later entry can join two mistakes."""
+        by_number, new = {}, []
+        for group in groups:
+            numbers = [number for entry, number in self._numbers if entry in group and number not in by_number]
+            if numbers:
+                by_number[min(numbers)] = Mistake(min(numbers), group)
+            else:
+                new.append(group)
+        self.mistakes = [by_number[number] for number in sorted(by_number)]
+        return new
+
+    def add(self, group: Sequence[Entry]) -> Mistake:
+        """Give a group the next number."""
+        mistake = Mistake(max((number for _, number in self._numbers), default=0) + 1, group)
+        self.mistakes.append(mistake)
+        self._numbers.append((mistake.best, mistake.number))
+        return mistake
+
+    def has_better_report(self, mistake: Mistake) -> bool:
+        """Whether a mistake's best entry says something else than the reports that have been shown for it."""
+        shown = (entry for entry in self.shown if entry in mistake.entries)
+        return _gist(mistake.best) not in map(_gist, shown)
+
+    def joined_numbers(self) -> Iterator[tuple[int, int]]:
+        """Yield the number of each report that has turned out to belong to another mistake, and that one's number."""
+        numbers = [mistake.number for mistake in self.mistakes]
+        for entry, number in self._numbers:
+            if number not in numbers:
+                yield from ((number, mistake.number) for mistake in self.mistakes if entry in mistake.entries)
+
+    def index(self, width: int, policy: Policy | None) -> list[str]:
         """Return one line for each mistake. If its last column does not fit, that column gets the next line."""
-        rows = [[f"{number}.", entry.part, entry.level, *_first_place(entry)] for number, entry in self.numbered()]
+        rows = [[f"{m.number}.", m.best.part, m.best.level, *_first_place(m.best)] for m in self.mistakes]
         heads = table(rows, left=len(rows[0]))
         indent = max(map(len, heads)) + 2
         lines = []
-        for head, (_, entry) in zip(heads, self.numbered(), strict=True):
-            text = _in_few_words(entry)
+        for head, mistake in zip(heads, self.mistakes, strict=True):
+            text = _in_few_words(mistake.best) + (f" ({cost_of(policy, mistake.entries)})" if policy else "")
             if len(aligned := head.ljust(indent) + text) <= width:
                 lines.append(aligned)
             elif len(tight := f"{head.rstrip()}  {text}") <= width:
@@ -65,6 +104,10 @@ class Listing:
             else:
                 lines += [head.rstrip(), *wrap(f"    {text}", width)]
         return lines
+
+
+def _gist(entry: Entry) -> tuple[object, ...]:
+    return entry.level, _first_place(entry), entry.finding.kind
 
 
 def _first_place(entry: Entry) -> tuple[str, str]:

@@ -1,210 +1,198 @@
-"""The results of --check for one version of a solution.
+"""The results of --check: the entries and verdicts of this check, and the passes that the store has for this code.
 
-pytest's cache keeps the counts for the next check. It keeps no entry, because the cause may lie outside the solution
-and be gone by then. The next check repeats the entry's trial instead (labrun.check.repetitions).
+The store keeps no entry, because the cause may lie outside the solution and be gone by then. The next check repeats the
+entry's trial instead.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import get_args
+from typing import NamedTuple, get_args
 
 import msgspec
-import pytest
 
-from labrun.check.checks import HUNT, ORDER, TESTS, Check, Part
+from labrun.check.checks import HUNT, TESTS, Check, Part
 from labrun.check.entries import Entry, entries_of, group_entries
+from labrun.check.queue import Item
+from labrun.items.hunts.checklist import State
 from labrun.items.lifecycle.claims import Answer
 from labrun.mistakes import Level
-from labrun.scenario import Tries
-from labrun.tally import FAILURES, Tally, Verdict
-from labrun.trial_id import hunt_of
+from labrun.result_store import Result, ResultStore, kind_of_message
+from labrun.scenario import Tried
+from labrun.tally import Tally, Verdict, verdict_of
+from labrun.trial_id import hunt_of, portable
 from labrun.watchers.polling import Polling
-from labrun.worker.exchange import Outcome, Progress
+from labrun.worker.exchange import Outcome
 
-FAILURES_OF_UNWRITTEN = 2  # of its first test; a single failure may be a rare one
-MAX_UNCHECKED_RULES = 20  # of a part
-
-TestName = str
-Situation = str  # the sentence that describes what a scenario sets up
+MAX_NOTES = 20
 
 
-@dataclass
-class Effort:
-    """The work for one test in one check."""
+class Subject(NamedTuple):
+    """How the store identifies the code that the tests of a part run; see Result."""
 
-    next_seed: int
-    seconds: float = 0.0  # of real time, for all trials
-    duration: float = 0.0  # of the longest trial on its own clock, which may be virtual
-    scenarios: int = 0  # of a hunt
-    failures: int = 0  # among these
-    withdrawn: dict[int, Verdict] = field(default_factory=dict)  # by seed; see Results.withdraw_failures
+    solution: str
+    version: str
+    context: str
 
 
-@dataclass
-class Passes:
-    """The trials in which a known failure has not come back."""
-
-    seeds: list[int] = field(default_factory=list)
-    seconds: float = 0.0  # of real time, for all of them
-
-
-@dataclass
-class CheckResults:
-    """The trials of one check, such as the tests with the race detector."""
-
-    tally: Tally = field(default_factory=Tally)  # a trial's number is its seed
-    efforts: dict[TestName, Effort] = field(default_factory=dict)
-
-    @property
-    def seconds(self) -> float:
-        return sum(effort.seconds for effort in self.efforts.values())
-
-
-@dataclass
-class PartResults:
-    """The situations that the hunts of one part have tried, and the rules that its trials could not check."""
-
-    tried: dict[Situation, Tries] = field(default_factory=dict)  # the cases of written scenarios that have run
-    cases: dict[str, list[Situation]] = field(default_factory=dict)  # by a scenario's name, once a hunt has listed them
-    unchecked_rules: list[str] = field(default_factory=list)  # each with its reason
-    recorded: dict[str, Answer] = field(default_factory=dict)  # for Job.recorded; the cache does not keep it
-
-    def add_unchecked_rules(self, rules: Iterable[str]) -> None:
-        for rule in rules:
-            if rule not in self.unchecked_rules and len(self.unchecked_rules) < MAX_UNCHECKED_RULES:
-                self.unchecked_rules.append(rule)
-
-
-@dataclass
 class Results:
-    """The entries of this check, and the trials of all checks of one version of a solution."""
+    """The results of one check. `subjects` has those of the parts, and `addresses` those of the tests, by their names.
 
-    version: str  # a digest of the code of the solution, the tests and the lab
-    first_seed: int
-    runs: int = 0  # of --check
-    seconds: float = 0.0  # that these have taken
-    addresses: dict[TestName, str] = field(default_factory=dict)
-    checks: dict[str, CheckResults] = field(default_factory=dict)  # by their names
-    parts: dict[str, PartResults] = field(default_factory=dict)  # by their names
-    entries: list[Entry] = field(default_factory=list)  # the first one with each key
-    polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most
-    hint: str = ""  # the first one of a trial that has passed
-    passes: dict[str, Passes] = field(default_factory=dict)  # by the digest of a known failure
-    data: dict[str, str] = field(default_factory=dict)  # a digest of each other file that the code names, by its path
-    outputs: set[str] = field(default_factory=set)  # those that have changed during a check, such as a log
+    `settings` are the check's options of pytest.
+    """
 
-    def of_check(self, check: Check) -> CheckResults:
-        return self.checks.setdefault(check.name, CheckResults())
+    def __init__(
+        self,
+        store: ResultStore,
+        subjects: Mapping[str, Subject],
+        addresses: Mapping[str, str],
+        settings: tuple[str, ...] = (),
+    ) -> None:
+        self.settings = settings
+        self.entries: list[Entry] = []  # the first one with each key
+        self.notes: dict[str, None] = {}  # about what the trials could not check, and hints
+        self.polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most
+        self.recorded: dict[str, dict[str, Answer]] = {}  # by part, for Job.recorded
+        self._store, self._subjects, self._addresses = store, subjects, addresses
+        self._tallies: dict[str, Tally] = {}  # by check. A trial's number is its seed
+        self._passes: Counter[tuple[str, str]] = Counter()  # of tests and walks, by check and test
+        self._written: dict[tuple[str, str], dict[str, bool]] = {}  # by hunt and name: Result.is_reached by situation
+        self._stored: list[tuple[Part, Result]] = []  # the passes that count
 
-    def of_part(self, part: Part) -> PartResults:
-        return self.parts.setdefault(part.name, PartResults())
+    # --- the store ---
 
-    def tally(self, check: Check) -> Tally:
-        return self.of_check(check).tally
-
-    def effort(self, check: Check, test: str) -> Effort:
-        return self.of_check(check).efforts.setdefault(test, Effort(self.first_seed))
-
-    def trials(self, check: Check, test: str) -> int:
-        """Return the number of a test's trials with a verdict, or of a hunt's scenarios."""
-        return self.effort(check, test).scenarios or len(self.tally(check).verdicts.get(test, ()))
-
-    def add_entries(self, part: Part, check: Check, outcome: Outcome) -> list[Entry]:
-        """Return the entries of a trial, a hunt or a scenario, and keep the new ones."""
-        self.of_part(part).recorded.update(outcome.recorded)
-        if outcome.record.cause == "load" or self._is_reported(part, check, outcome):
-            return []
-        entries = list(entries_of(outcome, part, check))
-        known = {entry.key for entry in self.entries}
-        self.entries += [entry for entry in entries if entry.key not in known]
-        return entries
-
-    def count(self, part: Part, check: Check, outcome: Outcome) -> None:
-        """Count a trial or a whole hunt. The verdict replaces an earlier pass with the same seed."""
-        record = outcome.record
-        tally = self.tally(check)
-        if record.passed and outcome.reported_rules:
-            record = record.changed(outcome="failed", cause="paper")
-        if record.cause != "load" and tally.count(record.test, [record.trial]).passed:
-            del tally.verdicts[record.test][record.trial]
-        if tally.add(record) and record.cause != "load":
-            effort = self.effort(check, record.test)
-            effort.seconds += record.elapsed
-            effort.duration = max(effort.duration, record.seconds or 0.0)
-            effort.scenarios += outcome.scenarios
-            effort.failures += outcome.failures
-            self._add_limits(part, outcome)
-            if not record.passed:  # so the withdrawn failures count again
-                tally.verdicts[record.test] = effort.withdrawn | tally.verdicts[record.test]
-                effort.withdrawn = {}
-
-    def tried_in(self, part: Part) -> dict[Situation, Tries]:
-        return self.of_part(part).tried
-
-    def all_cases(self, part: Part) -> list[Situation]:
-        """Return the situations of a part's written scenarios. A name stands for cases that no hunt has listed."""
-        cases = self.of_part(part).cases
-        return [case for name in part.checklist for case in cases.get(name, [name])]
-
-    def count_checklist(self, part: Part, outcome: Outcome) -> None:
-        """Note the written scenarios that a job has run."""
-        self._add_cases(part, outcome.written, outcome.cases)
-        self._add_limits(part, outcome)
-
-    def count_stopped_hunt(self, part: Part, progress: Progress) -> None:
-        """Count the scenarios of a hunt that has no outcome. They do not replace the part's first hunt."""
-        self._add_cases(part, progress.written, progress.cases)
-        if progress.scenarios:
-            effort = self.effort(HUNT, hunt_of(part.name))
-            effort.seconds += progress.seconds
-            effort.scenarios += progress.scenarios
-            effort.failures += progress.failures
-
-    def _add_cases(self, part: Part, coverage: Mapping[Situation, Tries], cases: Mapping[str, list[Situation]]) -> None:
-        self.of_part(part).cases.update(cases)
-        situations = self.all_cases(part)
-        for situation, tries in coverage.items():
-            if tries.count and situation in situations:
-                self.tried_in(part)[situation] = tries
-
-    def withdraw_cases(self, part: Part) -> None:
-        """Let the written scenarios that have failed in an earlier check run again."""
-        self.of_part(part).tried = {
-            situation: tries for situation, tries in self.tried_in(part).items() if not tries.has_failed
+    def load_passes(self, parts: Sequence[Part], checks: Iterable[Check]) -> None:
+        """Count the passes of earlier checks of the same code."""
+        places = {
+            (*self._subjects[part.name], self._address(test), check.options): (part, check, test)
+            for check in checks
+            for part in parts
+            for test in part.tests_of(check)
         }
+        for result in self._store:
+            if place := places.get((result.solution, result.version, result.context, result.test, result.way)):
+                self._count_pass(*place, result)
+                self._add_notes(result.notes)
 
-    def _is_reported(self, part: Part, check: Check, outcome: Outcome) -> bool:
-        """Whether this is the end of a hunt that has reported its scenarios one by one."""
-        if check != HUNT or outcome.scenario:
-            return False
-        has_failure = any((f.part, f.check, f.level) == (part.name, HUNT.name, "failure") for f in self.entries)
-        return outcome.record.passed or (has_failure and bool(outcome.record.story))
+    def problems_in(self, part: Part) -> dict[str, list[Result]]:
+        """Return the stored problems of each test and of the hunt, the newest first."""
+        problems = self._store.problems_of(self._subjects[part.name].solution)
+        tests = [*part.tests, *part.tests_of(HUNT)]
+        return {test: [each for each in problems if each.test == self._address(test)] for test in tests}
 
-    def _add_limits(self, part: Part, outcome: Outcome) -> None:
-        """Note what a trial or a hunt could not check, what has slowed it down, and its hint."""
-        self.hint = self.hint or outcome.hint
-        self.of_part(part).add_unchecked_rules(outcome.record.unchecked)
+    def version_of(self, part: Part) -> str:
+        return self._subjects[part.name].version
+
+    def remove(self, problems: Iterable[Result]) -> None:
+        self._store.remove(problems)
+
+    def keep_passes_for(self, subjects: Mapping[str, Subject]) -> None:
+        """Let the passes count for a context that the check itself has changed, as when the solution writes a log."""
+        for part, result in self._stored:
+            if subjects[part.name].context != result.context:
+                self._store.add(msgspec.structs.replace(result, context=subjects[part.name].context))
+
+    def _address(self, test: str) -> str:
+        return portable(self._addresses.get(test, test))
+
+    def _result(self, item: Item, seed: int, **fields: object) -> Result:
+        subject = self._subjects[item.part.name]
+        settings = item.repeats.settings if item.repeats else self.settings
+        test = self._address(item.test)
+        result = Result(solution=subject.solution, version=subject.version, test=test, way=item.way, seed=seed)
+        return msgspec.structs.replace(result, settings=settings, **fields)
+
+    # --- new results ---
+
+    def add_entries(self, item: Item, outcome: Outcome, position: int) -> list[Entry]:
+        """Return the entries of a trial or a scenario, keep the new ones, and store it if it must run again."""
+        record = outcome.record
+        self.recorded.setdefault(item.part.name, {}).update(outcome.recorded)
         if outcome.polling and outcome.polling.speedup > (self.polling.speedup if self.polling else 0):
             self.polling = outcome.polling
+        entries = [] if record.cause == "load" else list(entries_of(outcome, item.part, item.check, position))
+        known = {entry.key for entry in self.entries}
+        new = [entry for entry in entries if entry.key not in known]
+        self.entries += new
+        is_problem = new or record.excused or any(outcome.scenario or entry.level != "warning" for entry in entries)
+        if is_problem and record.cause != "import":  # every trial shows an import error, so it needs no stored seed
+            seed = outcome.scenario.seed if outcome.scenario else record.trial
+            fields = {"verdict": verdict_of(record), "kind": kind_of_message(record.message)}
+            self._store.add(self._result(item, seed, is_problem=True, scenario=outcome.scenario, **fields))
+        return entries
 
-    def may_be_unwritten(self, part: Part) -> bool:
-        """Whether a part's first test has failed its own checks in all trials so far."""
-        if part.tests[0] in part.scenarios:
-            return False
-        trials = self.tally(TESTS).count(part.tests[0], failures=["failure"])
-        return part.is_whole and trials.failed == trials.known > 0
+    def add_trial(self, item: Item, outcome: Outcome, entries: Sequence[Entry]) -> State:
+        """Count a test's trial, whose entries have been added. Return its state."""
+        record = outcome.record
+        verdict: Verdict = "rule" if record.passed and outcome.reported_rules else verdict_of(record)
+        notes = (*record.unchecked, *([f"hint: {outcome.hint}"] if outcome.hint else ()))
+        self._add_notes(notes)
+        if verdict in ("passed", "warning") and not entries:
+            self._add_pass(item, record.trial, verdict=verdict, notes=notes)
+            return "passed"
+        if not item.repeats or item.repeats.settings == self.settings:
+            self.tally(item.check).verdicts.setdefault(item.test, {})[record.trial] = verdict
+        return "with a warning" if verdict in ("passed", "warning") and _are_warnings(entries) else "FAILED"
+
+    def add_scenario(self, item: Item, tried: Tried, entries: Sequence[Entry]) -> State:
+        """Count a scenario, or one of its cases, whose entries have been added. Return its state."""
+        self._add_notes(tried.notes)
+        if tried.has_failed:
+            self.tally(HUNT).verdicts.setdefault(item.test, {})[tried.seed] = "failure"
+        if tried.has_failed or entries:
+            return "with a warning" if not tried.has_failed and _are_warnings(entries) else "FAILED"
+        if not item.repeats:
+            fields = {"written": item.written, "situation": tried.situation, "is_reached": tried.is_reached}
+            self._add_pass(item, tried.seed, notes=tried.notes, **fields)
+        return "passed" if tried.is_reached else "not reached"
+
+    def _add_pass(self, item: Item, seed: int, **fields: object) -> None:
+        """A pass with other options cannot stand for the check's own trial."""
+        result = self._result(item, seed, context=self._subjects[item.part.name].context, **fields)
+        if (result.way, result.settings) == (item.check.options, self.settings):
+            self._store.add(result)
+            self._count_pass(item.part, item.check, item.test, result)
+
+    def _count_pass(self, part: Part, check: Check, test: str, result: Result) -> None:
+        self._stored.append((part, result))
+        if result.written:
+            self._written.setdefault((test, result.written), {})[result.situation] = result.is_reached
+        elif result.seed not in (verdicts := self.tally(check).verdicts.setdefault(test, {})):
+            verdicts[result.seed] = result.verdict
+            self._passes[check.name, test] += 1
+
+    def _add_notes(self, notes: Iterable[str]) -> None:
+        if len(self.notes) < MAX_NOTES:
+            self.notes |= dict.fromkeys(notes)
+
+    # --- what is known ---
+
+    def tally(self, check: Check) -> Tally:
+        return self._tallies.setdefault(check.name, Tally())
+
+    def known_state(self, item: Item) -> State | None:
+        """Return the state of an item that need not run, because other trials have passed in its place."""
+        if item.repeats:
+            return None
+        if not item.written:
+            return "passed" if item.number < self._passes[item.check.name, item.test] else None
+        is_reached = self._written.get((item.test, item.written), {}).get("")
+        return None if is_reached is None else "passed" if is_reached else "not reached"
+
+    def passed_cases(self, item: Item) -> list[str]:
+        """Return the situations of a written scenario's cases that have passed."""
+        return list(self._written.get((item.test, item.written), ()))
+
+    def has_test_failed(self, test: str) -> bool:
+        """Whether a test has failed its own checks in a plain trial. After a broken rule, its next trials go on."""
+        return "failure" in self.tally(TESTS).verdicts.get(test, {}).values()
 
     def is_unwritten(self, part: Part) -> bool:
-        """Whether a part's first test fails so reliably that the student has probably not begun the part.
-
-        Only new seeds count, because a seed that has failed before may show a rare mistake.
-        """
-        if not self.may_be_unwritten(part):
+        """Whether a part's first test has failed in all trials so far, so that the student has much left to write."""
+        if part.tests[0] in part.scenarios or not part.is_whole:
             return False
-        new_seeds = range(self.first_seed, self.effort(TESTS, part.tests[0]).next_seed)
-        return self.tally(TESTS).count(part.tests[0], new_seeds).failed >= FAILURES_OF_UNWRITTEN
+        return set(self.tally(TESTS).verdicts.get(part.tests[0], {}).values()) == {"failure"}
 
     def reached(self, parts: Sequence[Part]) -> Sequence[Part]:
         """Return the parts up to the first one that is not written yet. The later ones build on it."""
@@ -216,15 +204,9 @@ class Results:
         return reached
 
     def entries_in(self, part: Part) -> list[Entry]:
-        """Return a part's entries: the worst first, then those of cheaper checks, and then by their tests."""
-        tests = [*part.tests, *part.tests_of(HUNT)]
-
-        def rank(entry: Entry) -> tuple[int, int, int]:
-            return get_args(Level).index(entry.level), ORDER.index(entry.check), tests.index(entry.record.test)
-
-        entries = [entry for entry in self.entries if entry.part == part.name and entry.record.test in tests]
-        entries.sort(key=rank)
-        return entries[:1] if self.is_unwritten(part) else entries
+        """Return a part's entries: the worst first, and then in the order of the queue."""
+        entries = [entry for entry in self.entries if entry.part == part.name]
+        return sorted(entries, key=lambda entry: (get_args(Level).index(entry.level), entry.position))
 
     def reported_rules(self, part: Part) -> frozenset[str]:
         """Return the rules for which a part has a failure."""
@@ -234,59 +216,26 @@ class Results:
                 rules.update(entry.record.broken_rules[:1])  # the first one has failed the trial
         return frozenset(rules)
 
-    def has_failed(self, *parts: Part) -> bool:
-        return any(entry.level == "failure" for part in parts for entry in self.entries_in(part))
+    def has_failed(self, part: Part, test: str = "") -> bool:
+        """Whether a part, or one of its tests, has a failure among its entries."""
+        failures = (entry for entry in self.entries if entry.part == part.name and entry.level == "failure")
+        return any(test in ("", entry.record.test) for entry in failures)
 
-    def groups(self, parts: Sequence[Part]) -> list[list[Entry]]:
-        """Return the entries of each mistake, the earliest part first."""
-        return group_entries(entry for part in self.reached(parts) for entry in self.entries_in(part))
+    def has_hunt_failed(self, part: Part) -> bool:
+        return self.has_failed(part, hunt_of(part.name))
 
-    def mistakes(self, parts: Sequence[Part]) -> list[Entry]:
-        """Return the best entry of each mistake."""
-        return [best for best, *_ in self.groups(parts)]
+    def groups(self, parts: Sequence[Part], shown: Sequence[Entry] = ()) -> list[list[Entry]]:
+        """Return the entries of each mistake, the earliest part first.
 
-    def note_outputs(self, data: dict[str, str]) -> None:
-        """Compare the data files at the end of a check with those at its beginning."""
-        self.outputs.update(_changed(self.data, data))
-
-    def continues_in(self, fresh: Results) -> bool:
-        """Whether these results still hold for the files and tests of a new check."""
-        has_same_names = all(self.addresses.get(test, address) == address for test, address in fresh.addresses.items())
-        return self.version == fresh.version and has_same_names and _changed(self.data, fresh.data) <= self.outputs
-
-    def withdraw_failures(self, check: Check, test: str) -> None:
-        """Set aside the failures that earlier checks have counted. They count again if the test fails again."""
-        verdicts = self.tally(check).verdicts.get(test, {})
-        effort = self.effort(check, test)
-        failed = {seed: verdict for seed, verdict in verdicts.items() if verdict in FAILURES}
-        if check == HUNT and (failed or effort.failures):
-            verdicts.clear()
-            self.of_check(check).efforts[test] = Effort(effort.next_seed)
-        elif failed:
-            effort.seconds *= 1 - len(failed) / len(verdicts)
-            effort.withdrawn |= failed
-            for seed in failed:
-                del verdicts[seed]
+        One entry is enough for an unwritten part and the parts after it, unless the check has `shown` more.
+        """
+        entries, reached = [], self.reached(parts)
+        for part in parts:
+            for place, entry in enumerate(self.entries_in(part)):
+                if entry in shown or (part in reached and not (place and self.is_unwritten(part))):
+                    entries.append(entry)
+        return group_entries(entries)
 
 
-def _changed(before: dict[str, str], after: dict[str, str]) -> set[str]:
-    return {path for path, _ in before.items() ^ after.items()}
-
-
-def load(cache: pytest.Cache | None, key: str, fresh: Results) -> Results:
-    """Return the saved results if they are of the same version. Otherwise return `fresh`."""
-    try:
-        saved = msgspec.convert(cache.get(key, None) if cache is not None else None, Results, str_keys=True)
-    except msgspec.ValidationError:  # there are none, or another release has saved them
-        return fresh
-    if not saved.continues_in(fresh):
-        return fresh
-    saved.addresses |= fresh.addresses
-    saved.data = fresh.data
-    return saved
-
-
-def save(cache: pytest.Cache | None, key: str, results: Results) -> None:
-    if cache is not None:
-        parts = {name: replace(part, recorded={}) for name, part in results.parts.items()}
-        cache.set(key, msgspec.to_builtins(replace(results, entries=[], parts=parts), str_keys=True))
+def _are_warnings(entries: Iterable[Entry]) -> bool:
+    return all(entry.level == "warning" for entry in entries)

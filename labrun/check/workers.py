@@ -101,6 +101,10 @@ class Workers:
         self._virtual: list[Worker] = []
         self._idle: list[Worker] = []  # of the workers for virtual time
 
+    def prepare(self, number: int) -> None:
+        """Start some workers for virtual time, so that they import pytest while this process collects the tests."""
+        self._idle += [self._new_virtual() for _ in range(number)]
+
     def take(self, *, is_real: bool) -> Worker:
         """Return an idle worker. Real threads always get a new one, because they may outlive their trial."""
         if is_real:
@@ -110,6 +114,9 @@ class Workers:
             if worker.is_alive:
                 return worker
             self._close(worker)
+        return self._new_virtual()
+
+    def _new_virtual(self) -> Worker:
         used = {worker.number for worker in self._virtual}
         number = next(number for number in itertools.count() if number not in used)
         self._virtual.append(Worker(number, can_wait=self._prefers_real_threads))

@@ -16,7 +16,7 @@ from labrun.catalog.description import Lab
 from labrun.catalog.own import own_lab_around
 from labrun.command_line.chosen_solutions import is_chosen, own_lab
 from labrun.command_line.editor import is_in_editor
-from labrun.command_line.handout import handout_folder
+from labrun.command_line.handout import handout_folder, is_begun, later_labs
 from labrun.command_line.options import get_option
 from labrun.command_line.settings import FIXTURE, LAB_TEST, is_saved_scenario
 from labrun.solution import package_names
@@ -99,7 +99,7 @@ def own_packages_of(file: Path, config: pytest.Config) -> list[str]:
 def wanted_labs(config: pytest.Config) -> list[Lab]:
     """Return the default lab, and those whose solution an option names or whose parts occur in -m or -k.
 
-    An editor lists all tests of a handout.
+    Without a part there, a handout also runs the labs that the student has begun. An editor lists all its tests.
     """
     if is_in_editor(config) and handout_folder(config):
         return [lab for lab in LABS if (HOME / lab.package).is_dir()]
@@ -111,7 +111,18 @@ def wanted_labs(config: pytest.Config) -> list[Lab]:
         if lab is DEFAULT_LAB or is_chosen(config, lab.subject) or any(part.name in text for part in lab.parts)
     ]
     number = lab_of_named_scenario(config)
-    return [lab for lab in LABS if lab in labs or (lab.number == number > labs[-1].number)]
+    labs += [lab for lab in LABS if lab.number == number > labs[-1].number]
+    if handout_folder(config) and not any(part in text for part in PARTS):
+        labs += filter(is_begun, later_labs())
+    return [lab for lab in LABS if lab in labs]
+
+
+def unstarted_labs(config: pytest.Config) -> list[Lab]:
+    """Return the labs of a handout that a run without a selection leaves out, because they are still the skeleton."""
+    is_selective = config.args_source is config.ArgsSource.ARGS or selecting_text(config).strip()
+    if is_selective or own_lab(config) or not handout_folder(config):
+        return []
+    return [lab for lab in later_labs() if lab not in wanted_labs(config)]
 
 
 def lab_of_named_scenario(config: pytest.Config) -> int:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 from dataclasses import replace
 from pathlib import Path
@@ -20,6 +21,23 @@ def handout_folder(config: pytest.Config) -> Path | None:
     """Return the folder of the project that pytest runs in, if that project is a handout or contains one."""
     folder = config.rootpath.resolve()  # an editor may name it through a link
     return folder if HOME.is_relative_to(folder) and (HOME / MANIFEST).exists() else None
+
+
+def later_labs() -> list[Lab]:
+    """Return the labs after the first one whose tests this copy has."""
+    return [lab for lab in LABS[1:] if (lab.tests / lab.parts[0].file).exists()]
+
+
+@functools.cache
+def is_begun(lab: Lab) -> bool:
+    """Whether the student has changed the code of a later lab's skeleton in this handout."""
+    from labrun.solution.in_folder import Folder, TooMuchSource  # not in other projects, which import this module
+
+    main = HOME / lab.subject.main_file
+    try:
+        return not Folder.on_disk(main.parent).is_unchanged(lab.subject, main.name)
+    except (TooMuchSource, OSError):  # its trials report this
+        return True
 
 
 def read_policy() -> Policy | None:

@@ -13,8 +13,9 @@ from typing import Any, NamedTuple, get_args
 
 import pytest
 
-from labrun.catalog import DEFAULT_LAB, LABS, PIECES, own
+from labrun.catalog import LABS, PIECES, own
 from labrun.command_line import pytest_internals
+from labrun.command_line.handout import default_paper, later_labs
 from labrun.lab_files import has_references
 from labrun.scoring import PaperRules
 
@@ -57,11 +58,10 @@ def parse_fields(text: str) -> tuple[str, ...]:
 
 
 class Amount(NamedTuple):
-    """How long a hunt lasts. One of the first two fields is None."""
+    """How long a hunt lasts. One of the fields is None."""
 
     seconds: float | None = None  # of real time
     scenarios: int | None = None
-    is_one_round: bool = False  # whether it ends earlier, after the walks that --check needs
 
     @property
     def word(self) -> str:
@@ -78,8 +78,8 @@ class Amount(NamedTuple):
 
 
 DEFAULT_AMOUNT = "30"
-MAX_CHECK = 120  # s, if --check has no value
-MAX_FIRST_ROUND = 600  # s, if it also finds nothing
+MAX_CHECK = 600  # s, if --check has no value
+MAX_CHECK_WITH_MISTAKES = 120  # s, once such a check has found a mistake
 DEFAULTS_IF_ALONE = {"--hunt": DEFAULT_AMOUNT, "--check": ""}
 """The options whose value may be omitted."""
 
@@ -102,6 +102,11 @@ def parse_amount(text: str) -> Amount:
 
 
 TRIALS_HELP = "run each lab test N times, each time with a different seed"
+PAPER_HELP = "fail a test if the solution's messages break a rule of the Raft paper, such as one vote per term"
+PAPER_RULES_HELP = (
+    "how to treat a violation of the Raft paper's rules in a trial that otherwise passes: 'off' ignores it, 'warn' "
+    "prints a warning, 'safety' fails the trial if the violation is one of safety, and 'fail' always does, like --paper"
+)
 FLAG: dict[str, Any] = {"action": "store_true"}
 
 OPTIONS: dict[str, dict[str, Any]] = {
@@ -112,10 +117,9 @@ OPTIONS: dict[str, dict[str, Any]] = {
         "nargs": "?",
         "const": "",
         "type": _parse_seconds,
-        "help": "check whether your solution is done: run the tests in every mode, including hunts, the race "
-        "detector and real threads, on all cores. Checking unchanged code again continues with new seeds. "
-        f"SECONDS is the time limit. The default is {MAX_CHECK}, extended to at most {MAX_FIRST_ROUND} if "
-        "nothing has been found and required trials remain",
+        "help": "check whether your solution is done: run the scenarios and the tests in every mode, on all cores, and "
+        "print each mistake when it is found. With -x, stop at the first one. SECONDS sets a time limit (default: "
+        f"{MAX_CHECK}), and any time that is left goes to further trials",
     },
     "--trials": {"metavar": "N", "type": parse_count, "help": f"{TRIALS_HELP} (default: the 'trials' ini setting)"},
     "--seed": {
@@ -144,14 +148,11 @@ OPTIONS: dict[str, dict[str, Any]] = {
     },
     "--paper": {
         **FLAG,
-        "help": "fail a test if the solution's messages break a rule of the Raft paper, such as one vote per term. "
-        "By default, only a violation of safety, such as two leaders in one term, fails a test",
+        "help": f"{PAPER_HELP}. By default, only a violation of safety, such as two leaders in one term, fails a test",
     },
     "--paper-rules": {
         "choices": get_args(PaperRules),
-        "help": "how to treat a violation of the Raft paper's rules in a trial that otherwise passes: 'off' ignores "
-        "it, 'warn' prints a warning, 'safety' fails the trial if the violation is one of safety, and 'fail' always "
-        "does, like --paper (default: the setting in a handout's policy, or safety)",
+        "help": f"{PAPER_RULES_HELP} (default: the setting in a handout's policy, or safety)",
     },
     "--inspect": {
         **FLAG,
@@ -194,7 +195,7 @@ OPTIONS: dict[str, dict[str, Any]] = {
     },
 }
 
-EVERYDAY_OPTIONS = ("--sim", "--check", "--trials", "--seed", "--picture", DEFAULT_LAB.subject.option)
+EVERYDAY_OPTIONS = ("--check", "--sim", "--seed", "--picture", "--hunt")
 """The options that students need. `pytest --help` shows them first, in this order."""
 
 TAKEN_NAMES = pytest.StashKey[list[str]]()
@@ -206,10 +207,10 @@ def add_options(config: pytest.Config, parser: pytest.Parser) -> None:
     taken = pytest_internals.option_names(parser)
     everyday = pytest_internals.first_group(parser, "everyday lab", "the lab: everyday options; -m PART selects a part")
     others = parser.getgroup("lab", "the lab: more options")
-    unlisted = _options_without_use() if config.known_args_namespace.help else set()
+    helps = _helps_in_this_copy() if config.known_args_namespace.help else {}
     for name in dict.fromkeys([*EVERYDAY_OPTIONS, *OPTIONS]):
         if name not in taken:
-            attributes = OPTIONS[name] | {"help": argparse.SUPPRESS} if name in unlisted else OPTIONS[name]
+            attributes = OPTIONS[name] | {"help": helps[name]} if name in helps else OPTIONS[name]
             (everyday if name in EVERYDAY_OPTIONS else others).addoption(name, dest=_dest(name), **attributes)
     config.stash[TAKEN_NAMES] = [name for name in OPTIONS if name in taken]
     if pytest_internals.is_integer_setting(config, "trials") and not pytest_internals.has_ini_setting(parser, "trials"):
@@ -223,11 +224,16 @@ def add_options(config: pytest.Config, parser: pytest.Parser) -> None:
         parser.addini("timeout", "has no effect, because pytest-timeout is not loaded", default="")
 
 
-def _options_without_use() -> set[str]:
-    """Return the options that a handout cannot use, because it lacks a lab's tests or the reference solutions."""
-    absent = [lab for lab in LABS[1:] if not (lab.tests / lab.parts[0].file).exists()]
-    options = {lab.subject.option for lab in absent}
-    return options if has_references() else options | {"--which-half"}
+def _helps_in_this_copy() -> dict[str, str]:
+    """Return the help texts that differ in a handout. It hides the options that need a missing lab or a reference."""
+    helps = {lab.subject.option: argparse.SUPPRESS for lab in LABS[1:] if lab not in later_labs()}
+    if has_references():
+        return helps
+    for piece in PIECES:
+        helps.setdefault(piece.option, f"test another {piece.name} than the one in {piece.default}")
+    helps["--paper"] = f"{PAPER_HELP}; the same as --paper-rules fail"
+    helps["--paper-rules"] = f"{PAPER_RULES_HELP} (default in your course: {default_paper()})"
+    return helps | {"--which-half": argparse.SUPPRESS}
 
 
 def release_names(config: pytest.Config) -> None:

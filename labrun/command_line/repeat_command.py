@@ -103,7 +103,7 @@ def _selecting_words(config: pytest.Config, trial: TrialId) -> list[str]:
 
 
 def note_about_check(config: pytest.Config) -> str | None:
-    """A line that mentions --check, for a run of whole parts with a student's own solution."""
+    """Say what a run of whole parts with a student's own solution has not tried, and give the command for that."""
     s = get_settings(config)
     solutions = s.solutions.of(s.lab)
     is_reference = all(map(solutions.is_reference, solutions))
@@ -111,4 +111,11 @@ def note_about_check(config: pytest.Config) -> str | None:
     if (is_reference and has_references()) or is_selective or config.get_verbosity() < 0:
         return None
     parts = ["-m", config.option.markexpr] if config.option.markexpr else []
-    return f"Am I done? Run: {shell.join(['pytest', *parts, *s.repeatable, '--check'])}"
+    untried = {
+        "the tests": bool(s.hunt),
+        "scenarios": s.lab.has_hunts and not s.hunt,
+        "races": s.race_share is None,
+        "more seeds": s.trials == 1,
+    }
+    names = [name for name in untried if untried[name]][:2] or ["the other modes"]
+    return f"Not tried yet: {', '.join(names)}. Run: {shell.join(['pytest', *parts, *s.repeatable, '--check', '-x'])}"

@@ -6,6 +6,7 @@ that has failed in any earlier run keeps its seed, until it has passed with that
 
 from __future__ import annotations
 
+import os
 import random
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -14,13 +15,10 @@ import pytest
 
 from labrun.command_line.editor import is_in_editor
 from labrun.command_line.options import get_option
-from labrun.known_failures import FORMAT, KnownFailures
-from labrun.record import Record
+from labrun.result_store import LastRun, ResultStore, store_of
 from labrun.trial_id import TrialId, function_in, portable
 
 MAX_SEED = 2**31
-SAVED_SEED = f"lab-{FORMAT}/seed"  # a key in pytest's cache
-FAILED_SEEDS = f"lab-{FORMAT}/failed-seeds"  # another one; see Seeds.failed
 FAILURES_FIRST = ("failedfirst", "stepwise", "stepwise_skip", "stepwise_reset")  # pytest's names for --ff and --sw
 
 _RANDOM_SEED = pytest.StashKey[int]()
@@ -73,11 +71,6 @@ def _address_in(name: str) -> str:
     return name.rpartition(" ")[0]
 
 
-def _failed_seeds(cache: pytest.Cache) -> dict[str, int]:
-    """Return the seed of each trial's last failure, by `_name_of`."""
-    return dict(cache.get(FAILED_SEEDS, {}))
-
-
 def last_failed(config: pytest.Config) -> list[str]:
     """Return the node ids that --lf, --ff or --sw repeats; none without these options."""
     return list(config.cache.get("cache/lastfailed", {})) if _repeats_failures(config) else []
@@ -90,7 +83,7 @@ def unrepeated_seeds(config: pytest.Config, selected: Iterable[TrialId]) -> dict
     """
     if not config.getoption("lf", False) or get_option(config, "--seed") is not None:
         return {}
-    failed = _failed_seeds(config.cache)
+    failed = _failed_seeds(store_of(config))
     selected_tests = set()
     repeated = set()
     for trial in selected:
@@ -120,76 +113,58 @@ def read_seeds(config: pytest.Config) -> Seeds:
     seed = get_option(config, "--seed")
     if seed is None:
         new = config.stash.setdefault(_RANDOM_SEED, random.SystemRandom().randrange(MAX_SEED))
-        if is_in_editor(config) and hasattr(config, "cache"):  # a click runs one trial, but any may have failed
-            seeds = _failed_seeds(config.cache)
+        if is_in_editor(config):  # a click runs one trial, but any may have failed
+            seeds = _failed_seeds(store_of(config))
             return Seeds(new, failed={f"{_address_in(name)} 0": seed for name, seed in seeds.items()} | seeds)
         if not _repeats_failures(config):
             return Seeds(new)
         # pytest forgets a failure after a pass with any seed, and then runs all tests. The lab still has its seed.
-        return Seeds(new, failed=_failed_seeds(config.cache))
+        return Seeds(new, failed=_failed_seeds(store_of(config)))
     if isinstance(seed, int):
         return Seeds(seed)
-    cache = getattr(config, "cache", None)  # None with -p no:cacheprovider
-    first = cache.get(SAVED_SEED, None) if cache else None
-    if cache is None or first is None:
+    store = store_of(config)
+    if store.last_run is None:
         raise pytest.UsageError(f"--seed {seed}: there is no previous run in this folder")
     if seed == "last":
-        return Seeds(int(first))
-    failed = known_failures(config).last_run()
+        return Seeds(store.last_run.seed)
+    failed = _failed_trials(store, store.last_run)
     if not failed:
         raise pytest.UsageError("--seed failed: no trial failed in the previous run. After a hunt, use --lf")
-    return Seeds(int(first), failed, _failed_seeds(cache))
+    return Seeds(store.last_run.seed, failed, _failed_seeds(store))
 
 
-def known_failures(config: pytest.Config) -> KnownFailures:
-    """Return the project's store of known failures."""
-    return KnownFailures.in_cache(getattr(config, "cache", None))
+def begin_run(store: ResultStore, seeds: Seeds, selected: Sequence[TrialId]) -> str:
+    """Store a run for `--seed last` and `--seed failed`, and return its name."""
+    last = store.last_run
+    if last and seeds.only is not None:  # so the trials that this run does not reach still count as failed
+        return last.name
+    only_repeats = seeds.failed and all(_name_of(trial) in seeds.failed for trial in selected)  # of other seeds
+    run = LastRun(os.urandom(6).hex(), last.seed if last and only_repeats else seeds.first)
+    store.add(run)
+    return run.name
 
 
-def save_seeds(
-    config: pytest.Config, seeds: Seeds, selected: Sequence[TrialId], records: Sequence[Record] = ()
-) -> None:
-    """Save the seed for `--seed last`, and for `--seed failed` the failed trials by the addresses of their tests.
-
-    These include the trials that this run should have repeated but has not reached.
-    """
-    cache = getattr(config, "cache", None)
-    if not cache:
-        return
-    addresses = {trial.test: portable(trial.address) for trial in selected}
-    failed = {addresses.get(test, test): set(trials) for test, trials in (seeds.only or {}).items()}
-    of_hunts = {trial.test for trial in selected if trial.is_hunt}
-    for record in (record for record in records if record.test not in of_hunts):
-        trials = failed.setdefault(addresses.get(record.test, record.test), set())
-        if record.passed:
-            trials.discard(record.trial)
-        else:
-            trials.add(record.trial)
-    known_failures(config).set_last_run({test: sorted(trials) for test, trials in failed.items() if trials})
-    only_repeats = seeds.failed and all(_name_of(trial) in seeds.failed for trial in selected)
-    if not only_repeats:  # otherwise no trial has used this seed
-        cache.set(SAVED_SEED, seeds.first)
-    _save_failed_seeds(cache, selected, records)
+def _failed_trials(store: ResultStore, run: LastRun) -> dict[str, list[int]]:
+    """Return the numbers of the trials that have failed in a run, by the addresses of their tests."""
+    newest = {(result.test, result.trial): result for result in store if result.run == run.name}
+    failed: dict[str, list[int]] = {}
+    for (test, trial), result in sorted(newest.items()):
+        if result.has_failed:
+            failed.setdefault(test, []).append(trial)
+    return failed
 
 
-def _save_failed_seeds(cache: pytest.Cache, selected: Sequence[TrialId], records: Sequence[Record]) -> None:
-    """Keep the seed of each failed trial, and forget a seed with which its test has passed, in whichever trial."""
-    names = {trial.key: _name_of(trial) for trial in selected}
-    passed = set()
-    failed = {}
-    for record in records:
-        if name := names.get(record.key):
-            if record.passed:
-                passed.add((_address_in(name), record.seed))
+def _failed_seeds(store: ResultStore) -> dict[str, int]:
+    """Return the seed of each trial's last failure, by `_name_of`, unless its test has since passed with that seed."""
+    by_test: dict[str, dict[int, int]] = {}  # the seed of each trial
+    for result in (result for result in store if result.run):
+        seeds = by_test.setdefault(result.test, {})
+        for other in [trial for trial, seed in seeds.items() if seed == result.seed]:
+            if result.has_failed:
+                # `--seed 3` repeats the failure of a later trial as trial 0. Swap their seeds, so that neither is lost.
+                seeds[other] = seeds.get(result.trial, result.seed)
             else:
-                failed[name] = record.seed
-    saved = _failed_seeds(cache)
-    seeds = {name: seed for name, seed in saved.items() if (_address_in(name), seed) not in passed}
-    for name, seed in failed.items():
-        # `--seed 3` repeats the failure of a later trial as trial 0. Swap their seeds, so that neither is lost.
-        for other in seeds:
-            if seeds[other] == seed and _address_in(other) == _address_in(name):
-                seeds[other] = seeds.get(name, seed)
-        seeds[name] = seed
-    if seeds != saved:
-        cache.set(FAILED_SEEDS, seeds)
+                del seeds[other]
+        if result.has_failed:
+            seeds[result.trial] = result.seed
+    return {f"{test} {trial}": seed for test, seeds in by_test.items() for trial, seed in seeds.items()}

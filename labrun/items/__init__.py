@@ -9,10 +9,10 @@ import pytest
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from labrun.hunt.search import Hunt
     from labrun.items.item_runner import ItemRunner
-    from labrun.known_failures import SavedScenario
     from labrun.record import Record
+    from labrun.result_store import SavedScenario
+    from labrun.scenario import Tried
 
 RUNNER: pytest.StashKey[ItemRunner] = pytest.StashKey()
 """The key under which the pytest item of a lab test keeps its runner."""
@@ -31,8 +31,8 @@ class WorkerConnection(Protocol):
     def report_scenario(self, record: Record, text: str, scenario: SavedScenario) -> None:
         """Report a scenario with a new symptom, while its hunt goes on. `text` is the whole message."""
 
-    def report_progress(self, hunt: Hunt) -> None:
-        """Report the scenarios that a hunt has finished, so that they count even if the hunt is stopped."""
+    def report_tried(self, tried: Tried) -> None:
+        """Report the end of a scenario, so that it counts even if the hunt is stopped."""
 
     def keep_unexplained(self, record: Record, scenario: SavedScenario | None) -> None:
         """Leave a failure for the case that this process ends before it has explained the failure."""

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from labrpc.harness.wording import listed
+from labrpc.harness.wording import joined, listed
 from labrun.catalog import PIECES
-from labrun.command_line.collection import is_of_hunts
+from labrun.command_line.collection import is_of_hunts, unstarted_labs
 from labrun.command_line.options import OPTIONS, get_option
 from labrun.command_line.seeds import unrepeated_seeds
 from labrun.command_line.settings import FIXTURE, USE_PRINTED_COMMAND, get_settings
@@ -27,6 +27,7 @@ MIN_SAVED_TIME = 10.0  # s from which the lab suggests more processes; starting 
 def notes_on_run(config: pytest.Config, selection: Selection) -> list[str]:
     """Return the lines for the end of a run."""
     notes = [_note_for_other_folder(config), _note_for_hunt(config), _note_for_open_seeds(config, selection)]
+    notes.append(_note_for_unstarted_labs(config))
     if get_option(config, "--check"):
         notes.append(_note_for_hidden_runs(config))
     else:  # the screen of a check lists these tests
@@ -63,6 +64,13 @@ def _note_for_other_folder(config: pytest.Config) -> str | None:
     if not copies or copies[0].samefile(HOME):
         return None
     return f"this environment has the lab of another folder, {HOME}. To use this one, run: {install_command()}"
+
+
+def _note_for_unstarted_labs(config: pytest.Config) -> str | None:
+    labs = unstarted_labs(config)
+    if not labs:
+        return None
+    return f"not started, and so not run: {joined(f'{lab.name} ({lab.package})' for lab in labs)}"
 
 
 def _note_for_other_tests(config: pytest.Config, tests: Sequence[str]) -> str | None:

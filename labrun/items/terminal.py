@@ -22,7 +22,6 @@ from labrun.command_line.collection import explain_empty_selection, note_for_mis
 from labrun.command_line.current_course_names import note_for_empty_selection, note_for_other_part
 from labrun.command_line.output_encoding import escape_what_output_cannot_hold
 from labrun.command_line.repeat_command import note_about_check
-from labrun.command_line.seeds import known_failures, save_seeds
 from labrun.command_line.settings import (
     Settings,
     existing_settings,
@@ -42,9 +41,9 @@ from labrun.items.run_summary import (
     inspection_lines,
     unchecked_lines,
 )
-from labrun.items.seen_failures import SeenFailures
 from labrun.items.selected_trials import SelectedTrials, list_seeds
 from labrun.items.shared_folder import InterruptedTrial, load_interrupted
+from labrun.items.stored_trials import StoredTrials
 from labrun.items.substitute_record import add_substitute_record
 from labrun.items.terminal_details import details_of
 from labrun.items.tested_version import note_for_edits, pin_solutions
@@ -54,6 +53,7 @@ from labrun.layout.sections import Screen, Section, explanation_of, fit_failure,
 from labrun.layout.wrapping import count_rows, wrap, wrap_traceback
 from labrun.mistakes import failures_by_mistake
 from labrun.record import Kind, Record
+from labrun.result_store import store_of
 
 if TYPE_CHECKING:
     from labrun.items.hunts.checklist import Checklist, Line
@@ -83,7 +83,7 @@ class Terminal:
         self._has_begun = False
         self._progress = progress_line(config)
         self._remote_progress = contextlib.ExitStack()  # shows the time while the workers of xdist run
-        self._seen_failures: SeenFailures | None = None  # from the first test on
+        self._stored: StoredTrials | None = None  # from the first test on
         self._checklist: Checklist | None = None  # from the first test on, in a run with hunts
         self._file_of_line: Path | None = None  # the test file of the last line, if the cursor is below that line
 
@@ -189,8 +189,7 @@ class Terminal:
         self._has_begun = True
         escape_what_output_cannot_hold()  # the controller of xdist has collected nothing
         self._progress.open(self.config)
-        self._seen_failures = SeenFailures(known_failures(self.config), s, self.config.rootpath, self._selected.trials)
-        save_seeds(self.config, s.seeds, self._selected.trials)
+        self._stored = StoredTrials(store_of(self.config), s, self.config.rootpath, self._selected.trials)
         if self.report and s.seeds.failed and self._selected.trials:
             first = self._selected.trials[0]
             self.report.set_first_seed(s.seeds.for_trial(first).of(first.trial))
@@ -288,10 +287,10 @@ class Terminal:
         self._picture_error = self._picture_error or details_of(report).picture_error
         if notes := details_of(report).notes:
             self._last_notes[record.test] = list(notes)
-        if self._seen_failures and (trial := self._selected.by_nodeid.get(report.nodeid)):
-            if note := self._seen_failures.note_on_pass(trial, record):
+        if self._stored and (trial := self._selected.by_nodeid.get(report.nodeid)):
+            if note := self._stored.note_on_pass(trial, record):
                 self._last_notes.setdefault(record.test, []).append(note)
-            self._seen_failures.remember(trial, record)
+            self._stored.add(trial, record)
 
     def _about_own_run(self, report: pytest.TestReport, record: Record) -> pytest.TestReport:
         """Return the report for a trial's log, which lies beside the journal and the picture of the same trial."""
@@ -366,9 +365,7 @@ class Terminal:
         self._remote_progress.close()
         for nodeid in list(self._undecided):
             self._report_pass(nodeid)
-        if self.records:
-            save_seeds(self.config, get_settings(self.config).seeds, self._selected.trials, self.records)
-        elif not session.testscollected:  # also if pytest has refused a marker such as 3C
+        if not (self.records or session.testscollected):  # also if pytest has refused a marker such as 3C
             self._explain_empty_selection(session.exitstatus)
 
     def _explain_empty_selection(self, exitstatus: int) -> None:
@@ -543,9 +540,9 @@ class Terminal:
         reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {list_seeds(seeds)}")
         missing = self._selected.describe_missing(s.seeds)
         in_order = sorted(self.records, key=self._selected.place_of)
-        rows = 1 + len({record.test for record in self.records})  # sentences follow them
-        for n, line in enumerate([*trials_table(in_order), *missing, "", *repeat_lines(in_order)]):
-            reporter.write_line(line if n < rows else self._wrapped(line))
+        table = trials_table(in_order, terminal_width(self.config) if self._is_terminal else None)
+        for line in [*table, *missing, "", *repeat_lines(in_order)]:
+            reporter.write_line(self._wrapped(line))
 
     def _open_picture(self, pictures: list[str | None]) -> str:
         """Open the first picture that exists, and return a line with its path."""

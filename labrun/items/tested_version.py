@@ -14,7 +14,7 @@ from labrun.catalog.description import Lab
 from labrun.command_line.settings import get_settings
 from labrun.items import WORKER
 from labrun.items.shared_folder import agree_on
-from labrun.known_failures import digest
+from labrun.result_store import digest
 from labrun.solution.locate import Solution, SolutionError
 
 

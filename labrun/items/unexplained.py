@@ -16,9 +16,9 @@ from labrun.command_line.settings import Settings
 from labrun.items import WORKER
 from labrun.items.identities import TRIAL
 from labrun.items.shared_folder import share, shared_folder
-from labrun.known_failures import SavedScenario
 from labrun.layout.sections import REPEAT_WITH
 from labrun.record import Cause, Record, from_line, to_line
+from labrun.result_store import SavedScenario
 
 
 def plain_failure(item: pytest.Item, settings: Settings, cause: Cause, message: str) -> Record:

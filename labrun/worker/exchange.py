@@ -3,8 +3,7 @@
 task.json        Task: written before the worker starts
 current          the Record that stands for the running trial if the worker ends during it
 unexplained      the Outcome of a failure, while hidden runs explain it (labrun.items.unexplained)
-progress         the Progress of a hunt of --check, after its last scenario
-outcomes.jsonl   one line for each trial that has ended, an Outcome or a Skip
+outcomes.jsonl   one line for each trial that has ended, an Outcome or a Skip; for --check also each Tried
 listing.json     Listing: written in place of running trials, with --collect-only
 """
 
@@ -17,14 +16,13 @@ from typing import Any
 import msgspec
 
 from labrun.items.lifecycle.claims import Answer
-from labrun.known_failures import SavedScenario
 from labrun.record import Record
-from labrun.scenario import Tries
+from labrun.result_store import SavedScenario
 from labrun.trial_id import Key, TrialId
 from labrun.watchers.polling import Polling
 
 TASK, CURRENT, OUTCOMES, LISTING = "task.json", "current", "outcomes.jsonl", "listing.json"
-UNEXPLAINED, PROGRESS = "unexplained", "progress"
+UNEXPLAINED = "unexplained"
 OPTION = "--lab-job"
 
 
@@ -36,11 +34,10 @@ class Task:
     called: str = ""  # for repeat commands: the student's name for the solution, if the worker runs a copy
     servers: dict[str, Any] | None = None  # only for a grader's judge: the sandbox and the limits of its servers
     settings: list[str] = field(default_factory=list)  # for repeat commands: the user's options of pytest itself
-    hunts_one_round: bool = False  # whether a hunt ends after the walks that "Done" needs
     recorded: dict[str, Answer] | None = None  # only for --check: Claims.answers of earlier jobs
     reported_rules: frozenset[str] = frozenset()  # only for --check: the rules that it has reported already
     scenarios: tuple[SavedScenario, ...] = ()  # only for --check: a hunt runs these in place of a search
-    # The same for written scenarios, by their names: the situations of the cases to run, or none for all cases.
+    # The same for written scenarios, by their names: the situations of the cases that have passed already.
     written: dict[str, list[str]] = field(default_factory=dict)
 
     def write(self, folder: Path) -> None:
@@ -62,30 +59,15 @@ class Outcome(msgspec.Struct, frozen=True, tag=True):
     record: Record  # it names its test as the task does
     text: str = ""  # the whole message of a failure
     warnings: tuple[str, ...] = ()  # that are not in the record
-    scenarios: int = 0  # the new walks of a hunt
-    failures: int = 0  # among these
-    written: dict[str, Tries] = {}  # of a hunt, by situation
-    cases: dict[str, list[str]] = {}  # of a hunt's written scenarios; see Hunt
     polling: Polling | None = None  # in an inspected trial
     hint: str = ""  # of the rules, if --check should mention it
     recorded: dict[str, Answer] = {}  # as in Task
     scenario: SavedScenario | None = None  # if the record describes a single scenario of a hunt that goes on
     reported_rules: tuple[str, ...] = ()  # those of the Task that were broken, which the record leaves out
-    doubts: tuple[str, ...] = ()  # for each of the Task's scenarios: why its pass proves nothing, or ""
 
     @property
     def key(self) -> Key:
         return self.record.key
-
-
-class Progress(msgspec.Struct, frozen=True):
-    """The scenarios that a running hunt has finished. Its Outcome includes them."""
-
-    seconds: float
-    scenarios: int  # the new walks
-    failures: int
-    written: dict[str, Tries]  # by situation
-    cases: dict[str, list[str]]  # see Hunt
 
 
 class Skip(msgspec.Struct, frozen=True, tag=True):

@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Generator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 import pytest
@@ -20,24 +20,20 @@ from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, tri
 from labrun.items.lifecycle.claims import claims_of
 from labrun.items.substitute_record import substitute_record
 from labrun.items.terminal_details import details_of
-from labrun.known_failures import SavedScenario
 from labrun.record import Record, to_line
+from labrun.result_store import SavedScenario
+from labrun.scenario import Tried
 from labrun.trial_id import Key
 from labrun.worker.exchange import (
     CURRENT,
     OPTION,
     OUTCOMES,
-    PROGRESS,
     UNEXPLAINED,
     Listing,
     Outcome,
-    Progress,
     Skip,
     Task,
 )
-
-if TYPE_CHECKING:
-    from labrun.hunt.search import Hunt
 
 EXPECTS_FAILURE = "is marked with xfail, so it cannot give a verdict"
 
@@ -105,8 +101,6 @@ class _WorkerPlugin:
             only.setdefault(test, []).append(trial)
         s = get_settings(config)
         s.seeds = Seeds(s.seeds.first, only)
-        if s.hunt:
-            s.hunt = s.hunt._replace(is_one_round=self._task.hunts_one_round)
         self._recorded = claims_of(config).answers = dict(self._task.recorded or {})
         s.reported_rules = self._task.reported_rules
         self.is_of_check = self._task.recorded is not None
@@ -121,16 +115,15 @@ class _WorkerPlugin:
         self._write(Outcome(record, text, recorded=self._recorded, scenario=scenario, reported_rules=reported))
         (self._folder / UNEXPLAINED).unlink(missing_ok=True)
 
-    def report_progress(self, hunt: Hunt) -> None:
-        progress = Progress(hunt.seconds, hunt.walks, hunt.failures, hunt.written, hunt.cases)
-        self._replace(PROGRESS, msgspec.json.encode(progress))
+    def report_tried(self, tried: Tried) -> None:
+        self._write(tried)
 
     def keep_unexplained(self, record: Record, scenario: SavedScenario | None) -> None:
         self._replace(UNEXPLAINED, msgspec.json.encode(Outcome(record.changed(test=self._test), scenario=scenario)))
 
-    def _write(self, ending: Outcome | Skip) -> None:
+    def _write(self, line: Outcome | Tried | Skip) -> None:
         with (self._folder / OUTCOMES).open("ab") as file:
-            file.write(msgspec.json.encode(ending) + b"\n")
+            file.write(msgspec.json.encode(line) + b"\n")
 
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
         self._modules.add(metafunc.module.__name__)
@@ -221,15 +214,8 @@ def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
     if runner is None:
         return Outcome(record, text)
     outcome = Outcome(record, text, polling=runner.explained.polling, reported_rules=runner.broken_reported_rules())
-    if hunt := getattr(runner, "hunt", None):
-        return msgspec.structs.replace(
-            outcome,
-            scenarios=hunt.walks,
-            failures=hunt.failures,
-            written=hunt.written,
-            cases=hunt.cases,
-            doubts=tuple(getattr(runner, "doubts", ())),
-        )
+    if item.stash[TRIAL].is_hunt:
+        return outcome
     if runner.execution.rules and record.passed and not record.commands:  # commands may cause bursts of requests
         return msgspec.structs.replace(outcome, hint=runner.execution.rules.mentioned_hint)
     return outcome

@@ -90,13 +90,6 @@ def lab(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Lab:
     return Lab(pytester)
 
 
-@pytest.fixture
-def short_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let each `pytest --check` that the test starts end soon after its last new mistake."""
-    monkeypatch.setenv("PYTHONPATH", str(REPOSITORY))
-    monkeypatch.setenv("PYTEST_PLUGINS", "tests.harness.short_checks")
-
-
 @pytest.fixture(autouse=True, scope="session")
 def _ctrl_c_not_ignored() -> None:
     """Let SIGINT work in all processes of the tests, although a shell starts background jobs with it ignored."""

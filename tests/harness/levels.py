@@ -50,7 +50,7 @@ QUICK_FILES = (
     "test_labrun/items/test_terminal.py",
     "test_labrun/layout",
     "test_labrun/solution",
-    "test_labrun/test_known_failures.py",
+    "test_labrun/test_result_store.py",
     "test_labrun/test_trial_id.py",
     # the verdict of a trial
     "test_labrun/guards",
@@ -66,8 +66,8 @@ QUICK_FILES = (
     "test_labrun/watchers",
     # scores
     "test_labrun/check/test_estimate.py",
-    "test_labrun/check/test_lazy_annotations.py",
-    "test_labrun/check/test_newer_syntax.py",
+    "test_labrun/check/test_course_python.py",
+    "test_labrun/check/test_queue.py",
     "test_labrun/test_scoring.py",
     "test_labrun/test_tally.py",
     "test_labgrade/base/test_policy.py",

@@ -113,17 +113,28 @@ def _title_of(part: str) -> Line:
 
 def _line_of_subject(key: tuple[str, str, str], entries: list[_Entry]) -> Line:
     _, part, name = key
-    states = Counter(entry.state or "not run" for entry in entries)
+    states: Counter[State] = Counter(entry.state or "not run" for entry in entries)
     tried, cases = sum(entry.coverage.tried for entry in entries), sum(entry.coverage.cases for entry in entries)
     worst = next(state for state in STATES if states[state])
     if entries[0].written is None:
         result = f"{tried} passed" if worst == "passed" else f"one {worst}" if tried or worst != "not run" else worst
-    elif set(states) == {"not run"}:
-        result = worst
-    else:
-        result = ", ".join(f"{states[state]} {state}" for state in STATES if states[state])
-        result += f" ({tried} of {cases} cases)" if tried < cases else ""
-    return Line(f"  {part}  {name:{SUBJECT_WIDTH}}{result}", _colour_of(worst))
+        return line_of(part, name, states, result)
+    has_cases_left = tried < cases and worst != "not run"
+    return line_of(
+        part, name, states, count_states(states) + (f" ({tried} of {cases} cases)" if has_cases_left else "")
+    )
+
+
+def count_states(states: Counter[State]) -> str:
+    if set(states) == {"not run"}:
+        return "not run"
+    return ", ".join(f"{states[state]} {state}" for state in STATES if states[state])
+
+
+def line_of(part: str, subject: str, states: Counter[State], result: str) -> Line:
+    """Return the line of a subject, in the colour of its worst state."""
+    worst = next(state for state in STATES if states[state])
+    return Line(f"  {part}  {subject:{SUBJECT_WIDTH}}{result}", _colour_of(worst))
 
 
 def _lines_of_scenario(entry: _Entry) -> Iterator[Line]:

@@ -12,6 +12,7 @@ recording, and only that run is reported.
 
 from __future__ import annotations
 
+import time
 import traceback
 import warnings
 from abc import abstractmethod
@@ -38,8 +39,8 @@ from labrun.items.item_runner import ItemRunner
 from labrun.items.lifecycle.claims import Answer, claims_of
 from labrun.items.lifecycle.explaining import diagnose
 from labrun.items.unexplained import keep_unexplained, plain_failure
-from labrun.known_failures import SavedScenario, digest
 from labrun.record import Record, cause_of, facts_of, message_of
+from labrun.result_store import SavedScenario, digest
 from labrun.scenario import Scenario
 from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
@@ -52,6 +53,8 @@ from labwatch.findings.explanation import Explanation, Mistake
 __tracebackhide__ = True
 
 MAX_STACK = 5  # lines
+MIN_TRIES, MAX_TRIES = 3, 20  # of a stored scenario
+ENOUGH_SECONDS = 2.0  # for these tries
 ONE_WALK = Amount(scenarios=1)
 TIME_TO_SHRINK = Amount(seconds=300)  # for the command that shrinks a walk further
 NO_TIME_TO_EXPLAIN = "the hunt had no time left to explain this failure; the command below repeats and explains it"
@@ -87,7 +90,7 @@ class HuntRunner(ItemRunner):
         self.target = targets[node.part]
         self.hunt = Hunt(self.target, s.seeds.of(node.trial), amount, self._after_each_run)
         self.hunt.inspect = self.inspect_scenario if s.inspect else None
-        self.doubts: list[str] = []  # for each run of a known failure: why a pass proves nothing, or ""
+        self.doubt = ""  # why the passes of the last stored scenario prove nothing
         self.error: Exception | None = None  # of `execution`
         self.progress_line = progress_line(item.config)
         self.execution = self.target.new_run(Scenario(), self.hunt.seed)
@@ -139,17 +142,29 @@ class HuntRunner(ItemRunner):
         keep_unexplained(self.item.config, record.changed(repeat=self.command(outcome)), to_saved(outcome))
         self._has_kept_failure = True
 
-    # --- known failures ---
+    # --- earlier failures ---
 
-    def try_saved(self, saved: SavedScenario) -> Outcome:
-        """Run a stored scenario, and note in `doubts` whether it has tested what it once did."""
-        scenario = saved.scenario
+    def fails_again(self, saved: SavedScenario) -> bool:
+        """Repeat a stored scenario, and set `doubt`.
+
+        A seed may give another run after an edit, so a walk gets further seeds. A written scenario runs with new seeds
+        anyway, and gets further ones only until it has reached its situation.
+        """
+        scenario, began = saved.scenario, time.monotonic()
         if scenario.name and scenario not in self._cases_named(scenario.name) and not scenario.learns:
-            self.doubts.append("the messages or lines that it disturbs did not occur")
-            return Outcome(scenario, saved.seed)
-        outcome = self.hunt.try_stored(scenario, saved.seed)
-        self.doubts.append(self._doubt_about(outcome))
-        return outcome
+            self.doubt = "the messages or lines that it disturbs did not occur"
+            return False
+        doubts = []
+        for seed in range(saved.seed, saved.seed + MAX_TRIES):
+            outcome = self.hunt.try_stored(scenario, seed)
+            if outcome.kind:
+                return True
+            doubts.append(self._doubt_about(outcome))
+            has_tried_enough = len(doubts) >= MIN_TRIES and time.monotonic() - began >= ENOUGH_SECONDS
+            if has_tried_enough or (scenario.name and not doubts[-1]):
+                break
+        self.doubt = doubts[0] if all(doubts) else ""
+        return False
 
     def _cases_named(self, name: str) -> list[Scenario]:
         written = self.target.plan.written.get(name)
@@ -313,5 +328,5 @@ class HuntRunner(ItemRunner):
 
 
 def to_saved(outcome: Outcome) -> SavedScenario:
-    """Return the scenario of an outcome in the form that the store of known failures keeps."""
+    """Return the scenario of an outcome in the form that the store of results keeps."""
     return SavedScenario(outcome.scenario, outcome.seed, outcome.reported_rules)

@@ -1,6 +1,6 @@
 """The items of `pytest --hunt`: a written scenario, or the walks of a part.
 
-Without --seed, each begins with its known failures. With it, an item depends on no earlier run.
+Without --seed, each begins with its earlier failures. With it, an item depends on no earlier run.
 """
 
 from __future__ import annotations
@@ -18,7 +18,6 @@ from labrpc.harness.wording import counted, shown
 from labrun.command_line.collection import is_named
 from labrun.command_line.options import Amount, get_option
 from labrun.command_line.repeat_command import command_for_tests
-from labrun.command_line.seeds import known_failures
 from labrun.guards.debugger_calls import debugger_replaced
 from labrun.hunt.execute import Outcome
 from labrun.items.hunts.budget import budget_of
@@ -26,7 +25,7 @@ from labrun.items.hunts.hunt_runner import HuntRunner, to_saved
 from labrun.items.identities import TRIAL
 from labrun.items.lifecycle.judging import is_debugger_exit
 from labrun.items.terminal_details import NOT_RUN, Coverage
-from labrun.known_failures import KnownFailure, SavedScenario, StoredSolution, has_tried_enough, lasting_doubt
+from labrun.result_store import Result, StoredSolution, store_of
 from labrun.solution.locate import SolutionError
 from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
@@ -48,7 +47,7 @@ class UserHunt(HuntRunner):
         self._name = name
         self._budget = budget_of(config)
         self._is_chosen = is_named(config, self.node.function)
-        self._store = known_failures(config)
+        self._store = store_of(config)
         self._solution = StoredSolution.of(self.target.solutions, config.rootpath)
         self._with_wrong_step: dict[object, Outcome] = {}  # by the key of each finding of --inspect
         self._has_named_failure = self._budget.has_failed  # the checklist names the later ones
@@ -75,22 +74,22 @@ class UserHunt(HuntRunner):
             super().warn(finding, counts=counts)
             self._budget.shown_warnings.add(finding.kind)
 
-    # --- known failures ---
+    # --- earlier failures ---
 
-    def _try_known_failures(self) -> None:
-        """Run this item's stored scenarios, the newest first, until one fails again. Drop the others."""
+    def _try_earlier_failures(self) -> None:
+        """Run this item's stored scenarios, the newest first, until one fails again. Remove the others."""
         if get_option(self.item.config, "--seed") is not None:
             return
+        problems = self._store.problems_of(self._solution.name)
+        problems = [each for each in problems if (each.test, each.way) == (self.target.test, self.settings.way)]
         doubt, has_passed = "", False
-        for failure in self._store.of(self._solution.name):
-            saved = failure.scenario
-            is_own = saved and saved.scenario.name == self._name and not saved.reported_rules
-            if not (saved and is_own) or (failure.test, failure.way) != (self.target.test, self.settings.way):
+        for saved in dict.fromkeys(each.scenario for each in problems):
+            if saved is None or saved.scenario.name != self._name or saved.reported_rules:
                 continue
-            if self._fails_again(saved):
+            if self.fails_again(saved):
                 return
-            self._store.drop(failure)
-            doubt, has_passed = doubt or lasting_doubt(self.doubts), True
+            self._store.remove(each for each in problems if each.scenario == saved)
+            doubt, has_passed = doubt or self.doubt, True
         if self.hunt.warned or self.explained.findings:  # the store also has such scenarios
             return
         if doubt:
@@ -98,24 +97,24 @@ class UserHunt(HuntRunner):
         elif has_passed and not self._name:
             self.notes.append("the walk that the last hunt reported passes now")
 
-    def _fails_again(self, saved: SavedScenario) -> bool:
-        """After an edit, a walk may need another seed. A written scenario runs with new seeds anyway."""
-        began, self.doubts = time.monotonic(), []
-        while not has_tried_enough(len(self.doubts), time.monotonic() - began):
-            if self.try_saved(replace(saved, seed=saved.seed + len(self.doubts))).kind:
-                return True
-            if self._name and not self.doubts[-1]:
-                break
-        return False
-
     def keep_failure(self, outcome: Outcome) -> None:
         self._remember(outcome)
         super().keep_failure(outcome)
 
     def _remember(self, outcome: Outcome) -> None:
-        s = self.settings
-        failure = KnownFailure(self._solution.name, self.target.test, s.way, to_saved(outcome), s.of_pytest)
-        self._store.add(failure, outcome.seed, version=self._solution.version)
+        self._store.add(
+            Result(
+                solution=self._solution.name,
+                version=self._solution.version,
+                test=self.target.test,
+                way=self.settings.way,
+                settings=self.settings.of_pytest,
+                seed=outcome.seed,
+                verdict="failure" if outcome.kind else "warning",
+                is_problem=True,
+                scenario=to_saved(outcome),
+            )
+        )
 
     def report_symptoms(self, outcome: Outcome, examination: Examination) -> None:
         """Give the wrong steps of a passing scenario a command that runs only this scenario."""
@@ -193,7 +192,7 @@ class WrittenHunt(UserHunt):
 
     def search(self) -> None:
         hunt = self.hunt
-        self._try_known_failures()
+        self._try_earlier_failures()
         if not hunt.found:
             seconds = self._time_for_cases()
             hunt.try_written(self._written, lambda: not hunt.found and (not hunt.written or hunt.seconds < seconds))
@@ -227,7 +226,7 @@ class WalksHunt(UserHunt):
 
     def search(self) -> None:
         hunt = self.hunt
-        self._try_known_failures()
+        self._try_earlier_failures()
         hunt.began = time.monotonic()  # the limit is for new walks
         is_shrunk = hunt.found is not None and len(hunt.found.first.lines) <= MAX_READABLE_LINES
         if not is_shrunk and (found := hunt.run_walks()):

@@ -13,6 +13,8 @@ from labrun.items.item_runner import ItemRunner
 from labrun.items.lifecycle.explaining import diagnose
 from labrun.items.trial_report import whole_message
 from labrun.items.unexplained import plain_failure
+from labrun.result_store import SavedScenario
+from labrun.scenario import Tried
 from labrun.trials.examination import Examination
 from labrun.worded_finding import warning_of
 
@@ -32,7 +34,7 @@ class GradedHunt(HuntRunner):
 
 
 class CheckHunt(HuntRunner):
-    """A job of --check. It runs the stored or written scenarios of its task, or else walks until its time is over.
+    """A job of --check. It runs the stored or written scenarios of its task, or else its walks.
 
     It reports each new symptom and goes on. It leaves shrinking to the command that the check prints.
     """
@@ -44,40 +46,51 @@ class CheckHunt(HuntRunner):
         self._worker = item.config.stash[WORKER]
         self._has_kept_failure = True  # it keeps each failure that it inspects
         self._reported = set(self.settings.reported_rules)
-        self._broken_reported: set[str] = set()
+        self._broken_in_item: set[str] = set()  # the reported rules that the running scenario has broken
+        self._has_item_failed = False
 
     def search(self) -> None:
         hunt, worker = self.hunt, self._worker
         for saved in worker.scenarios:
-            self.target.reported_rules.update(saved.reported_rules)
-            outcome = self.try_saved(saved)
-            self.target.reported_rules.intersection_update(self._reported)
-            if not self._reported.issuperset(outcome.reported_rules):  # only an earlier check has reported the rule
-                self.try_saved(saved)
-        for name, written in self.target.plan.written.items():
-            if name in worker.written and not hunt.is_over:
-                hunt.try_written(written, lambda: not hunt.is_over, only=worker.written[name] or None)
+            self._repeat(saved)
+            self._report(hunt.seed)
+        for name, passed in worker.written.items():
+            hunt.written.clear()
+            hunt.try_written(self.target.plan.written[name], lambda: True, without=passed)
+            self._report(hunt.seed, is_reached=bool(passed) or any(t.is_reached for t in hunt.written.values()))
         while not (worker.scenarios or worker.written or hunt.is_over):
-            hunt.try_walk()
-        hunt.unchecked |= dict.fromkeys(map(shown, hunt.notes))  # a check shows no other line of its hunts
+            self._report(hunt.try_walk().seed)
+
+    def _repeat(self, saved: SavedScenario) -> None:
+        """Run a stored scenario past the rules that it ignored. Then report those that this check has not reported."""
+        self._broken_in_item.clear()
+        self.target.reported_rules.update(saved.reported_rules)
+        self.fails_again(saved)
+        self.target.reported_rules.intersection_update(self._reported)
+        if not self._reported.issuperset(self._broken_in_item):
+            self.hunt.try_stored(saved.scenario, saved.seed)
 
     def _after_each_run(self, hunt: Hunt) -> None:
         super()._after_each_run(hunt)
-        self._worker.report_progress(hunt)
+        if self._worker.written:
+            situation, tries = next(reversed(hunt.written.items()))
+            self._worker.report_tried(Tried(hunt.seed, tries.has_failed, tries.is_reached, situation, self._notes()))
+
+    def _report(self, seed: int, *, is_reached: bool = True) -> None:
+        """Say that the next stored scenario, written scenario or walk of the task has ended."""
+        self._worker.report_tried(Tried(seed, self._has_item_failed, is_reached, notes=self._notes()))
+        self._has_item_failed = False
+
+    def _notes(self) -> tuple[str, ...]:
+        return tuple(map(shown, [*self.hunt.unchecked, *self.hunt.notes, *self.explained.uninspected]))
 
     def inspect_scenario(self, outcome: Outcome) -> None:
         super().inspect_scenario(outcome)
-        self._broken_reported.update(outcome.reported_rules)
-        if outcome.kind is None:
-            self.hunt.failures += bool(outcome.reported_rules)
-            return
-        cause, rule = outcome.kind
-        if cause == "paper":
-            self._reported.add(rule)
-            self.target.reported_rules.add(rule)
-
-    def broken_reported_rules(self) -> tuple[str, ...]:
-        return tuple(sorted(self._broken_reported))
+        self._broken_in_item.update(outcome.reported_rules)
+        self._has_item_failed |= bool(outcome.kind or outcome.reported_rules)
+        if outcome.kind and outcome.kind[0] == "paper":
+            self._reported.add(outcome.kind[1])
+            self.target.reported_rules.add(outcome.kind[1])
 
     def report_symptoms(self, outcome: Outcome, examination: Examination) -> None:
         if self.error is not None:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import pytest
 
 from labrun.items.shared_folder import share, shared_folder
-from labrun.known_failures import digest
+from labrun.result_store import digest
 from labwatch.findings.explanation import Mistake
 
 

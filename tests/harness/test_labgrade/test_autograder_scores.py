@@ -22,6 +22,7 @@ from labrun.check.results import Results
 from labrun.command_line import handout
 from labrun.record import Record, to_line
 from labrun.report import RECORDS
+from labrun.result_store import ResultStore
 from labrun.scoring import Scoring
 from labrun.worded_finding import warning_of
 from support.course.small_course import PASSES
@@ -70,7 +71,7 @@ def on_github(grading, capsys, records=RECORDED):
 def in_check(grading, monkeypatch):
     monkeypatch.setattr(handout, "HOME", Path())
     Path(handout.MANIFEST).write_text(json.dumps({"grading": asdict(Rules.of(grading, TESTS, None))}))
-    results = Results("version", 1)
+    results = Results(ResultStore(None), {}, {})
     for record in RECORDED:
         results.tally(ISOLATED).add(record)
     return estimate.estimate(handout.read_policy(), results, "2A", list(TESTS)).points

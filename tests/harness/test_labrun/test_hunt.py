@@ -352,7 +352,7 @@ def test_clock_ends_shrinking_only_in_a_hunt_for_a_time(
 @pytest.mark.release
 def test_failure_after_the_hunts_time_is_explained_by_its_command(lab: Lab) -> None:
     lab.solution(
-        "from labrun.hunt.search import Hunt\nHunt.seconds = property(lambda hunt: 1000 * hunt.failures)", "late.py"
+        "from labrun.hunt.search import Hunt\nHunt.seconds = property(lambda hunt: 1000 * bool(hunt.found))", "late.py"
     )
     result, record = run_hunt(lab, "-m2A", "--hunt=60", "--raft", BROKEN / "forgets_vote.py", "--seed=1", "-p", "late")
     assert "the hunt had no time left to explain this failure" in result.stdout.str()

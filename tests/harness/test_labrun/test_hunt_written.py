@@ -216,7 +216,6 @@ def test_failure_names_its_situation_and_prints_a_test_that_fails_alike(lab, tru
 
 
 @pytest.mark.release
-@pytest.mark.usefixtures("short_checks")
 def test_check_lists_a_written_scenario_with_a_command_that_shows_it(lab):
     """With a second worker, a walk might show the mistake first."""
     PLANTED["counts-old-votes"].designs["at-once"](lab.pytester.path)

@@ -8,9 +8,9 @@ import re
 import pytest
 
 from conftest import QUICK_TEST, Lab
-from labrun.command_line.seeds import SAVED_SEED
 from support.changes import INHERITED, changed
 from support.sample_tests import FAILS_WITH_SEED, METHOD, TERM_TEST, check_table_of_trials, seed_of
+from test_labrun.check.fake_check import STORE
 
 pytestmark = pytest.mark.slow
 
@@ -38,9 +38,9 @@ def test_breakpoint_in_an_xdist_worker_fails_the_test(lab: Lab) -> None:
 
 @pytest.mark.release
 def test_later_workers_get_the_seed_of_the_run(lab: Lab) -> None:
-    """Another run in the same folder has saved its seed when xdist replaces a worker that was killed."""
-    lab.solution("5", f".pytest_cache/v/{SAVED_SEED}")
-    body = f"import os\n    open('.pytest_cache/v/{SAVED_SEED}', 'w').write('8')\n    os.kill(os.getpid(), 9)\n    with"
+    """Another run in the same folder has cleared the cache when xdist replaces a worker that was killed."""
+    lab.run_quick("--seed", "5", "--sim")
+    body = f"import os\n    os.remove('{STORE}')\n    os.kill(os.getpid(), 9)\n    with"
     lab.run_quick("--seed", "last", "-n1", "--report=out", source=QUICK_TEST.replace("with", body, 1))
     records = json.loads((lab.pytester.path / "out" / "results.json").read_text())["trials"]
     assert {record["test"]: record["seed"] for record in records} == {"TestQuick2A": 5, "TestOther2A": 5}

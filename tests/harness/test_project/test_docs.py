@@ -84,7 +84,7 @@ def test_console_example_prints_the_documented_output(
     page: str, number: int, command: str, output: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     rafts = {
-        "students.md": [(REPOSITORY / "raft/skeleton.py").read_text(), ONE_WRONG_LINE, REFERENCE, REFERENCE],
+        "students.md": [(REPOSITORY / "raft/skeleton.py").read_text(), ONE_WRONG_LINE, REFERENCE],
         "virtual-time.md": [RACY],
     }
     (tmp_path / "myraft.py").write_text(rafts[page][number] if page in rafts else ONE_WRONG_LINE)

@@ -37,7 +37,7 @@ FOLDERS = {
         "catalog",
         "check_python code_origin cores lab_files",
         "mistakes record report scoring tally trials_table version worded_finding",
-        "known_failures solution",
+        "result_store solution",
         "command_line watchers",
         "guards",
         "layout trials",

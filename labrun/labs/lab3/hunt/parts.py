@@ -10,13 +10,13 @@ PLANS = {
     "3A": Plan(
         subjects=[*operations.SUBJECTS, stalls.WITHOUT_SNAPSHOTS],
         walks=ServiceWalks(),
-        first_round=150,
+        walks_for_done=150,
         is_of_service=True,
     ),
     "3B": Plan(
         subjects=[*operations.SUBJECTS, *snapshots.SUBJECTS, stalls.WITH_SNAPSHOTS],
         walks=ServiceWalks(limits=LIMITS),
-        first_round=150,
+        walks_for_done=250,
         is_of_service=True,
     ),
 }

@@ -17,8 +17,10 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.selection import collect
 from labrun.record import Record, from_line
+from labrun.result_store import ResultStore
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
+from test_labrun.check.fake_check import STORE
 
 RAFT = f"--raft={REPOSITORY}/raft/raft.py"
 MARKED = 'import pytest\npytestmark = [getattr(pytest.mark, "2A"), pytest.mark.mine]\n'
@@ -68,16 +70,11 @@ def records_of(*arguments: str) -> list[Record]:
 
 
 def verdicts_of_check(suite: Suite, records: list[Record]) -> dict[str, bool]:
-    """Checks add up their results, so short ones reach all tests on a busy machine, too."""
-    names = {record.nodeid: record.test for record in records}
-    for seconds in (3, 5, 5, 10, 60):
-        run_module("pytest", *suite.files, RAFT, f"--check={seconds}", "-n1")
-        saved = json.loads(next(Path(".pytest_cache/v/lab/check").iterdir()).read_text())
-        assert list(saved["addresses"].values()) == list(names)
-        verdicts = saved["checks"]["tests"]["tally"]["verdicts"]
-        if len(verdicts) == len(names):
-            break
-    return {names[saved["addresses"][test]]: set(trials.values()) == {"passed"} for test, trials in verdicts.items()}
+    run_module("pytest", *suite.files, RAFT, "--check", "-n2")
+    stored = [result for result in ResultStore(STORE) if result.way == ("--sim",)]
+    assert {result.test for result in stored} == {record.nodeid for record in records}
+    failed = {result.test for result in stored if result.has_failed}
+    return {record.test: record.nodeid not in failed for record in records}
 
 
 def verdicts_of_grader(suite: Suite) -> dict[str, bool]:
@@ -228,7 +225,6 @@ def test_check_names_the_tests_without_a_verdict_and_is_not_done(lab: Lab) -> No
     assert result.ret == pytest.ExitCode.INTERNAL_ERROR
     result.stdout.fnmatch_lines(
         [
-            "2A * incomplete",
             "could not check test_lab: it is skipped: not today",
             "could not check test_plain: it does not use the fixture make_config",
             "Nothing failed, but some tests were not checked*",

@@ -234,15 +234,9 @@ def test_handout_mentions_only_its_own_parts(last: str) -> None:
 
 def test_help_begins_with_the_options_of_students_and_omits_those_without_use(tree: Path) -> None:
     everyday, _, rest = run(tree, "--help").partition("\ngeneral:")
-    assert re.findall(r"(?m)^  (--[\w-]+)", everyday) == [
-        "--sim",
-        "--check",
-        "--trials",
-        "--seed",
-        "--picture",
-        "--raft",
-    ]
-    assert "\n  --hunt" in rest
+    assert re.findall(r"(?m)^  (--[\w-]+)", everyday) == ["--check", "--sim", "--seed", "--picture", "--hunt"]
+    assert "test another Raft than the one in raft/raft.py" in " ".join(rest.split())
+    assert "in a clone" not in " ".join(rest.split())
     assert not re.search(r"\n  (--service|--shard|--which-half)", rest)
     assert re.search(r"(?s)\n  --service.*\n  --which-half", run_module("pytest", "--help", cwd=REPOSITORY).stdout)
 
@@ -312,7 +306,7 @@ def test_handout_for_one_part_omits_later_parts(tmp_path: Path, capsys: pytest.C
     assert main(["handout", str(tree), *how]) == 0
     said = capsys.readouterr().out
     assert f"{tree}: the lab for students, with the tests of parts 2A to 2B, tests/test_mine.py, without the" in said
-    assert f"students write {tree}/raft/raft.py; all tests fail until then. Try it there: pytest -m 2A --sim" in said
+    assert f"students write {tree}/raft/raft.py; all tests fail until then. Try it there: pytest -m 2A --check" in said
     assert sorted(path.name for path in (tree / "tests").iterdir()) == ["test_2a.py", "test_2b.py", "test_mine.py"]
     readme = (tree / "README.md").read_text()
     assert "| 2B | log replication |" in readme

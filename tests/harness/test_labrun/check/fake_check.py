@@ -1,41 +1,49 @@
-"""Run --check in no time: its planner, results and screen are real, and its jobs and its clock are imitated."""
+"""Run --check in no time: its queue, results and output are real, and its jobs and its clock are imitated."""
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from labrun.check import runner as runner_module
-from labrun.check.checks import HUNT, ISOLATED, RACE, TESTS, Part, checks_for
-from labrun.check.estimate import graded_tests
+from labrun.check import live_view, runner
+from labrun.check.checks import HUNT, Part, WrittenScenario, checks_for
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import EarlyEnd, Job
-from labrun.check.results import Results
-from labrun.check.runner import Runner
+from labrun.check.queue import Item, Plan
+from labrun.check.results import Results, Subject
 from labrun.check.screen import Screen
-from labrun.known_failures import KnownFailures, SavedScenario, StoredSolution
 from labrun.record import Record
-from labrun.scenario import Scenario, Tries
+from labrun.result_store import FORMAT, Result, ResultStore, SavedScenario
+from labrun.scenario import Scenario, Tried
 from labrun.scoring import Policy, Scoring
-from labrun.trial_id import Key
-from labrun.worker.exchange import Outcome, Progress, Skip
+from labrun.worker.exchange import Outcome, Skip
 
-PARTS = [
-    Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ"), weight=w)
-    for name, w in {"2A": 1, "2B": 2, "2C": 3}.items()
-]
-VIRTUAL = (TESTS, HUNT, RACE, ISOLATED)
-MINE = StoredSolution("mine", version="")
-HUNT_ROUND = 6  # s in which a hunt runs the walks that "Done" needs
+
+def part_of(name: str) -> Part:
+    written = [WrittenScenario(f"{kind} {name}", name, "votes", is_long=kind == "sweep") for kind in ("rule", "sweep")]
+    return Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ"), written=tuple(written), walks=8, trials=3)
+
+
+PARTS = [part_of("2A"), part_of("2B"), part_of("2C")]
 POINTS = {test: 10.0 for part in PARTS for test in part.tests}
-POLICY = Policy("sim", "warn", Scoring(20), POINTS, parts={test: part.name for part in PARTS for test in part.tests})
+POLICY = Policy("sim", "warn", Scoring(5), POINTS, parts={test: part.name for part in PARTS for test in part.tests})
+STORE = Path(f".pytest_cache/d/lab/results-{FORMAT}.jsonl")
+CASES = ("first", "second", "third")  # of each sweep
 
 Verdict = Callable[[str, str, int], dict[str, Any] | None]
-"""The fields in which a trial's record differs from a pass, by its check, test and seed. None skips the test."""
+"""The fields in which a trial's record differs from a pass, by its check, test and seed. None skips the test.
+
+A written scenario has its name in place of the test.
+"""
+
+
+def fails(where: str, what: str, **fields: Any) -> Verdict:
+    """Let the test `what` fail in the check `where`, or in all checks if that is ""."""
+    return lambda check, test, seed: ({"cause": "lab"} | fields) if test == what and where in ("", check) else {}
 
 
 def record_of(test: str, seed: int = 1, **fields: Any) -> Record:
@@ -45,32 +53,38 @@ def record_of(test: str, seed: int = 1, **fields: Any) -> Record:
     )
 
 
-def saved_walk(seed: int, number: int = 1) -> SavedScenario:
-    return SavedScenario(Scenario(("make_config(3)", f"cfg.sleep({number})")), seed)
+def saved_walk(seed: int) -> SavedScenario:
+    return SavedScenario(Scenario(("make_config(3)", f"cfg.sleep({seed})")), seed)
+
+
+def problem(test: str, seed: int, way: str = "--sim", version: str = "now", **fields: Any) -> Result:
+    fields = {"way": tuple(way.split()), "verdict": "failure", "is_problem": True} | fields
+    return Result(solution="mine", version=version, test=test, seed=seed, **fields)
+
+
+def stored_problems() -> list[Result]:
+    """Return the problems that real runs in the current folder have stored."""
+    return [result for result in ResultStore(STORE) if result.is_problem]
 
 
 @dataclass
 class Machine:
-    """Runs a check in no time. It is the runner's clock, and starts its processes."""
+    """Runs checks in no time. It is their clock, and starts their processes. Each check has new seeds."""
 
     verdict: Verdict = lambda check, test, seed: {}
-    results: Results = field(default_factory=lambda: Results("version", first_seed=1))
     policy: Policy | None = None
     can_isolate: bool = True
     may_share_state: bool = False
     details: Callable[[Job], dict[str, Any]] = lambda job: {}  # further fields of its outcomes
     scenarios: Callable[[Job], list[dict[str, Any]]] = lambda job: []  # the fields of those that a hunt reports
-    cases: dict[str, list[str]] = field(default_factory=dict)  # of a sweep, by its name
     parts: Sequence[Part] = tuple(PARTS)
-    store: KnownFailures = field(default_factory=lambda: KnownFailures(None))
-    solution: StoredSolution = MINE
+    store: ResultStore = field(default_factory=lambda: ResultStore(None))
+    subject: Subject = Subject("mine", "now", "context")  # noqa: RUF009 - it is immutable
+    cores: int = 2
     ctrl_c_at: float = float("inf")
     meanwhile: Callable[[Machine], None] = lambda machine: None  # is called at each step of the clock
-    interruptions: Interruptions = field(default_factory=Interruptions)
+    first_seed: int = 1
     now: float = 0.0
-    jobs: list[Job] = field(default_factory=list)
-    open: list[FakeProcess] = field(default_factory=list)
-    most_open: int = 0
 
     def monotonic(self) -> float:
         return self.now
@@ -81,112 +95,100 @@ class Machine:
             self.interruptions.signal_name = "Ctrl-C"
         self.meanwhile(self)
 
-    def fields_of(self, job: Job, key: Key) -> dict[str, Any] | None:
-        return self.verdict(job.check.name, *key)
-
-    def cases_of(self, job: Job) -> list[str]:
-        """A scenario that is no sweep has its name as its situation."""
-        return [case for name, due in job.checklist.items() for case in due or self.cases.get(name, [name])]
+    def fields_of(self, job: Job, item: Item) -> dict[str, Any] | None:
+        return self.verdict(job.check.name, item.written or item.test, item.seed)
 
     def start(self, job: Job) -> Any:
         self.jobs.append(job)
         self.open.append(FakeProcess(job, self))
-        self.most_open = max(self.most_open, sum(process.job.check.name != "real" for process in self.open))
         return self.open[-1]
 
-    def check(self, seconds: float = 120, longest: float = 0, **options: Any) -> Screen:
-        checks = checks_for(self.parts, self.policy, can_isolate=self.can_isolate, may_share_state=self.may_share_state)
-        graded = graded_tests(self.policy) if self.policy else ()
-        runner = Runner(
-            self.parts,
-            checks,
-            self.results,
-            graded,
-            2,
-            self.start,
-            lambda *progress: None,
-            self.interruptions,
-            self.store,
-            {test: self.solution for part in self.parts for test in (*part.tests, *part.tests_of(HUNT))},
-            **options,
-        )
-        self.screen = Screen(runner, self.policy, ["--raft", "my.py"], [], next_part="2D")
+    def check(self, seconds: float | None = None, *, max_mistakes: int = 0, files: Sequence[Any] = ()) -> Screen:
+        self.now, self.jobs, self.open, self.output = 0.0, [], [], []
+        self.interruptions = Interruptions(files)
+        checks = checks_for(self.policy, can_isolate=self.can_isolate, may_share_state=self.may_share_state)
+        self.results = Results(self.store, {part.name: self.subject for part in self.parts}, {})
+        self.results.load_passes(self.parts, checks.values())
+        plan = Plan(self.parts, checks, self.policy, self.first_seed, self.cores)
+        self.first_seed += 1000
+        running = runner.Runner(plan, self.results, self.start, self.interruptions, seconds)
+        view = live_view.LiveView(running, lambda line: self.output.append((self.now, line.text)), 80, 20, max_mistakes)
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(runner_module, "time", self)
-            runner.run(seconds, longest)
+            patch.setattr(runner, "time", self)
+            patch.setattr(live_view, "time", self)
+            running.run(lambda: view.update() or not view.is_full)
+            view.finish()
+        assert not self.open
+        self.screen = Screen(running, view.listing, ["--raft", "my.py"], [], next_part="2D", has_stopped=view.is_full)
         return self.screen
 
+    def text(self, *seconds: float, **options: Any) -> str:
+        """Run a check, and return its whole output."""
+        self.check(*seconds, **options)
+        return self.last_text
+
+    @property
+    def last_text(self) -> str:
+        return "\n".join([*(text for _, text in self.output), *self.screen.lines(80)])
+
     def trials(self) -> list[tuple[str, str, int]]:
-        return [(job.check.name, test, seed) for job in self.jobs for test, seed in job.trials]
+        """Return the items of the last check's jobs."""
+        return [(job.check.name, item.written or item.test, item.seed) for job in self.jobs for item in job.items]
 
 
 class FakeProcess:
     def __init__(self, job: Job, machine: Machine) -> None:
         self.job, self.machine = job, machine
-        self.waiting = list(job.trials)
-        self.began = machine.now
-        self.end = machine.now + 1
-        self.outcomes = []
+        self.waiting = list(job.items)
+        self.end = machine.now + 0.5
+        self.planned: list[tuple[float, Item, Any]] = []
         self.is_killed = False
-        for key in job.trials:
-            fields = machine.fields_of(job, key)
+        for item in job.items:
+            fields = machine.fields_of(job, item)
             if fields is None:
-                self.outcomes.append((self.end, Skip(key, "is skipped: not today")))
+                self._plan(item, Skip((item.test, item.seed), "is skipped: not today"))
+            elif job.check == HUNT:
+                self._plan_scenario(item, fields)
             else:
-                of_hunt = min(job.seconds, HUNT_ROUND) if job.is_first_hunt or job.checklist else job.seconds
-                record = record_of(*key, **({"elapsed": of_hunt} if job.check == HUNT else {}) | fields)
-                if job.check == HUNT:
-                    for number, found in enumerate(filter(None, [fields, *machine.scenarios(job)]), 1):
-                        saved = job.scenarios[0] if job.scenarios else saved_walk(key.trial, number)
-                        self.outcomes.append((self.end + 0.5, Outcome(record_of(*key, **found), scenario=saved)))
-                self.end += record.elapsed
-                outcome = Outcome(record, scenarios=50 if job.check == HUNT else 0, **machine.details(job))
-                if job.checklist:  # each one takes a second
-                    written = {
-                        case: Tries(1, case != "ruled out") for case in machine.cases_of(job)[: int(job.seconds)]
-                    }
-                    outcome = Outcome(record, written=written, cases=machine.cases)
-                self.outcomes.append((self.end, outcome))
+                record = record_of(item.test, item.seed, **fields)
+                self._plan(item, Outcome(record, **machine.details(job)), record.elapsed)
+
+    def _plan_scenario(self, item: Item, fields: dict[str, Any]) -> None:
+        for case in CASES if item.written.startswith("sweep") else ():
+            if case not in self.job.written[item.written]:
+                self._plan(item, Tried(item.seed, False, True, case), 0.5)
+        saved = SavedScenario(Scenario(name=item.written), item.seed) if item.written else saved_walk(item.seed)
+        self.end += record_of(item.test, **fields).elapsed
+        found = [fields] if fields.keys() - {"elapsed"} else []
+        found += self.machine.scenarios(self.job) if item is self.job.items[0] else []
+        records = [record_of(item.test, item.seed, **each) for each in found]
+        for record in records:
+            self._plan(item, Outcome(record, scenario=item.stored_scenario or saved))
+        self._plan(item, Tried(item.seed, not all(record.passed for record in records), True))
+
+    def _plan(self, item: Item, outcome: Any, seconds: float = 0.0) -> None:
+        self.end += seconds
+        self.planned.append((self.end, item, outcome))
 
     def kill(self) -> None:
-        self.is_killed, self.outcomes = True, []
+        self.is_killed, self.planned = True, []
 
     def has_ended(self) -> bool:
         return self.is_killed or self.machine.now >= self.end
 
-    def new_outcomes(self) -> list[Outcome | Skip]:
-        due = [outcome for at, outcome in self.outcomes if at <= self.machine.now]
-        del self.outcomes[: len(due)]
-        for outcome in due:
-            if not getattr(outcome, "scenario", 0):
-                self.waiting.remove(outcome.key)
+    def news(self) -> list[tuple[Item, Any]]:
+        due = [(item, outcome) for at, item, outcome in self.planned if at <= self.machine.now]
+        del self.planned[: len(due)]
+        for item, outcome in due:
+            if not (getattr(outcome, "scenario", None) or getattr(outcome, "situation", "")):
+                self.waiting.remove(item)
         return due
 
-    def unexplained(self) -> Outcome | None:
+    def unexplained(self) -> None:
         return None
-
-    def progress(self) -> Progress | None:
-        """A hunt finishes one scenario in each second."""
-        if self.job.check != HUNT or self.job.repeats or not self.waiting:
-            return None
-        seconds = int(self.machine.now - self.began)
-        if self.job.checklist:
-            cases = self.machine.cases_of(self.job)
-            return Progress(seconds, 0, 0, dict.fromkeys(cases[:seconds], Tries(1, True)), self.machine.cases)
-        return Progress(seconds, seconds, 0, {}, {})
 
     def early_end(self) -> EarlyEnd:
         return EarlyEnd("its process got SIGKILL", None)
 
     def close(self) -> None:
         self.machine.open.remove(self)
-
-
-def text_of(screen: Screen, *, is_verbose: bool = False) -> str:
-    screen = replace(screen, is_verbose=is_verbose)
-    return "\n".join([*screen.reports(80), *screen.lines(80)])
-
-
-class Cache(dict[str, Any]):
-    def set(self, key: str, value: Any) -> None:
-        self[key] = json.loads(json.dumps(value))

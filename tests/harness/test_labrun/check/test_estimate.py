@@ -5,10 +5,14 @@ from dataclasses import replace
 import pytest
 
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS
-from labrun.check.estimate import Estimate, estimate, graded_tests
-from labrun.check.results import PartResults, Results
-from labrun.scenario import Tries
+from labrun.check.entries import entries_of
+from labrun.check.estimate import Estimate, cost_of, estimate
+from labrun.check.results import Results
+from labrun.result_store import ResultStore
 from labrun.scoring import Policy, Scoring
+from labrun.worded_finding import warning_of
+from labrun.worker.exchange import Outcome
+from test_labrun.check.fake_check import PARTS, record_of
 
 TEST = "TestX2A"
 POLICY = Policy("sim", "fail", Scoring(20, rule="share", warning_cost=0.1), {TEST: 10}, 0.25, parts={TEST: "2A"})
@@ -16,7 +20,7 @@ POLICY = Policy("sim", "fail", Scoring(20, rule="share", warning_cost=0.1), {TES
 
 def estimated(*trials, **policy):
     """Each trial is a check and a verdict."""
-    results = Results("version", 1)
+    results = Results(ResultStore(None), {}, {})
     for seed, (check, verdict) in enumerate(trials):
         results.tally(check).verdicts.setdefault("TestHunt2A" if check is HUNT else TEST, {})[seed] = verdict
     return estimate(replace(POLICY, **policy), results, "2A", [TEST, "TestNotGraded2A"])
@@ -39,7 +43,7 @@ def estimated(*trials, **policy):
 def test_policy_decides_whether_a_verdict_costs_points(check, verdict, forgiving, strict, points):
     trials = (TESTS, "passed"), (check, verdict)
     found = estimated(*trials, **forgiving), estimated(*trials, **strict)
-    assert [(each.points, each.has_lost) for each in found] == [(10, False), (points, True)]
+    assert [each.points for each in found] == [10, points]
 
 
 @pytest.mark.parametrize(("check", "points"), [(TESTS, 5), (RACE, 5), (ISOLATED, 0)])
@@ -48,17 +52,34 @@ def test_graders_way_of_running_also_counts_alone(check, points):
 
 
 def test_test_without_a_trial_has_no_points_yet():
-    assert estimated() == Estimate(0, 10, (TEST,), has_lost=False, lacks_hunt=False)
+    assert estimated() == Estimate(0, 10, (TEST,))
 
 
-def test_failed_written_scenario_costs_what_a_walk_does():
-    results = Results("version", 1, parts={"2A": PartResults(tried={"a late vote": Tries(1, has_failed=True)})})
-    results.tally(TESTS).verdicts[TEST] = {0: "passed"}
-    assert estimate(POLICY, results, "2A", [TEST]).points == 7.5
+WARNED = {"all_findings": (warning_of("needless election", "an election"),), "warnings": ("an election",)}
+RULE = {"cause": "paper", "broken_rules": ("two votes",)}
+FREE_WARNINGS = {"scoring": Scoring(20)}
 
 
-def test_hunt_is_missed_only_if_it_can_cost_points():
-    assert graded_tests(POLICY) == {TEST, "TestHunt2A"}
-    assert estimated((TESTS, "passed")).lacks_hunt
-    assert not estimated((TESTS, "passed"), hunt_cost=0).lacks_hunt
-    assert not estimated((TESTS, "passed"), (HUNT, "passed")).lacks_hunt
+@pytest.mark.parametrize(
+    ("check", "test", "fields", "policy", "cost"),
+    [
+        (TESTS, TEST, {"cause": "lab"}, {}, "costs points"),
+        (TESTS, "TestNotGraded2A", {"cause": "lab"}, {}, "may cost points"),
+        (REAL, TEST, {"cause": "lab"}, {}, "may cost points"),
+        (REAL, TEST, {"cause": "lab"}, {"mode": "real"}, "costs points"),
+        (HUNT, "TestHunt2A", {"cause": "lab"}, {}, "costs points"),
+        (HUNT, "TestHunt2A", {"cause": "lab"}, {"hunt_cost": 0}, "may cost points"),
+        (RACE, TEST, {"cause": "race"}, {"mode": "race"}, "costs points"),
+        (RACE, TEST, {"cause": "race"}, {}, "costs no points"),
+        (RACE, TEST, {"cause": "race"}, {"mode": "real"}, "may cost points"),
+        (TESTS, TEST, RULE, {}, "costs points"),
+        (TESTS, TEST, RULE, {"paper": "warn"}, "costs points"),
+        (TESTS, TEST, RULE, {"paper": "warn"} | FREE_WARNINGS, "may cost points"),
+        (TESTS, TEST, WARNED, {}, "costs points"),
+        (TESTS, TEST, WARNED, {"paper": "off"}, "costs no points"),
+        (TESTS, TEST, WARNED, FREE_WARNINGS, "costs no points"),
+    ],
+)
+def test_policy_decides_what_a_mistake_costs(check, test, fields, policy, cost):
+    entries = entries_of(Outcome(record_of(test, **fields)), PARTS[0], check, 0)
+    assert cost_of(replace(POLICY, **policy), entries) == cost

@@ -10,9 +10,10 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
+from typing import Any
 from xml.etree import ElementTree
 
 import pytest
@@ -20,19 +21,18 @@ import pytest
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.catalog import lab_of_part
-from labrun.check.checks import HUNT, RACE, TESTS, Part
+from labrun.check.checks import HUNT, RACE, TESTS, Check, Part
+from labrun.check.entries import entries_of, group_entries
 from labrun.check.jobs import Job, RunningJob
-from labrun.check.results import Results
+from labrun.check.queue import Item
 from labrun.check.session import needed_parts
 from labrun.check.workers import Workers
 from labrun.hunt.plan import hunts_of
-from labrun.scenario import Tries
-from labrun.trial_id import Key
+from labrun.scenario import Tried
+from labrun.worker.exchange import Outcome
 from support.changes import INHERITED, REFERENCE, changed
 from support.paths import BROKEN
 from support.rare_mistakes import MISTAKES
-
-pytestmark = pytest.mark.usefixtures("short_checks")
 
 MARKED = 'import os, pytest\npytestmark = getattr(pytest.mark, "2A")\n'
 CHECK = "--check=900", "-n2"
@@ -49,27 +49,32 @@ def TestRare2A(make_config, request):
 
 
 def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
-    result = lab.run("--raft=raft.skeleton", "--seed=1", "--check", "-n2")
+    result = lab.run("--raft=raft.skeleton", "--check", "-n2")
     assert result.ret == pytest.ExitCode.TESTS_FAILED
     result.stdout.fnmatch_lines(
         [
-            "*= 1. 2A, failure in TestInitialElection2A in virtual time =*",
+            "*= 1. 2A, failure in * =*",
             "expected one leader, got none*",
-            "pytest -m 2A -k TestInitialElection2A --raft raft.skeleton -c * --sim --paper --seed 1",
-            "2A * (? failed) * FAILED",
-            "2B * not run",
+            "pytest -m 2A * --raft raft.skeleton -c * --seed *",
+            "the check ends with part 2A*",
             "1.  2A  failure  *",
             "Not done: 1 failure. *",
-            "pytest -m 2A -k TestInitialElection2A *",
+            "pytest -m 2A *",
         ]
     )
+
+
+def test_x_ends_with_the_report_of_the_first_scenario_that_fails(lab: Lab) -> None:
+    result = lab.run_as_given("-m2A", "--raft", REPOSITORY / "raft/skeleton.py", "--check", "-x", "-n1")
+    assert result.ret == pytest.ExitCode.TESTS_FAILED
+    result.stdout.fnmatch_lines(["*1. 2A, failure in a hunt*", "pytest * -k elects_one_leader *", "Not done. Fix it*"])
 
 
 @pytest.mark.release
 def test_failed_first_does_not_change_the_first_test_of_a_part(lab: Lab) -> None:
     lab.run("--raft=raft.skeleton", "-kTestManyElections2A", "--sim").assert_outcomes(failed=1)
     result = lab.run("--raft=raft.skeleton", "--ff", "--check", "-n2")
-    result.stdout.fnmatch_lines(["*= 1. 2A, failure in TestInitialElection2A in virtual time =*"])
+    result.stdout.fnmatch_lines(["the check ends with part 2A*"])
 
 
 def test_real_worker_repeats_an_earlier_failure_in_its_way(lab: Lab) -> None:
@@ -105,7 +110,7 @@ def test_rare_failure_is_found_and_repeated_first_after_a_change(lab: Lab) -> No
     result = lab.run_quick("--seed=1", *CHECK, source=FAILS_RARELY)
     result.stdout.fnmatch_lines(["only with one seed*", "pytest -m 2A -k TestRare2A * --seed 3", "Not done*"])
     result = lab.run_quick(*CHECK, source=f"{FAILS_RARELY}# a change\n")  # its own seeds are random
-    result.stdout.fnmatch_lines(["2A * (1 failed) * FAILED", "pytest -m 2A -k TestRare2A * --seed 3"])
+    result.stdout.fnmatch_lines(["  2A  earlier failures * 1 FAILED*", "pytest -m 2A -k TestRare2A * --seed 3"])
 
 
 @pytest.mark.slow
@@ -137,28 +142,37 @@ def ended(job: Job, workers: Workers, *arguments: str) -> RunningJob:
     return running
 
 
-def test_job_of_a_hunt_counts_its_walks(workers: Workers) -> None:
-    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 900.0, is_first_hunt=True)
-    with closing(ended(job, workers)) as running:
-        outcome = running.new_outcomes()[-1]
-        assert (outcome.record.seed, outcome.record.passed, running.waiting) == (7, True, [])
-        assert (outcome.scenarios, outcome.written) == (hunts_of(lab_of_part("2A"))["2A"].first_round, {})
+def job_of_test(test: str, check: Check = TESTS, seed: int = 1) -> Job:
+    return Job((Item(Part("2A", (test,)), check, test, seed, ("2A", "")),))
 
 
-def test_running_hunt_shows_the_written_scenarios_that_it_has_finished(workers: Workers) -> None:
-    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 900.0, checklist={"votes_once_in_a_term": []})
-    with closing(ended(job, workers)) as running:
-        progress = running.progress()
-        (situation,) = progress.cases["votes_once_in_a_term"]
-        assert (progress.written, progress.scenarios) == ({situation: Tries(1, is_reached=True)}, 0)
-        running.new_outcomes()
-        assert running.progress() is None
+def job_of_hunt(part: str, written: Sequence[str] = (), walks: int = 0, passed: Sequence[str] = ()) -> Job:
+    hunted = Part(part, ())
+    items = [Item(hunted, HUNT, f"TestHunt{part}", 7, (part, ""), written=name) for name in [*written, *[""] * walks]]
+    return Job(tuple(items), written={name: list(passed) for name in written})
+
+
+def outcomes_of(running: RunningJob, kind: type = Outcome) -> list[Any]:
+    return [outcome for _, outcome in running.news() if isinstance(outcome, kind)]
+
+
+def test_job_of_a_hunt_reports_each_walk(workers: Workers) -> None:
+    with closing(ended(job_of_hunt("2A", walks=3), workers)) as running:
+        seeds = [tried.seed for tried in outcomes_of(running, Tried)]
+        assert (seeds[0], len(set(seeds)), running.waiting) == (7, 3, [])
+
+
+def test_job_leaves_out_the_cases_that_have_passed(workers: Workers) -> None:
+    with closing(ended(job_of_hunt("2A", ["votes_once_in_a_term"]), workers)) as running:
+        case, whole = outcomes_of(running, Tried)
+    with closing(ended(job_of_hunt("2A", ["votes_once_in_a_term"], passed=[case.situation]), workers)) as running:
+        assert outcomes_of(running, Tried) == [whole] == [Tried(7, has_failed=False, is_reached=True)]
 
 
 def test_job_that_cannot_start_says_why(workers: Workers) -> None:
-    job = Job(Part("2A", ()), HUNT, (Key("TestHunt2A", 7),), 1.0)
+    job = job_of_hunt("2A", walks=1)
     with closing(ended(job, workers, "--raft=missing.py")) as running:
-        assert (running.new_outcomes(), running.early_end().crash) == ([], None)
+        assert (outcomes_of(running), running.early_end().crash) == ([], None)
         assert "missing.py" in running.early_end().description
 
 
@@ -167,9 +181,9 @@ def test_second_job_has_the_same_process_and_still_shows_the_values_of_an_assert
     Path("test_pid.py").write_text(f"{MARKED}def TestPid2A(make_config):\n{body}")
     messages = []
     for check in (TESTS, RACE):
-        job = Job(Part("2A", ("TestPid2A",)), check, (Key("TestPid2A", 1),), 1.0)
+        job = job_of_test("TestPid2A", check)
         with closing(ended(job, workers, "test_pid.py")) as running:
-            messages += [outcome.record.message for outcome in running.new_outcomes()]
+            messages += [outcome.record.message for outcome in outcomes_of(running)]
     assert messages == [messages[0]] * 2
     assert re.search(r"assert \d+ == 0", messages[0])
 
@@ -179,8 +193,8 @@ def test_second_job_finds_a_case_whose_id_is_escaped(workers: Workers) -> None:
     Path("test_id.py").write_text(f"{MARKED}{cases}\ndef TestId2A(make_config, n):\n    make_config(1).end()\n")
     test = r"TestId2A[\xe9]"
     for seed in (1, 2):
-        with closing(ended(Job(Part("2A", (test,)), TESTS, (Key(test, seed),), 1.0), workers, "test_id.py")) as running:
-            assert [outcome.record.passed for outcome in running.new_outcomes()] == [True]
+        with closing(ended(job_of_test(test, seed=seed), workers, "test_id.py")) as running:
+            assert [outcome.record.passed for outcome in outcomes_of(running)] == [True]
 
 
 @pytest.mark.release
@@ -188,13 +202,10 @@ def test_hunt_reports_each_mistake_with_a_command_that_shows_its_line(lab: Lab, 
     lab.solution(
         changed(REFERENCE, *(MISTAKES[name].edits["reference"] for name in ("old vote", "old entry"))), "my.py"
     )
-    part, results = Part("2C", ("TestPersist12C",)), Results("version", 1)
-    checklist = {"ignores_votes_of_an_earlier_term": [], "commits_no_older_entry_by_counting": []}
-    job = Job(part, HUNT, (Key("TestHunt2C", 1),), 900.0, checklist=checklist)
+    job = job_of_hunt("2C", ["ignores_votes_of_an_earlier_term", "commits_no_older_entry_by_counting"])
     with closing(ended(job, workers, "--raft=my.py")) as running:
-        for outcome in running.new_outcomes():
-            results.add_entries(part, HUNT, outcome)
-    found = results.mistakes([part])
+        entries = [entry for outcome in outcomes_of(running) for entry in entries_of(outcome, job.part, HUNT, 0)]
+    found = [best for best, *_ in group_entries(entries)]
     assert {entry.finding.kind for entry in found} == {"commits an older entry", "counts an older vote"}
     result = lab.run_as_given(*shlex.split(found[-1].record.repeat)[1:])
     number, code = found[-1].record.code.removeprefix("my.py:").split(" | ")
@@ -220,13 +231,13 @@ def test_mistake_behind_a_reported_rule_gets_a_command_that_ignores_the_rule(
     replication = [
         name for name, written in hunts_of(lab_of_part("2C"))["2C"].written.items() if written.subject.part == "2B"
     ]
-    checklist = {name: [] for name in replication[:5]} if kind == "written" else {}
-    job = Job(Part("2C", ()), HUNT, (Key("TestHunt2C", 1),), 900.0, checklist=checklist, is_first_hunt=not checklist)
+    job = job_of_hunt("2C", replication[:5]) if kind == "written" else job_of_hunt("2C", walks=30)
     with closing(ended(job, workers, "--raft=my.py")) as running:
-        *scenarios, hunt = running.new_outcomes()
+        news = [outcome for _, outcome in running.news()]
+    scenarios = [outcome for outcome in news if isinstance(outcome, Outcome)]
     later = next(outcome for outcome in scenarios if "a later mistake" in outcome.record.message)
     assert scenarios[0].record.broken_rules[0] in later.reported_rules
-    assert hunt.failures == hunt.scenarios + len(hunt.written)
+    assert all(tried.has_failed for tried in news if isinstance(tried, Tried))
     _, *arguments = shlex.split(later.record.repeat)
     assert "--ignore-rules" in arguments
     result = lab.run_as_given(*arguments, "--cache-clear")
@@ -245,9 +256,9 @@ def TestTwice2A(make_config, steps):
     make_config(1).fail("a mistake")
 """
     Path("test_twice.py").write_text(MARKED + source)
-    job = Job(Part("2A", ("TestTwice2A",)), TESTS, (Key("TestTwice2A", 1),), 1.0)
+    job = job_of_test("TestTwice2A")
     with closing(ended(job, workers, "test_twice.py")) as running:
-        assert (running.new_outcomes(), running.unexplained().record.message) == ([], "a mistake")
+        assert (outcomes_of(running), running.unexplained()[1].record.message) == ([], "a mistake")
 
 
 # The trial says where it runs, and then waits for its end.
@@ -274,7 +285,7 @@ def check(lab: Lab) -> Iterator[subprocess.Popen[str]]:
     Path("test_waits.py").write_text(WAITS)
     Path("helpers.py").touch()
     shutil.copy(REPOSITORY / "raft/raft.py", "my.py")
-    command = [sys.executable, "-m", "pytest", "test_waits.py", "--raft=my.py", *CHECK]
+    command = [sys.executable, "-m", "pytest", "test_waits.py", "--raft=my.py", "--check", "-n1"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as run:
         yield run
         run.terminate()
@@ -292,7 +303,7 @@ def waiting_job() -> tuple[int, Path]:
 @pytest.mark.slow
 @needs_signals
 @pytest.mark.parametrize(("name", "shown"), [("SIGINT", "Ctrl-C"), ("SIGTERM", "SIGTERM"), ("SIGHUP", "SIGHUP")])
-def test_signal_shows_and_saves_the_results_and_leaves_nothing(check: subprocess.Popen, name: str, shown: str) -> None:
+def test_signal_shows_the_results_and_leaves_nothing(check: subprocess.Popen, name: str, shown: str) -> None:
     if signal.getsignal(getattr(signal, name)) is signal.SIG_IGN:
         pytest.skip(f"this run ignores {name}, and so does the check")
     pid, folder = waiting_job()
@@ -300,9 +311,8 @@ def test_signal_shows_and_saves_the_results_and_leaves_nothing(check: subprocess
     output = check.communicate()[0]
     assert check.returncode == pytest.ExitCode.INTERRUPTED
     assert f"until {shown}" in output
-    assert output.endswith("checks:\npytest test_waits.py --raft my.py --check\n")
+    assert output.endswith("continues:\npytest test_waits.py --raft my.py --check -x\n")
     assert not folder.parent.exists()
-    assert list(Path(".pytest_cache/v/lab/check").iterdir())
     with pytest.raises(ProcessLookupError):
         os.kill(pid, 0)
 
@@ -328,6 +338,16 @@ def test_edit_stops_the_check(check: subprocess.Popen, file: str) -> None:
     assert "FAILED" not in output
 
 
+@pytest.mark.slow
+def test_failure_is_repeated_without_the_plugin_that_is_gone(lab: Lab) -> None:
+    source = "def test_fails(make_config):\n    make_config(1).fail('a mistake')\n"
+    plugin = lab.solution("", "gone.py")
+    lab.run_quick("test_quick.py", "--sim", "-p", "gone", source=source).assert_outcomes(failed=1)
+    plugin.unlink()
+    result = lab.run_quick("test_quick.py", "--check", "-n1", source=source)
+    result.stdout.fnmatch_lines(["an earlier failure has run without -p gone*", "Not done: 1 failure*"])
+
+
 def test_failure_that_needs_real_threads_is_found(lab: Lab) -> None:
     source = f"""{MARKED}
 def TestReal2A(make_config, request):
@@ -348,12 +368,29 @@ def test_handout_checks_the_graded_parts_and_estimates_the_points(tmp_path: Path
     source = (REPOSITORY / "raft/raft.py").read_text()
     (tree / "raft/base.py").write_text(source)
     (tree / "raft/raft.py").write_text((BROKEN / "needs_all_votes.py").read_text().replace("raft.raft", "raft.base"))
-    shutil.copy(REPOSITORY / "tests/harness/short_checks.py", tree)
-    environment = {"PYTHONPATH": str(tree), "PYTEST_PLUGINS": "short_checks", "PATH": os.environ["PATH"]}
+    environment = {"PYTHONPATH": str(tree), "PATH": os.environ["PATH"]}
     command = [sys.executable, "-m", "pytest", *CHECK, "--seed=1"]
     output = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True).stdout
     assert "estimate: 25 of 45 points" in output
-    assert "\n2B " not in output
+    assert " 2B " not in output
+
+
+@pytest.mark.slow
+def test_handout_runs_the_labs_that_the_student_has_begun(tmp_path: Path) -> None:
+    tree = tmp_path / "lab"
+    assert main(["handout", str(tree), "--part", "3B", "--without-harness-tests"]) == 0
+
+    def output_of(*arguments: str) -> str:
+        command = [sys.executable, "-m", "pytest", *arguments]  # which finds the handout's own copy of the lab
+        return subprocess.run(command, cwd=tree, capture_output=True, text=True).stdout
+
+    server = tree / "kvraft/server.py"
+    server.write_text(f"{server.read_text()}# only a comment\n")
+    assert "collected 28 items" in output_of("--collect-only")
+    assert "not started, and so not run: lab 3 (kvraft)" in output_of("--check", "-x")
+    server.write_text(f"{server.read_text()}begun = True\n")
+    assert "TestBasic3A" in output_of("--collect-only")
+    assert "TestBasic3A" not in output_of("--collect-only", "-m", "2A")
 
 
 @pytest.mark.parametrize(("graded", "needed"), [("2D", "2A 2B 2C 2D"), ("2A 2C", "2A 2B 2C"), ("2A", "2A"), ("", "")])
@@ -377,4 +414,4 @@ def test_wrong_command_line_is_refused(lab: Lab, options: str, message: str) -> 
 def test_passing_run_of_an_own_raft_mentions_check(lab: Lab, is_own: bool) -> None:
     own = ["--raft", lab.solution(changed(INHERITED, methods="    pass"), "mine.py").name] * is_own
     said = [line for line in lab.run_quick("-m", "2A", "--sim", *own).outlines if "--check" in line]
-    assert said == ["Am I done? Run: pytest -m 2A --raft mine.py --check"] * is_own
+    assert said == ["Not tried yet: scenarios, races. Run: pytest -m 2A --raft mine.py --check -x"] * is_own

@@ -16,7 +16,6 @@ from conftest import ISOLATE, QUICK_TEST, REPOSITORY, Lab, needs_fork
 from labrun import TESTS, record, trials_table
 from labrun.catalog import PARTS
 from labrun.command_line.repeat_command import repeat_command
-from labrun.command_line.seeds import SAVED_SEED
 from labrun.command_line.settings import get_settings
 from labrun.solution import load, locate
 from labrun.trial_id import TrialId
@@ -255,7 +254,7 @@ def pytest_runtest_logreport(report):
 
 @pytest.mark.platform
 def test_seed_last_repeats_a_killed_run(lab: Lab) -> None:
-    lab.solution("5", f".pytest_cache/v/{SAVED_SEED}")
+    lab.run_quick("--seed", "5", "--sim")
     kills = "import os\n" + QUICK_TEST.replace("cfg.begin(", "os.kill(os.getpid(), 9)\n        cfg.begin(")
     lab.run_quick("--seed", "6", source=kills)
     assert seed_of(lab.run_quick("--seed", "last")) == "6"
@@ -573,6 +572,13 @@ def test_failures_are_grouped_by_message_ignoring_numbers() -> None:
         "TestX2A       3      5  3.0 ± 2.0  30 ± 14  0 ± 0",
     ]
     assert [record.from_line(record.to_line(r)) for r in records] == records
+
+
+def test_long_name_gets_a_line_of_its_own_in_a_narrow_table() -> None:
+    passed = record.Record(nodeid="", test="TestX2A", trial=0, seed=1, mode="virtual", outcome="passed", bytes=10**7)
+    lines = trials_table.trials_table([passed, passed.changed(test="Test" + "Long" * 15)], 80)
+    assert max(map(len, lines)) <= 80
+    assert [line.split()[0] for line in lines] == ["test", "TestX2A", "Test" + "Long" * 15, "0"]
 
 
 def test_warnings_of_trials_are_listed_once_for_each_kind() -> None:

@@ -8,6 +8,7 @@ import pytest
 
 from conftest import needs_fork
 from support.changes import INHERITED, changed
+from test_labrun.check.fake_check import stored_problems
 
 TESTS = """
 import pytest
@@ -109,7 +110,7 @@ def test_trouble_in_a_hidden_run_loses_no_failure(lab, option, trouble):
     assert "a mistake" in result.stdout.str().partition("first failure")[2]
     assert [record["message"] for record in records_of(lab)] == ["a mistake"]
     assert "a mistake" in Path("out.xml").read_text()
-    assert list(Path(".pytest_cache/d").glob("lab-failures*/*.json"))
+    assert stored_problems()
 
 
 @pytest.mark.parametrize(("ending", "outcome"), [("cfg.checkTerms()", "passed"), ('cfg.fail("a mistake")', "failed")])

@@ -94,7 +94,6 @@ def test_isolated_servers_are_refused(lab: Lab) -> None:
     lab.run("--inspect", "--isolate").stderr.fnmatch_lines(["ERROR: --inspect *: remove --isolate"])
 
 
-@pytest.mark.usefixtures("short_checks")
 def test_check_lists_a_wrong_step_beside_a_failure_with_a_command_that_shows_it(lab: Lab) -> None:
     raft = lab.solution(changed(INHERITED, methods=FORGETS_VOTE), "mine.py")
     source = """

@@ -1,6 +1,6 @@
-"""Run a default `pytest --check -n 2` for each mistake, and report when it first lists something.
+"""Run a default `pytest --check -n 2` for each mistake, and report when it shows its first mistake.
 
-The check runs in a terminal, and ends as soon as its progress line shows a failure, a wrong step or a warning.
+The check runs in a terminal, and ends as soon as it prints its first report.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from labrun.catalog import lab_of_part
 from . import mistakes
 from .mistakes import Mistake
 
-FINDING = re.compile(rb"left: \d+ (failure|wrong step|warning)|Not done")
+FINDING = re.compile(rb"= \d+\. .*(failure|wrong step|warning) in ")
 
 
 def check(mistake: Mistake, python: str, seed: int) -> tuple[bool, float]:

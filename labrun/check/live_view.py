@@ -1,0 +1,124 @@
+"""The output while --check runs: the lines of the checklist as they end, and each mistake when it is found."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from labrun.check.checks import HUNT
+from labrun.check.entries import Entry
+from labrun.check.listing import Listing, Mistake
+from labrun.check.queue import EARLIER_FAILURES, Item
+from labrun.check.runner import Runner
+from labrun.items.hunts.checklist import Line, State, count_states, line_of
+
+# On several cores, a later item may fail a moment before a simpler one. So a mistake waits for the items before it.
+MAX_WAIT = 1.0  # s
+
+
+@dataclass
+class LiveView:
+    """Follows a runner. After `max_mistakes` it shows nothing more; 0 means no limit."""
+
+    runner: Runner
+    write: Callable[[Line], None]
+    width: int
+    height: int  # of a report
+    max_mistakes: int = 0
+
+    def __post_init__(self) -> None:
+        self.listing = Listing()
+        self._rows: dict[tuple[str, str, str], list[Item]] = {}  # those that have not been shown
+        for item in self.runner.needed:
+            self._rows.setdefault((item.part.name, *item.row), []).append(item)
+        self._entries = 0  # the number that `_unshown` accounts for
+        self._unshown: list[Sequence[Entry]] = []  # groups
+        self._found_at: dict[object, float] = {}  # by the key of an entry
+        self._shown_rows: dict[int, list[str]] = {}  # by a mistake's number: its other failures
+
+    @property
+    def is_full(self) -> bool:
+        return 0 < self.max_mistakes <= len(self.listing.mistakes)
+
+    def update(self) -> None:
+        """Show what has become known since the last call."""
+        self._show_rows(ended_only=True)
+        if self._entries != len(self.runner.results.entries):
+            self._regroup()
+        while not self.is_full and (group := next(filter(self._is_ready, self._unshown), None)):
+            self._show(self.listing.add(group))
+            self._unshown.remove(group)
+
+    def finish(self) -> None:
+        """Show the rest, after the last job has ended."""
+        if self.is_full:  # the jobs that were stopped may have left failures without an explanation
+            return
+        self._regroup()
+        self.update()
+        if not self.listing.mistakes:
+            self._show_rows(ended_only=False)
+        for mistake in [] if self.is_full else self.listing.mistakes:
+            shown = self._shown_rows.get(mistake.number, ())
+            if self.listing.has_better_report(mistake):
+                self._show(mistake, ", with more evidence")
+            elif rows := [row for row in mistake.other_failures(self.width) if row not in shown]:
+                self.write(Line("\n".join([f"- more about mistake {mistake.number} -".center(self.width, "-"), *rows])))
+
+    def progress(self) -> str:
+        """Say what is running."""
+        needed, running = self.runner.needed, self.runner.running
+        ended = sum(item.state is not None for item in needed)
+        subject = " ".join(running[0].row) if running else "..."
+        return f"{ended} of {len(needed)}, {subject}" if ended < len(needed) else f"further trials, {subject}"
+
+    # --- the checklist ---
+
+    def _show_rows(self, *, ended_only: bool) -> None:
+        for key, items in list(self._rows.items()):
+            states = {item.state for item in items}
+            if not ended_only or None not in states or ("FAILED" in states and not self.runner.has_work(items)):
+                del self._rows[key]
+                self.write(_line_of_row(items))
+
+    # --- mistakes ---
+
+    def _regroup(self) -> None:
+        results = self.runner.results
+        self._entries = len(results.entries)
+        for entry in results.entries:
+            self._found_at.setdefault(entry.key, time.monotonic())
+        groups = self.listing.regroup(results.groups(self.runner.parts, self.listing.shown))
+        self._unshown = sorted(groups, key=lambda group: (group[0].level == "warning", _position_of(group)))
+
+    def _is_ready(self, group: Sequence[Entry]) -> bool:
+        """A new warning waits for the opening stages, because it may be an effect of a failure that these will show."""
+        runner, position = self.runner, _position_of(group)
+        running = runner.running
+        if group[0].level == "warning" and not runner.queue[position].repeats:
+            return not any(item.is_opening or item.repeats for item in running)
+        is_first = not running or runner.queue.index(running[0]) >= position
+        return is_first or time.monotonic() > min(self._found_at[entry.key] for entry in group) + MAX_WAIT
+
+    def _show(self, mistake: Mistake, addition: str = "") -> None:
+        self._shown_rows[mistake.number] = mistake.other_failures(self.width)
+        colour = "yellow" if mistake.best.level == "warning" else "red"
+        self.write(Line(f" {mistake.title}{addition} ".center(self.width, "="), colour))
+        self.write(Line("\n".join(mistake.report(self.width, self.height))))
+        if not self.is_full:
+            self.write(Line(""))
+
+
+def _position_of(group: Sequence[Entry]) -> int:
+    return min(entry.position for entry in group)
+
+
+def _line_of_row(items: Sequence[Item]) -> Line:
+    first = items[0]
+    states: Counter[State] = Counter(item.state or "not run" for item in items)
+    tests, selected = {item.test for item in items}, set(first.part.tests) - first.part.scenarios
+    result = count_states(states)
+    if first.check != HUNT and first.row[1] != EARLIER_FAILURES and tests < selected:
+        result += f" ({len(tests)} of the {len(selected)} tests)"
+    return line_of(*first.row, states, result)
