@@ -64,7 +64,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag=
     kind: str = ""  # of a problem's message
     scenario: SavedScenario | None = None  # of a hunt's problem
 
-    # Only from a run of the tests:
+    # For `--seed failed` and --lf:
     run: str = ""  # as in LastRun
     trial: int = 0
 
@@ -91,7 +91,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag=
 
 
 class LastRun(msgspec.Struct, frozen=True, tag=True):
-    """The last run of tests or hunts."""
+    """The last run of tests, hunts or a check."""
 
     name: str  # a run with `--seed failed` continues the one before it, and so has the same name
     seed: int  # of its first trial
@@ -176,9 +176,11 @@ def _encode(line: object) -> bytes:
 
 
 def _still_needed(results: list[Result]) -> list[Result]:
-    """Leave out the passes of older code, and those of its failures for which a newer one of the same kind stands."""
+    """Leave out the passes of older code, and those of its failures for which a newer one of the same kind stands.
+
+    Each trial number keeps its own failure, because `--seed failed` and --lf repeat them all.
+    """
     versions = {result.solution: result.version for result in results}
-    contexts = {result.solution: result.context for result in results if result.context}
     failures = [result for result in results if result.is_problem or result.has_failed]
     newest = set({(result.subject, result.kind, result.trial): result for result in failures}.values())
     failed_seeds = {(result.test, result.seed) for result in failures}
@@ -188,7 +190,7 @@ def _still_needed(results: list[Result]) -> list[Result]:
         if result.is_problem or result.has_failed:
             is_needed = is_current or result in newest
         elif result.context:
-            is_needed = is_current and result.context == contexts[result.solution]
+            is_needed = is_current
         else:  # it tells --lf that a failure has passed
             is_needed = (result.test, result.seed) in failed_seeds
         if is_needed:

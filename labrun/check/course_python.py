@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 import msgspec
+import pytest
 
 from labrpc.harness.stacks.source_files import no_syntax_warnings
 from labrun.lab_files import HOME, MANIFEST, install_command
@@ -50,15 +51,16 @@ def note_on_python() -> str:
 
 def syntax_errors_in_grading(modules: Iterable[Path]) -> list[str]:
     """Return a message for each module that the running Python can load and the course's Python cannot."""
-    python, files = _older_python(), sorted(filter(_compiles, modules))
-    if not (python and files):
+    python = _older_python()
+    files = sorted(filter(_compiles, modules)) if python else []
+    if not files:
         return []
     try:
         problems = _ask_ruff(files, python)
         has_lazy_annotations = version_numbers(python) < PEP_649 <= version_numbers(running_python())
         in_any_version = _ask_ruff(files, "{}.{}".format(*PEP_649)) if has_lazy_annotations else problems
     except (OSError, ValueError):
-        return [f"could not look for lines that Python {python} lacks, because ruff does not run: {install_command()}"]
+        raise pytest.UsageError(f"--check needs ruff, which does not run here: {install_command()}") from None
     messages: dict[Path, str] = {}
     for problem in problems:
         file = Path(problem.filename)

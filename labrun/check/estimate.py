@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal, get_args
 
@@ -47,29 +47,42 @@ def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) 
     )
 
 
-def cost_of(policy: Policy, entries: Iterable[Entry]) -> Cost:
-    """Say whether the mistake with these entries costs points."""
-    return min((_cost_of_entry(policy, entry) for entry in entries), key=get_args(Cost).index)
+def cost_of(
+    policy: Policy, entries: Iterable[Entry], later_breaks: Mapping[str, Iterable[tuple[Check, str, Verdict]]]
+) -> Cost:
+    """Say whether the mistake with these entries costs points. `later_breaks` is that of Results."""
+    costs: list[Cost] = []
+    for entry in entries:
+        costs.append(_cost_of_entry(policy, entry))
+        if entry.record.cause == "paper":
+            costs += [_cost_of_failure(policy, *trial) for trial in later_breaks.get(entry.symptom, ())]
+    return min(costs, key=get_args(Cost).index)
 
 
 def _cost_of_entry(policy: Policy, entry: Entry) -> Cost:
     """A mistake *may* cost points if a graded trial could show it, although none has."""
     if entry.level == "wrong step":
         return "may cost points"
-    verdict = "warning" if entry.level == "warning" else verdict_of(entry.record)
-    if entry.check == HUNT and verdict != "warning" and policy.hunt_cost and entry.part in policy.parts.values():
-        return "costs points"
-    if verdict == "warning":
+    if entry.level == "warning":
         is_ignored = policy.paper == "off" and entry.finding.found_by == "rules"
-        can_cost = bool(policy.scoring.warning_cost) and entry.finding.cost == "points" and not is_ignored
-    else:
-        can_cost = verdict in _failing(policy) or bool(policy.scoring.warning_cost and verdict in _warning(policy))
-    is_as_graded = entry.record.test in policy.points and (policy.mode == "real" or not entry.check.is_real)
-    if can_cost:
-        return "costs points" if is_as_graded else "may cost points"
-    # A broken rule can make a test fail in another trial. So can a race, but only if threads switch at any time.
-    is_harmless = verdict == "warning" or (verdict == "race" and policy.mode == "sim")
-    return "costs no points" if is_harmless else "may cost points"
+        if not policy.scoring.warning_cost or entry.finding.cost != "points" or is_ignored:
+            return "costs no points"
+        return "costs points" if _is_as_graded(policy, entry.check, entry.record.test) else "may cost points"
+    if entry.check == HUNT and policy.hunt_cost and entry.part in policy.parts.values():
+        return "costs points"
+    return _cost_of_failure(policy, entry.check, entry.record.test, verdict_of(entry.record))
+
+
+def _cost_of_failure(policy: Policy, check: Check, test: str, verdict: Verdict) -> Cost:
+    """A broken rule can make a test fail in another trial. So can a race, but only if threads switch at any time."""
+    can_cost = verdict in _failing(policy) or (policy.scoring.warning_cost and verdict in _warning(policy))
+    if can_cost and _is_as_graded(policy, check, test):
+        return "costs points"
+    return "costs no points" if verdict == "race" and policy.mode == "sim" else "may cost points"
+
+
+def _is_as_graded(policy: Policy, check: Check, test: str) -> bool:
+    return test in policy.points and (policy.mode == "real" or not check.is_real)
 
 
 def _share(policy: Policy, results: Results, test: str) -> float | None:

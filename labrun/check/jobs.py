@@ -82,6 +82,13 @@ class Job:
         return [*words, *self.settings, f"--seed={self.first_seed}"]
 
 
+def ends_item(outcome: Outcome | Tried | Skip) -> bool:
+    """A hunt's item goes on after the report of a scenario, and after one of its cases."""
+    if isinstance(outcome, Tried):
+        return not outcome.situation
+    return isinstance(outcome, Skip) or outcome.scenario is None
+
+
 class EarlyEnd(NamedTuple):
     """The reason why a job has ended before all of its trials had an outcome."""
 
@@ -140,7 +147,7 @@ class RunningJob:
             if isinstance(outcome, Outcome):
                 outcome = self._renamed(item, outcome)
             news.append((item, outcome))
-            if not (getattr(outcome, "scenario", None) or getattr(outcome, "situation", "")):
+            if ends_item(outcome):
                 self.waiting.remove(item)
         return news
 

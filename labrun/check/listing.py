@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from labrpc.harness.wording import joined, shown
 from labrun.check.checks import HUNT
 from labrun.check.entries import Entry
-from labrun.check.estimate import cost_of
 from labrun.layout.sections import fit_failure, rows_of, with_next_step
 from labrun.layout.wrapping import wrap
-from labrun.scoring import Policy
 from labrun.trials_table import table
 
 MAX_SUMMARY = 150  # characters of a message in the index
@@ -89,14 +87,15 @@ class Listing:
             if number not in numbers:
                 yield from ((number, mistake.number) for mistake in self.mistakes if entry in mistake.entries)
 
-    def index(self, width: int, policy: Policy | None) -> list[str]:
+    def index(self, width: int, cost_of: Callable[[Mistake], str]) -> list[str]:
         """Return one line for each mistake. If its last column does not fit, that column gets the next line."""
         rows = [[f"{m.number}.", m.best.part, m.best.level, *_first_place(m.best)] for m in self.mistakes]
         heads = table(rows, left=len(rows[0]))
         indent = max(map(len, heads)) + 2
         lines = []
         for head, mistake in zip(heads, self.mistakes, strict=True):
-            text = _in_few_words(mistake.best) + (f" ({cost_of(policy, mistake.entries)})" if policy else "")
+            cost = cost_of(mistake)
+            text = _in_few_words(mistake.best) + (f" ({cost})" if cost else "")
             if len(aligned := head.ljust(indent) + text) <= width:
                 lines.append(aligned)
             elif len(tight := f"{head.rstrip()}  {text}") <= width:

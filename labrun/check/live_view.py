@@ -93,11 +93,11 @@ class LiveView:
         self._unshown = sorted(groups, key=lambda group: (group[0].level == "warning", _position_of(group)))
 
     def _is_ready(self, group: Sequence[Entry]) -> bool:
-        """A new warning waits for the opening stages, because it may be an effect of a failure that these will show."""
+        """A warning waits for the opening stages, because it must not hide a failure, of which it may be an effect."""
         runner, position = self.runner, _position_of(group)
         running = runner.running
-        if group[0].level == "warning" and not runner.queue[position].repeats:
-            return not any(item.is_opening or item.repeats for item in running)
+        if group[0].level == "warning":
+            return not any(item.is_opening for item in running)
         is_first = not running or runner.queue.index(running[0]) >= position
         return is_first or time.monotonic() > min(self._found_at[entry.key] for entry in group) + MAX_WAIT
 
@@ -119,6 +119,8 @@ def _line_of_row(items: Sequence[Item]) -> Line:
     states: Counter[State] = Counter(item.state or "not run" for item in items)
     tests, selected = {item.test for item in items}, set(first.part.tests) - first.part.scenarios
     result = count_states(states)
-    if first.check != HUNT and first.row[1] != EARLIER_FAILURES and tests < selected:
+    if states["not reached"] and all(item.has_passed for item in items):
+        result += " (no mistake)"
+    elif first.check != HUNT and first.row[1] != EARLIER_FAILURES and tests < selected:
         result += f" ({len(tests)} of the {len(selected)} tests)"
     return line_of(*first.row, states, result)

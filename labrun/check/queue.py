@@ -202,9 +202,13 @@ class Plan:
         else:
             seeds = _seeds_to_repeat(problems, version, check, has_one_seed=test in part.scenarios)
         for seed in seeds:
-            batch = object() if check.is_real else (part.name, check, newest.way, newest.settings, not newest.scenario)
+            # One job has one set of options, and runs either stored scenarios or new walks.
+            batch = (
+                object() if check.is_real else (part.name, check, newest.way, newest.settings, bool(newest.scenario))
+            )
             row = part.title, EARLIER_FAILURES
-            repetition.items.append(Item(part, check, test, seed, row, repeats=repetition, batch=batch))
+            item = Item(part, check, test, seed, row, repeats=repetition, batch=batch, is_opening=not check.is_real)
+            repetition.items.append(item)
         return repetition.items
 
 

@@ -21,7 +21,7 @@ from labrun.mistakes import Level
 from labrun.result_store import Result, ResultStore, kind_of_message
 from labrun.scenario import Tried
 from labrun.tally import Tally, Verdict, verdict_of
-from labrun.trial_id import hunt_of, portable
+from labrun.trial_id import portable
 from labrun.watchers.polling import Polling
 from labrun.worker.exchange import Outcome
 
@@ -39,7 +39,7 @@ class Subject(NamedTuple):
 class Results:
     """The results of one check. `subjects` has those of the parts, and `addresses` those of the tests, by their names.
 
-    `settings` are the check's options of pytest.
+    `settings` are the check's options of pytest, and `run` is its name for `--seed failed`.
     """
 
     def __init__(
@@ -48,12 +48,17 @@ class Results:
         subjects: Mapping[str, Subject],
         addresses: Mapping[str, str],
         settings: tuple[str, ...] = (),
+        run: str = "",
     ) -> None:
         self.settings = settings
+        self._run = run
+        self._problems: Counter[str] = Counter()  # by test: the number that this check has stored
         self.entries: list[Entry] = []  # the first one with each key
         self.notes: dict[str, None] = {}  # about what the trials could not check, and hints
         self.polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most
         self.recorded: dict[str, dict[str, Answer]] = {}  # by part, for Job.recorded
+        # By a rule that has an entry: the trials that have broken it, too, and gone on. These have no entry.
+        self.later_breaks: dict[str, set[tuple[Check, str, Verdict]]] = {}
         self._store, self._subjects, self._addresses = store, subjects, addresses
         self._tallies: dict[str, Tally] = {}  # by check. A trial's number is its seed
         self._passes: Counter[tuple[str, str]] = Counter()  # of tests and walks, by check and test
@@ -119,13 +124,22 @@ class Results:
         if is_problem and record.cause != "import":  # every trial shows an import error, so it needs no stored seed
             seed = outcome.scenario.seed if outcome.scenario else record.trial
             fields = {"verdict": verdict_of(record), "kind": kind_of_message(record.message)}
-            self._store.add(self._result(item, seed, is_problem=True, scenario=outcome.scenario, **fields))
+            problem = self._result(item, seed, is_problem=True, scenario=outcome.scenario, **fields)
+            if item.check != HUNT:  # `--seed failed` runs a test's failures as its first trials
+                trial = seed if item.test in item.part.scenarios else self._problems[item.test]
+                problem = msgspec.structs.replace(problem, run=self._run, trial=trial)
+                self._problems[item.test] += 1
+            self._store.add(problem)
         return entries
 
     def add_trial(self, item: Item, outcome: Outcome, entries: Sequence[Entry]) -> State:
         """Count a test's trial, whose entries have been added. Return its state."""
         record = outcome.record
-        verdict: Verdict = "rule" if record.passed and outcome.reported_rules else verdict_of(record)
+        verdict = verdict_of(record)
+        if record.passed and outcome.reported_rules:
+            verdict = verdict_of(record.changed(outcome="failed", cause="paper"))
+            for rule in outcome.reported_rules:
+                self.later_breaks.setdefault(rule, set()).add((item.check, item.test, verdict))
         notes = (*record.unchecked, *([f"hint: {outcome.hint}"] if outcome.hint else ()))
         self._add_notes(notes)
         if verdict in ("passed", "warning") and not entries:
@@ -220,9 +234,6 @@ class Results:
         """Whether a part, or one of its tests, has a failure among its entries."""
         failures = (entry for entry in self.entries if entry.part == part.name and entry.level == "failure")
         return any(test in ("", entry.record.test) for entry in failures)
-
-    def has_hunt_failed(self, part: Part) -> bool:
-        return self.has_failed(part, hunt_of(part.name))
 
     def groups(self, parts: Sequence[Part], shown: Sequence[Entry] = ()) -> list[list[Entry]]:
         """Return the entries of each mistake, the earliest part first.

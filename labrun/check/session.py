@@ -32,6 +32,7 @@ from labrun.command_line.collection import is_named, unstarted_labs
 from labrun.command_line.handout import is_optional, read_policy
 from labrun.command_line.options import get_option
 from labrun.command_line.pytest_settings import project_words, settings_in
+from labrun.command_line.seeds import begin_run
 from labrun.command_line.settings import get_settings, terminal_width
 from labrun.cores import usable_cores
 from labrun.items.hunts.checklist import Line
@@ -108,7 +109,7 @@ class CheckSession:
         store, modules = store_of(config), tests.modules()
         store.compact()
         checks = checks_for(self._policy, may_share_state=any(map(may_keep_state, modules)))
-        results = Results(store, tests.subjects(), tests.addresses, s.of_pytest)
+        results = Results(store, tests.subjects(), tests.addresses, s.of_pytest, begin_run(store, s.seeds, ()))
         if get_option(config, "--seed") is None:
             results.load_passes(tests.parts, checks.values())
         plan = Plan(tests.parts, checks, self._policy, s.seeds.first, self._cores)
@@ -117,6 +118,9 @@ class CheckSession:
         is_verbose = config.get_verbosity() > 0
         height = FULL_HEIGHT if is_verbose else max(shutil.get_terminal_size().lines - ROWS_BELOW, MIN_HEIGHT)
         view = LiveView(runner, self._write, terminal_width(config), height, config.option.maxfail or 0)
+        errors = syntax_errors_in_grading(modules)
+        if errors and view.max_mistakes:
+            return Screen(runner, view.listing, s.repeatable, self._selection, has_stopped=True, syntax_errors=errors)
         with interruptions.catching_signals(), contextlib.closing(self._workers):
             runner.run(lambda: self._goes_on(view))
         if not interruptions.has_file_changed():
@@ -131,7 +135,7 @@ class CheckSession:
             next_part=self._part_after(tests),
             has_stopped=view.is_full,
             unstarted_parts=[part.name for lab in unstarted_labs(config) for part in lab.parts],
-            syntax_errors=[] if view.is_full else syntax_errors_in_grading(modules),
+            syntax_errors=errors,
             is_verbose=is_verbose,
         )
 

@@ -129,7 +129,9 @@ def read_seeds(config: pytest.Config) -> Seeds:
         return Seeds(store.last_run.seed)
     failed = _failed_trials(store, store.last_run)
     if not failed:
-        raise pytest.UsageError("--seed failed: no trial failed in the previous run. After a hunt, use --lf")
+        raise pytest.UsageError(
+            "--seed failed: no trial failed in the previous run. For a scenario, use --lf or --check"
+        )
     return Seeds(store.last_run.seed, failed, _failed_seeds(store))
 
 

@@ -173,6 +173,16 @@ def test_name_selects_one_scenario(lab: Lab, options: tuple[str, ...]) -> None:
 
 
 @pytest.mark.slow
+def test_name_selects_a_students_own_test_before_a_scenario(tmp_path: Path) -> None:
+    handout = tmp_path / "lab"
+    Handout("2A").make(handout)
+    (handout / "tests/test_mine.py").write_text("def test_elects_one_leader(make_config):\n    make_config(1).end()\n")
+    command = [sys.executable, "-mpytest", "-k", "elects_one_leader", "--collect-only", "-q"]
+    output = subprocess.run(command, cwd=handout, capture_output=True, text=True).stdout
+    assert [line for line in output.splitlines() if "::" in line] == ["tests/test_mine.py::test_elects_one_leader"]
+
+
+@pytest.mark.slow
 def test_option_x_stops_at_the_failure(lab: Lab) -> None:
     result = lab.run_as_given(*HUNT, VOTES_TWICE, only(lab, "2A", *TERMS, *VOTES), "-x")
     result.assert_outcomes(passed=2, failed=1)
@@ -183,7 +193,7 @@ def test_option_x_stops_at_the_failure(lab: Lab) -> None:
 @pytest.mark.parametrize("options", [HUNT, ("-m2A",), ()], ids=str)
 def test_option_lf_repeats_only_the_failed_scenario(lab: Lab, options: tuple[str, ...]) -> None:
     lab.run_as_given(*HUNT, VOTES_TWICE, only(lab, "2A", *VOTES), "-x")
-    lab.run_as_given("-m2A", "--seed=failed").stderr.fnmatch_lines(["*After a hunt, use --lf"])
+    lab.run_as_given("-m2A", "--seed=failed").stderr.fnmatch_lines(["*For a scenario, use --lf*"])
     again = lab.run_as_given(*options, VOTES_TWICE, "--lf")
     again.assert_outcomes(failed=1)
     assert rows(again) == {"votes": "1 FAILED"}

@@ -12,7 +12,7 @@ import pytest
 from labrun.check import live_view, runner
 from labrun.check.checks import HUNT, Part, WrittenScenario, checks_for
 from labrun.check.interruptions import Interruptions
-from labrun.check.jobs import EarlyEnd, Job
+from labrun.check.jobs import EarlyEnd, Job, ends_item
 from labrun.check.queue import Item, Plan
 from labrun.check.results import Results, Subject
 from labrun.check.screen import Screen
@@ -81,6 +81,7 @@ class Machine:
     store: ResultStore = field(default_factory=lambda: ResultStore(None))
     subject: Subject = Subject("mine", "now", "context")  # noqa: RUF009 - it is immutable
     cores: int = 2
+    explaining: float = 0.0  # s
     ctrl_c_at: float = float("inf")
     meanwhile: Callable[[Machine], None] = lambda machine: None  # is called at each step of the clock
     first_seed: int = 1
@@ -180,11 +181,21 @@ class FakeProcess:
         due = [(item, outcome) for at, item, outcome in self.planned if at <= self.machine.now]
         del self.planned[: len(due)]
         for item, outcome in due:
-            if not (getattr(outcome, "scenario", None) or getattr(outcome, "situation", "")):
+            if ends_item(outcome):
                 self.waiting.remove(item)
         return due
 
-    def unexplained(self) -> None:
+    def unexplained(self) -> tuple[Item, Outcome] | None:
+        """A failure is known, without its causes, for the last `explaining` seconds of its trial."""
+        for at, item, outcome in self.planned[:1]:
+            if (
+                isinstance(outcome, Outcome)
+                and not outcome.record.passed
+                and at < self.machine.now + self.machine.explaining
+            ):
+                return item, Outcome(
+                    record_of(item.test, item.seed, cause=outcome.record.cause), scenario=outcome.scenario
+                )
         return None
 
     def early_end(self) -> EarlyEnd:

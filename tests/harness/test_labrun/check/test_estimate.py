@@ -82,4 +82,4 @@ FREE_WARNINGS = {"scoring": Scoring(20)}
 )
 def test_policy_decides_what_a_mistake_costs(check, test, fields, policy, cost):
     entries = entries_of(Outcome(record_of(test, **fields)), PARTS[0], check, 0)
-    assert cost_of(replace(POLICY, **policy), entries) == cost
+    assert cost_of(replace(POLICY, **policy), entries, {}) == cost

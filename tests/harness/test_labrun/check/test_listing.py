@@ -27,7 +27,7 @@ def index_of(*groups):
     listing = Listing()
     for group in groups:
         listing.add(group)
-    return listing.index(80, None)
+    return listing.index(80, lambda mistake: "")
 
 
 def test_long_finding_fits_on_one_screen() -> None:
@@ -150,6 +150,17 @@ def test_listed_rule_hides_no_other_mistake_and_still_costs_points() -> None:
     text = machine.text()
     assert "also seen: a rare one" in text
     assert "estimate: 0 of 30 points for part 2A" in text
+
+
+def test_violation_of_safety_that_a_scenario_shows_first_costs_the_points_of_its_tests() -> None:
+    class BreaksRule(Machine):
+        def fields_of(self, job, item):
+            return {"breaks_safety": True} | ({} if job.reported_rules else TWO_VOTES)
+
+    machine = BreaksRule(parts=PARTS[:1], policy=replace(POLICY, paper="safety"), cores=1)
+    machine.details = lambda job: {"reported_rules": tuple(job.reported_rules)}
+    assert "estimate: 0 of 30" in machine.text()
+    assert "two votes (costs points)" in machine.last_text
 
 
 def test_rule_that_is_always_broken_after_a_listed_one_has_an_entry() -> None:

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from labrun.worded_finding import warning_of
-from test_labrun.check.fake_check import PARTS, POLICY, Machine, fails
+from test_labrun.check.fake_check import PARTS, POLICY, Machine, fails, problem
 
 ELECTION = {"all_findings": (warning_of("needless election", "an election"),)}
 
@@ -46,6 +46,13 @@ def test_mistake_does_not_wait_for_a_slow_trial_before_it():
     assert machine.now < 5
 
 
+def test_failure_of_another_job_does_not_cut_an_explanation_short():
+    slow = {"cause": "lab", "causes": ("its cause",), "mistake_kind": "stuck", "elapsed": 1.0}
+    machine = Machine(lambda check, test, seed: slow if seed == 5000 else {"cause": "lab"}, explaining=10)
+    machine.store.add(problem("TestY2A", 5000, version="old"))
+    assert "its cause" in machine.text(max_mistakes=1)
+
+
 def test_x_shows_the_same_mistake_at_once_after_an_edit_that_fixes_nothing():
     machine = Machine(fails("race", "TestZ2C", cause="race"))
     machine.check(max_mistakes=1)
@@ -58,6 +65,7 @@ def test_x_shows_the_same_mistake_at_once_after_an_edit_that_fixes_nothing():
 @pytest.mark.parametrize(("last", "shown"), [({"cause": "lab"}, "failure in TestZ2B"), ({}, "warning in TestX2A")])
 def test_x_prefers_a_failure_of_the_opening_stages_to_an_earlier_warning(last, shown):
     machine = Machine(lambda check, test, seed: {"TestX2A": ELECTION, "TestZ2B": last}.get(test, {}))
+    machine.store.add(problem("TestX2A", 5000, version="old", verdict="warning"))
     assert shown in machine.text(max_mistakes=1)
     assert len(machine.screen.listing.mistakes) == 1
 

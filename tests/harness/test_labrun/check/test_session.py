@@ -106,6 +106,23 @@ def test_failure_of_the_last_run_is_repeated(lab: Lab) -> None:
     lab.run_quick(*CHECK, source=FAILS_RARELY).stdout.fnmatch_lines(["pytest -m 2A -k TestRare2A * --seed 3"])
 
 
+@pytest.mark.slow
+def test_seed_failed_repeats_the_failure_of_a_check(lab: Lab) -> None:
+    lab.run_quick("--seed=1", "--check", "-x", "-n2", source=FAILS_RARELY)
+    result = lab.run_quick(
+        "--sim",
+        "--seed=failed",
+        source=FAILS_RARELY.replace("== 3", "!= 0").replace('request.config.getoption("--seed")', "1"),
+    )
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["pytest -m 2A -k TestRare2A * --seed 3"])
+
+
+def test_x_shows_an_error_of_the_import_with_the_first_test(lab: Lab) -> None:
+    result = lab.run_as_given("-m2A", "--raft", lab.solution("def Make(:", "my.py").name, "--check", "-x", "-n1")
+    result.stdout.fnmatch_lines(["*1. 2A, failure in TestInitialElection2A*", "*my.py*", "Not done*"])
+
+
 def test_rare_failure_is_found_and_repeated_first_after_a_change(lab: Lab) -> None:
     result = lab.run_quick("--seed=1", *CHECK, source=FAILS_RARELY)
     result.stdout.fnmatch_lines(["only with one seed*", "pytest -m 2A -k TestRare2A * --seed 3", "Not done*"])
