@@ -76,7 +76,6 @@ class HuntRunner(ItemRunner):
     """Runs a hunt. After a failure, `execution` is the trial that failed."""
 
     execution: VirtualTimeRun
-    final_window: Window | None = Window()  # in which the failure's changes of fields are recorded
 
     def __init__(self, item: pytest.Item) -> None:
         node = item.stash[TRIAL]
@@ -190,7 +189,7 @@ class HuntRunner(ItemRunner):
             return HuntFailure(outcome, (), self._origin_of(found))
         self.run_visibly(outcome)
         with self.progress_line.showing_time("explaining the failure"):
-            self.repeat_with_journal(outcome, self.final_window)
+            self.repeat_with_journal(outcome, Window())
             if self.hunt.has_time_to_explain(outcome):
                 self.execution.try_without_stalls(LabTest(), self.error)
             self.notes += self.execution.notes(has_failed=True)

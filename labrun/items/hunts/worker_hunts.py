@@ -39,8 +39,6 @@ class CheckHunt(HuntRunner):
     It reports each new symptom and goes on. It leaves shrinking to the command that the check prints.
     """
 
-    final_window = None  # it has reported its failures already
-
     def __init__(self, item: pytest.Item) -> None:
         super().__init__(item)
         self._worker = item.config.stash[WORKER]
@@ -60,6 +58,7 @@ class CheckHunt(HuntRunner):
             self._report(hunt.seed, is_reached=bool(passed) or any(t.is_reached for t in hunt.written.values()))
         while not (worker.scenarios or worker.written or hunt.is_over):
             self._report(hunt.try_walk().seed)
+        hunt.found = hunt.warned = None  # they have been reported
 
     def _repeat(self, saved: SavedScenario) -> None:
         """Run a stored scenario past the rules that it ignored. Then report those that this check has not reported."""

@@ -10,13 +10,13 @@ PLANS = {
     "3A": Plan(
         subjects=[*operations.SUBJECTS, stalls.WITHOUT_SNAPSHOTS],
         walks=ServiceWalks(),
-        walks_for_done=150,
+        walks_for_done=400,
         is_of_service=True,
     ),
     "3B": Plan(
         subjects=[*operations.SUBJECTS, *snapshots.SUBJECTS, stalls.WITH_SNAPSHOTS],
         walks=ServiceWalks(limits=LIMITS),
-        walks_for_done=250,
+        walks_for_done=450,
         is_of_service=True,
     ),
 }

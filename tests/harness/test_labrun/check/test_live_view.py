@@ -53,6 +53,12 @@ def test_failure_of_another_job_does_not_cut_an_explanation_short():
     assert "its cause" in machine.text(max_mistakes=1)
 
 
+def test_time_limit_does_not_cut_an_explanation_short():
+    machine = Machine(fails("", "TestY2A", causes=("its cause",), elapsed=15), explaining=14)
+    assert "its cause" in machine.text(10)
+    assert machine.now < 20
+
+
 def test_x_shows_the_same_mistake_at_once_after_an_edit_that_fixes_nothing():
     machine = Machine(fails("race", "TestZ2C", cause="race"))
     machine.check(max_mistakes=1)
