@@ -404,7 +404,9 @@ def test_handout_runs_the_labs_that_the_student_has_begun(tmp_path: Path) -> Non
     server = tree / "kvraft/server.py"
     server.write_text(f"{server.read_text()}# only a comment\n")
     assert "collected 28 items" in output_of("--collect-only")
-    assert "not started, and so not run: lab 3 (kvraft)" in output_of("--check", "-x")
+    checked = output_of("--check", "-x")
+    assert "not started, and so not run: lab 3 (kvraft)" in checked
+    assert checked.splitlines()[3:5] == ["lab: --raft raft/raft.py --check", "collected 28 items"]
     server.write_text(f"{server.read_text()}begun = True\n")
     assert "TestBasic3A" in output_of("--collect-only")
     assert "TestBasic3A" not in output_of("--collect-only", "-m", "2A")
