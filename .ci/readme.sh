@@ -30,7 +30,7 @@ with_newest_python() {
 
 # After the README's first command, run the quick tests that depend most on Python's version or on the user's rights.
 install_with_newest_python() {
-    local tests=(tests/harness/test_{labsim/race,labsim/scheduler,labrun/check/test_newer_syntax.py,labgrade/store})
+    local tests=(tests/harness/test_{labsim/race,labsim/scheduler,labrun/check/test_course_python.py,labgrade/store})
     with_newest_python "${commands[0]} && .venv/bin/pytest -q -m quick -rfEs ${tests[*]}"
 }
 
