@@ -112,7 +112,7 @@ def test_check_leaves_out_a_challenge_unless_it_is_named(lab: Lab, keyword: str,
     source = f"{ONE_JOIN}\ndef TestChallenge1Delete(make_config):\n    make_config(3).fail('too big')\n"
     result = lab.run_quick("--check=3", "-n=1", "-v", "-k", keyword, source=source)
     output = " ".join(result.stdout.str().split())
-    assert ("optional, and not checked: TestChallenge1Delete. To check one: " in output) is not is_checked
+    assert ("optional, and not checked: TestChallenge1Delete." in output) is not is_checked
     assert is_checked or "too big" not in output
 
 

@@ -34,7 +34,7 @@ def errors_in(tmp_path, monkeypatch):
         (14, "try: pass\nexcept OSError, KeyError: pass", 2),
     ],
 )
-def test_course_python_is_named_only_for_an_older_python(errors_in, minor, source, line):
+def test_newer_syntax_is_named_only_for_an_older_python(errors_in, minor, source, line):
     if sys.version_info < (3, minor):
         pytest.skip(f"needs Python 3.{minor}")
     (error,) = errors_in(source, f"3.{minor - 1}")

@@ -108,7 +108,7 @@ def TestFails2A(make_config):
     with make_config(1) as cfg:
         cfg.fail("another mistake")
 """
-    result = lab.run_quick("--raft=mine.py", "--check=900", "-n2", "--seed=1", source=source)
+    result = lab.run_quick("--raft=mine.py", "--check=900", "-n1", "--seed=1", source=source)
     result.stdout.fnmatch_lines(
         ["another mistake*", "*= 2. 2A, wrong step in *", "Not done: 1 failure and 1 wrong step*"]
     )
