@@ -9,16 +9,19 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 import msgspec
-import pytest
 
 from labrpc.harness.stacks.source_files import no_syntax_warnings
-from labrun.lab_files import HOME, MANIFEST, install_command
+from labrun.lab_files import HOME, MANIFEST
 from labrun.version import running_python, version_numbers
 
 PEP_649 = (3, 14)  # from this version on, Python evaluates an annotation only when a program asks for it
 # ruff's names for an undefined name, an import that only type checkers make, and a string in a union.
 ANNOTATION_RULES = ("F821", "TC004", "TC010")
 ADVICE = "it evaluates this annotation at once, so begin the file with `from __future__ import annotations`"
+
+
+class NoRuff(Exception):
+    """ruff is not installed, or cannot run on this machine."""
 
 
 class _Problem(msgspec.Struct, frozen=True):
@@ -50,7 +53,7 @@ def note_on_python() -> str:
 
 
 def syntax_errors_in_grading(modules: Iterable[Path]) -> list[str]:
-    """Return a message for each module that the running Python can load and the course's Python cannot."""
+    """Return a message for each module that the running Python can load and the course's Python cannot. Raises NoRuff."""
     python = _older_python()
     files = sorted(filter(_compiles, modules)) if python else []
     if not files:
@@ -60,7 +63,7 @@ def syntax_errors_in_grading(modules: Iterable[Path]) -> list[str]:
         has_lazy_annotations = version_numbers(python) < PEP_649 <= version_numbers(running_python())
         in_any_version = _ask_ruff(files, "{}.{}".format(*PEP_649)) if has_lazy_annotations else problems
     except (OSError, ValueError):
-        raise pytest.UsageError(f"--check needs ruff, which does not run here: {install_command()}") from None
+        raise NoRuff(f"not checked: whether Python {python} can load your code, because ruff does not run") from None
     messages: dict[Path, str] = {}
     for problem in problems:
         file = Path(problem.filename)

@@ -80,7 +80,7 @@ class LiveView:
             states = {item.state for item in items}
             if not ended_only or None not in states or ("FAILED" in states and not self.runner.has_work(items)):
                 del self._rows[key]
-                self.write(_line_of_row(items))
+                self.write(_line_of_row(items, has_mistakes=bool(self.runner.results.entries)))
 
     # --- mistakes ---
 
@@ -114,12 +114,13 @@ def _position_of(group: Sequence[Entry]) -> int:
     return min(entry.position for entry in group)
 
 
-def _line_of_row(items: Sequence[Item]) -> Line:
+def _line_of_row(items: Sequence[Item], *, has_mistakes: bool) -> Line:
+    """A mistake may keep a scenario from its situation. Otherwise the design has ruled that situation out."""
     first = items[0]
     states: Counter[State] = Counter(item.state or "not run" for item in items)
     tests, selected = {item.test for item in items}, set(first.part.tests) - first.part.scenarios
     result = count_states(states)
-    if states["not reached"] and all(item.has_passed for item in items):
+    if states["not reached"] and not has_mistakes:
         result += " (no mistake)"
     elif first.check != HUNT and first.row[1] != EARLIER_FAILURES and tests < selected:
         result += f" ({len(tests)} of the {len(selected)} tests)"

@@ -16,7 +16,7 @@ import pytest
 from labrpc.harness.wording import listed
 from labrun.catalog import LABS
 from labrun.check.checks import HUNT, checks_for
-from labrun.check.course_python import syntax_errors_in_grading
+from labrun.check.course_python import NoRuff, syntax_errors_in_grading
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, RunningJob
 from labrun.check.junit import junit_reports
@@ -118,7 +118,11 @@ class CheckSession:
         is_verbose = config.get_verbosity() > 0
         height = FULL_HEIGHT if is_verbose else max(shutil.get_terminal_size().lines - ROWS_BELOW, MIN_HEIGHT)
         view = LiveView(runner, self._write, terminal_width(config), height, config.option.maxfail or 0)
-        errors = syntax_errors_in_grading(modules)
+        try:
+            errors = syntax_errors_in_grading(modules)
+        except NoRuff as e:
+            errors = []
+            results.notes[str(e)] = None
         if errors and view.max_mistakes:
             return Screen(runner, view.listing, s.repeatable, self._selection, has_stopped=True, syntax_errors=errors)
         with interruptions.catching_signals(), contextlib.closing(self._workers):

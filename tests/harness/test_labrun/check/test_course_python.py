@@ -67,5 +67,5 @@ def test_annotation_is_named_exactly_if_an_older_python_fails(errors_in, source,
 
 def test_missing_ruff_is_no_pass(errors_in, monkeypatch):
     monkeypatch.setattr(sys, "executable", "missing-python")
-    with pytest.raises(pytest.UsageError, match="needs ruff"):
+    with pytest.raises(course_python.NoRuff, match="not checked"):
         errors_in("a = 1", "3.9")
