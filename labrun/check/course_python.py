@@ -53,7 +53,7 @@ def note_on_python() -> str:
 
 
 def syntax_errors_in_grading(modules: Iterable[Path]) -> list[str]:
-    """Return a message for each module that the running Python can load and the course's Python cannot. Raises NoRuff."""
+    """Return a message for each module that loads in the running Python, but not in the course's. Raises NoRuff."""
     python = _older_python()
     files = sorted(filter(_compiles, modules)) if python else []
     if not files:
