@@ -6,19 +6,20 @@ such as a missed agreement, joins the failures that have its diagnosis. A broken
 that has led to it, or the rule that has its diagnosis. A warning may join a finding of which it looks like an effect.
 A wrong result and a hang are different facts, so only a proof joins them.
 
-The groups only choose what to show: verdicts and points count all trials.
+`likeness` makes this decision for two occurrences. The groups only choose what to show: verdicts and points count all trials.
 """
 
 from __future__ import annotations
 
+import enum
 import functools
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal, NamedTuple, TypeVar
 
 from labrun.record import Kind, Record, without_numbers
-from labrun.worded_finding import Excerpt, WordedFinding
+from labrun.stored_finding import Excerpt, StoredFinding
 
 MAX_SYMPTOM = 60  # characters; the rest of a message has mostly values
 
@@ -40,11 +41,12 @@ class Proof(NamedTuple):
 class Occurrence:
     """A finding, or the failure, of one trial."""
 
-    finding: WordedFinding
+    finding: StoredFinding
     record: Record
     symptom: str = ""  # only of a failure: the broken rule, or else the message without its values
     stands_alone: bool = False  # whether it is no effect of a different finding
     reported_rules: tuple[str, ...] = ()  # further rules that its trial broke, which --check had reported already
+    part: str = ""  # only in --check, which has tried so much of a part that it may take a bare failure for an effect
 
     @property
     def level(self) -> Level:
@@ -80,7 +82,7 @@ class Occurrence:
         return None
 
 
-def _proof_of_failure(main: WordedFinding, record: Record) -> Proof | None:
+def _proof_of_failure(main: StoredFinding, record: Record) -> Proof | None:
     """Return the proof in a failed trial, whose main finding is `main`; None if its diagnosis is only a guess."""
     from labwatch.findings.finding import LOCK_CYCLE, LOCK_TAKEN_TWICE  # not above: every project loads this module
 
@@ -108,8 +110,23 @@ def _proof_of_failure(main: WordedFinding, record: Record) -> Proof | None:
 # --- whether an occurrence joins the group of a `known` one ---
 
 
-def _joins(new: Occurrence, known: Occurrence) -> bool:
-    """Whether an occurrence shows the same mistake as a known one. The strongest evidence of `new` decides."""
+class Likeness(enum.IntEnum):
+    NONE = 0
+    EFFECT = 1  # the occurrence has no evidence of its own, and may follow from the known one
+    SAME = 2
+
+
+def likeness(new: Occurrence, known: Occurrence, group: Iterable[Occurrence] = ()) -> Likeness:
+    """Decide whether an occurrence shows the same mistake as a known one, which belongs to a `group`."""
+    if new.must_stay_apart_from([known, *group]):
+        return Likeness.NONE
+    if _has_same_evidence(new, known):
+        return Likeness.SAME
+    return Likeness.EFFECT if new.part and _may_follow_from(new, known) else Likeness.NONE
+
+
+def _has_same_evidence(new: Occurrence, known: Occurrence) -> bool:
+    """The strongest evidence of `new` decides."""
     if new.proof is not None:
         if new.proof == known.proof:
             return True
@@ -183,6 +200,21 @@ def _repeats_or_follows(new: Occurrence, known: Occurrence) -> bool:
     return may_be_effect and is_in_known_trial
 
 
+def _may_follow_from(new: Occurrence, known: Occurrence) -> bool:
+    """A wrong step without a line has only seen wrong results, and so has a failure without a diagnosis.
+
+    So has a test whose trial went on past the known broken rule, as with an apply error after a vote for an older log.
+    """
+    is_beside_failure = known.level == "failure" and known.part == new.part
+    if new.level == "wrong step":
+        return is_beside_failure and not new.finding.place
+    if new.level == "failure" and new.record.cause == "lab" and not (new.proof or new.has_diagnosis):
+        return is_beside_failure and (known.proof is not None or known.has_diagnosis)
+    if new.level == "warning" or new.stands_alone or known.symptom not in new.reported_rules:
+        return False
+    return new.proof is None or new.proof.source == "rule"
+
+
 def _is_at_same_line(new: Occurrence, known: Occurrence) -> bool:
     return bool(new.finding.place) and new.finding.place == known.finding.place
 
@@ -195,17 +227,18 @@ AnyOccurrence = TypeVar("AnyOccurrence", bound=Occurrence)
 def by_mistake(occurrences: Iterable[AnyOccurrence]) -> list[list[AnyOccurrence]]:
     """Group occurrences. Each group begins with its best explanation, and the groups keep the order of these.
 
-    The occurrences are taken from the best to the worst, and each joins the first earlier one that fits. So a finding
-    that blames a line stands for those that do not, but a warning never stands for anything worse.
+    The occurrences are taken from the best to the worst, and each joins the likest earlier one. So a finding that
+    blames a line stands for those that do not, but a warning never stands for anything worse.
     """
     best_first = sorted(enumerate(occurrences), key=lambda numbered: _rank(numbered[1]))
     groups: dict[int, list[AnyOccurrence]] = {}  # by the position of their best member in `occurrences`
     grouped: list[tuple[AnyOccurrence, int]] = []  # each with the key of its group
     for position, occurrence in best_first:
-        key = position  # of a new group
+        key, best = position, Likeness.NONE  # of a new group
         for known, key_of_known in grouped:
-            if _joins(occurrence, known) and not occurrence.must_stay_apart_from(groups[key_of_known]):
-                key = key_of_known
+            if (found := likeness(occurrence, known, groups[key_of_known])) > best:
+                key, best = key_of_known, found
+            if best is Likeness.SAME:
                 break
         groups.setdefault(key, []).append(occurrence)
         grouped.append((occurrence, key))
@@ -217,10 +250,11 @@ def _rank(occurrence: Occurrence) -> tuple[bool, ...]:
     record = occurrence.record
     proof = occurrence.proof
     # The only "fact" of such a failure is a note, such as the name of another test that has failed alike.
-    has_only_a_note = occurrence.level == "failure" and bool(record.facts) and not record.fact_ranks
+    has_only_a_note = occurrence.level == "failure" and bool(record.failure.facts) and not record.failure.fact_ranks
     return (
         occurrence.level == "warning",
         proof is None,
+        proof is None and not occurrence.has_diagnosis,
         proof is not None and proof.source == "rule",  # the other proofs have lines
         not occurrence.finding.code,
         not occurrence.finding.place,
@@ -233,10 +267,8 @@ def _rank(occurrence: Occurrence) -> tuple[bool, ...]:
 def failure_in(record: Record) -> Occurrence:
     """Return the failure of a trial, with the kind and the line of its main finding."""
     symptom = _symptom_in(record)
-    kind = record.mistake_kind or record.mistake or symptom  # a record of an older release has only `mistake`
-    finding = WordedFinding(
-        kind, "proved", record.mistake_place, record.message, code=record.code, has_effect=True, found_by="test"
-    )
+    main = record.failure
+    finding = replace(main, kind=main.kind or symptom, text=record.message, has_effect=True)
     return Occurrence(finding, record, symptom)
 
 
@@ -271,4 +303,4 @@ def failures_by_mistake(failures: Iterable[Record]) -> list[list[Record]]:
 
 
 def _lacks_diagnosis(record: Record) -> bool:
-    return not (record.causes or record.mistake or record.mistake_kind)
+    return not (record.found_by("diagnosis") or record.failure.kind)

@@ -3,7 +3,8 @@
 The process that runs a trial makes the record from the exception (`cause_of`, `message_of`). The terminal, reports,
 grades and the gallery read its fields. They never parse a message.
 
-A trial has one list of findings, `all_findings`. `with_findings` derives the public fields for each sort of finding.
+A trial has one list of findings, `all_findings`, and the lab's own code reads that list. The documented fields about
+findings, such as `causes` and `facts`, are written from it by `with_findings`, and nowhere else.
 
 Records are stored as lines of JSON (`to_line`, `from_line`). A change of the schema that removes a field or changes its
 meaning increases SCHEMA.
@@ -15,14 +16,23 @@ import re
 import traceback
 import zlib
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Literal, NamedTuple, get_args
 
 import msgspec
 import pytest
 
+from labrun.stored_finding import (
+    NO_FAILURE,
+    Excerpt,
+    FoundBy,
+    ShownCode,
+    StoredFinding,
+    likely_cause,
+    printed_warning,
+    warning_of,
+)
 from labrun.trial_id import Key
-from labrun.worded_finding import Excerpt, FoundBy, ShownCode, WordedFinding, printed_warning, warning_of
 
 SCHEMA = 2
 MAX_FACTS = 20_000  # characters
@@ -95,7 +105,7 @@ class Record:
     facts: tuple[str, ...] = ()  # changes of the servers' fields that explain the failure, each with its line
     remarks: tuple[str, ...] = ()  # warnings that cost no points
     warning_kinds: tuple[str, ...] = ()  # the kind of each of the `warnings`, such as "needless election"
-    findings: tuple[WordedFinding, ...] = ()  # of --inspect
+    findings: tuple[StoredFinding, ...] = ()  # of --inspect
     busy_runs: int = 0  # earlier runs of this trial for which the machine was too busy to give a verdict
     fact_ranks: tuple[int, ...] = ()  # for each of the `facts`: 0 for the most telling one, and so on
     mistake: str = ""  # the kind and the line of a failure's main finding, such as "two votes at myraft.py:169"
@@ -112,7 +122,7 @@ class Record:
     failure_kind: str = ""  # of a check that has failed, such as "wrong result"; the words may change in any release
     groups: tuple[str, ...] = ()  # after a hang in part 4B: a row with the state of each group
     breaks_safety: bool = False  # whether the messages prove a violation of safety
-    all_findings: tuple[WordedFinding, ...] = ()  # read them with `found_by`; the grader does not store them
+    all_findings: tuple[StoredFinding, ...] = ()  # the source of the fields about findings
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "virtual", self.mode == "virtual")
@@ -127,28 +137,52 @@ class Record:
         return [f"warning: {finding.as_warning}" for finding in self.printed_findings]
 
     @property
-    def printed_findings(self) -> list[WordedFinding]:
+    def printed_findings(self) -> list[StoredFinding]:
         """The findings behind `printed_warnings`."""
         return [each for each in self.found_by("test", "rules") if each.cost or each.found_by == "test"]
 
     @property
+    def failure(self) -> StoredFinding:
+        """The finding that has the name of the mistake, and the facts and code of the report."""
+        return next((each for each in self.all_findings if each.found_by == "failure"), NO_FAILURE)
+
+    @property
     def first_excerpt(self) -> Excerpt | None:
-        return self.shown_code.excerpts[0] if self.shown_code and self.shown_code.excerpts else None
+        code = self.failure.shown_code
+        return code.excerpts[0] if code and code.excerpts else None
 
-    def found_by(self, *finders: FoundBy) -> list[WordedFinding]:
-        """Return the trial's findings from some sources, or all."""
-        findings = self.all_findings or _from_public_fields(self)
-        return [finding for finding in findings if not finders or finding.found_by in finders]
+    def found_by(self, *finders: FoundBy) -> list[StoredFinding]:
+        return [finding for finding in self.all_findings if finding.found_by in finders]
 
-    def with_findings(self, findings: Iterable[WordedFinding]) -> Record:
+    def about(self, finding: StoredFinding) -> Record:
+        """Return the record with one of its findings in the place of its failure and of that failure's causes."""
+        others = [each for each in self.all_findings if each.found_by not in ("failure", "diagnosis")]
+        return self.changed(message=finding.text).with_findings([replace(finding, found_by="failure"), *others])
+
+    def with_similar(self, similar: Record | None) -> Record:
+        return self.changed(similar=similar).with_findings(self.all_findings)
+
+    def with_findings(self, findings: Iterable[StoredFinding]) -> Record:
         """Return the record with another list of findings, and with the fields that follow from it."""
-        found = tuple(dict.fromkeys(findings))
+        found = tuple(finding for finding in dict.fromkeys(findings) if finding != NO_FAILURE)
+        failure = next((finding for finding in found if finding.found_by == "failure"), NO_FAILURE)
+        with_facts = self.similar.failure if self.similar else failure
         causes = [finding for finding in found if finding.found_by == "diagnosis"]
         broken = [finding for finding in found if finding.is_broken_rule]
         warnings = [finding for finding in found if finding.cost == "points"][:MAX_WARNINGS]
         remarks = [finding for finding in found if finding.cost == "no points"][:MAX_WARNINGS]
         return self.changed(
             all_findings=found,
+            mistake=failure.name,
+            mistake_kind=failure.kind,
+            mistake_place=failure.place,
+            code=failure.code,
+            shown_code=failure.shown_code,
+            groups=failure.table,
+            facts=with_facts.facts,
+            fact_ranks=with_facts.fact_ranks,
+            fact_code=with_facts.fact_code,
+            fact_seed=self.similar.seed if self.similar else None,
             causes=tuple(finding.text for finding in causes),
             cause_period=next((finding.period for finding in causes if finding.kind), None),
             broken=tuple(finding.text for finding in broken),
@@ -215,8 +249,8 @@ def to_line(record: Record) -> bytes:
 
 
 def from_line(line: bytes) -> Record:
-    """Decode a line that `to_line` has written. Raises ValueError."""
-    return _decoder.decode(line)
+    """Decode a line that `to_line` has written, in this or an earlier release. Raises ValueError."""
+    return converted(_decoder.decode(line))
 
 
 def cause_of(e: BaseException) -> Cause:
@@ -269,12 +303,38 @@ def facts_of(e: BaseException) -> str:
         return type(e).__name__
 
 
-def _from_public_fields(record: Record) -> Iterator[WordedFinding]:
-    """Yield the findings of a record without `all_findings`: an earlier release or the grader has stored it."""
-    for text in record.causes:
-        yield WordedFinding("", "suspected", "", text, found_by="diagnosis")
+# --- records that have only the documented fields ---
+
+
+def converted(record: Record) -> Record:
+    """Complete the findings of a record from its documented fields. Earlier releases and the grader keep only those."""
+    findings = record.all_findings or tuple(_findings_in_fields(record))
+    is_explained = record.mistake or record.code or record.facts or record.groups or record.shown_code
+    if is_explained and record.failure is NO_FAILURE:
+        findings = (_failure_in_fields(record), *findings)
+    if findings == record.all_findings and record.similar is None:
+        return record
+    return record.changed(all_findings=findings, similar=record.similar and converted(record.similar))
+
+
+def _failure_in_fields(record: Record) -> StoredFinding:
+    return replace(
+        NO_FAILURE,
+        kind=record.mistake_kind or record.mistake,
+        place=record.mistake_place,
+        facts=record.facts,
+        fact_ranks=record.fact_ranks,
+        fact_code=record.fact_code,
+        code=record.code,
+        shown_code=record.shown_code,
+        table=record.groups,
+    )
+
+
+def _findings_in_fields(record: Record) -> Iterator[StoredFinding]:
+    yield from map(likely_cause, record.causes)
     for number, text in enumerate(record.broken):
-        yield WordedFinding("".join(record.broken_rules[number : number + 1]), "proved", "", text, found_by="rules")
+        yield StoredFinding("".join(record.broken_rules[number : number + 1]), "proved", "", text, found_by="rules")
     printed = {finding.text: finding for finding in map(printed_warning, record.lines) if finding}
     for number, text in enumerate(record.warnings):
         kind = "".join(record.warning_kinds[number : number + 1]) or "Warning"

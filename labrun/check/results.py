@@ -13,11 +13,11 @@ from typing import NamedTuple, get_args
 import msgspec
 
 from labrun.check.checks import HUNT, TESTS, Check, Part
-from labrun.check.entries import Entry, entries_of, group_entries
+from labrun.check.entries import Entry, entries_of
 from labrun.check.queue import Item
 from labrun.items.hunts.checklist import State
 from labrun.items.lifecycle.claims import Answer
-from labrun.mistakes import Level
+from labrun.mistakes import Level, by_mistake
 from labrun.result_store import Result, ResultStore, kind_of_message
 from labrun.scenario import Tried
 from labrun.tally import Tally, Verdict, verdict_of
@@ -245,7 +245,7 @@ class Results:
             for place, entry in enumerate(self.entries_in(part)):
                 if entry in shown or (part in reached and not (place and self.is_unwritten(part))):
                     entries.append(entry)
-        return group_entries(entries)
+        return by_mistake(entries)
 
 
 def _are_warnings(entries: Iterable[Entry]) -> bool:

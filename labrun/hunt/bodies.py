@@ -15,7 +15,7 @@ from labrun.hunt.walks import FINISH, Lines, Walks
 from labrun.hunt.written import Function
 from labrun.record import message_of
 from labrun.scenario import Arguments
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_run import TrialRun
 
 __tracebackhide__ = True
 
@@ -33,7 +33,7 @@ class ScenarioBody(ABC):
     @abstractmethod
     def code(self) -> str: ...
 
-    def run(self, trial: VirtualTimeRun, make_config: Callable[..., Any]) -> None:
+    def run(self, run: TrialRun, make_config: Callable[..., Any]) -> None:
         """Raise what the harness raises. If it trips over its own assertion, the failure has the cause "harness"."""
 
         def make_and_keep_config(*args: Any, **kwargs: Any) -> Any:
@@ -41,16 +41,18 @@ class ScenarioBody(ABC):
             return self.cfg
 
         try:
-            self._run(trial, make_and_keep_config)
+            self._run(run, make_and_keep_config)
         except AssertionError as e:
             files = [frame.f_code.co_filename for frame, _ in traceback.walk_tb(e.__traceback__)]
-            if type(e) is not AssertionError or any(map(trial.solutions.owns, files)):  # a LabFailure is a verdict
+            if type(e) is not AssertionError or any(
+                map(run.settings.solutions.owns, files)
+            ):  # a LabFailure is a verdict
                 raise
             message = f"internal error in the lab's scenario; please report it: {message_of(e)}"
             raise LabFailure(message, cause="harness") from e
 
     @abstractmethod
-    def _run(self, trial: VirtualTimeRun, make_config: Callable[..., Any]) -> None: ...
+    def _run(self, run: TrialRun, make_config: Callable[..., Any]) -> None: ...
 
 
 class WrittenBody(ScenarioBody):
@@ -65,7 +67,7 @@ class WrittenBody(ScenarioBody):
     def code(self) -> str:
         return _source_of(self._function)
 
-    def _run(self, trial: VirtualTimeRun, make_config: Callable[..., Any]) -> None:
+    def _run(self, run: TrialRun, make_config: Callable[..., Any]) -> None:
         self.result = self._function(make_config, *self._arguments)
 
 
@@ -82,7 +84,7 @@ class WalkBody(ScenarioBody):
     def code(self) -> str:
         return "\n".join(self._lines)
 
-    def _run(self, trial: VirtualTimeRun, make_config: Callable[..., Any]) -> None:
+    def _run(self, run: TrialRun, make_config: Callable[..., Any]) -> None:
         self.executed = []
         next_question = 0.0  # s
         with eval(_compiled(self._lines[0]), {"make_config": make_config}) as cfg:
@@ -91,8 +93,8 @@ class WalkBody(ScenarioBody):
                 if line := self._walks.adapt(drawn, cfg):
                     self.executed.append(line)
                     eval(_compiled(line), {"cfg": cfg})
-                if trial.rules and cfg.seconds() >= next_question:
-                    if trial.rules.failing:
+                if run.rules and cfg.seconds() >= next_question:
+                    if run.rules.failing:
                         return
                     next_question = QUESTION_GROWTH * cfg.seconds()
 

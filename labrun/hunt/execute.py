@@ -15,6 +15,7 @@ from random import Random
 from typing import Any, Literal
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
+from labrun.explain import explain
 from labrun.hunt.activity import Activity
 from labrun.hunt.bodies import ScenarioBody, WalkBody, WrittenBody
 from labrun.hunt.plan import Plan, hunts_of
@@ -25,12 +26,11 @@ from labrun.scenario import Scenario
 from labrun.solution.locate import SolutionError
 from labrun.solution.solutions import Solutions
 from labrun.trial_id import hunt_of
-from labrun.trials.examination import Examination
 from labrun.trials.similar_failure import symptom_of
 from labrun.trials.stalls import StallLine
-from labrun.trials.tools import tools_of
-from labrun.trials.trial_run import MAX_FILES
-from labrun.trials.virtual_time import VirtualTimeRun, Window
+from labrun.trials.trial_result import MAX_FILES, TrialResult
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import TrialSettings, Window
 from labrun.watchers.rule_check import PaperBroken
 from labsim import Unsupported
 from labsim.scheduler.core import Schedule
@@ -97,10 +97,11 @@ class Target:
     @functools.cached_property
     def activity(self) -> Activity:
         """The solution's activity in the generator's survey. The other scenarios will find a failure of that walk."""
-        run = self.new_run(Scenario(tidy(self.plan.walks.survey())), LEARNING_SEED, keep_journal=True)
-        run.counts_lines, run.paper = True, "off"
-        _error_of(run)
-        return Activity.of(run.journal, run.stalls)
+        survey = Scenario(tidy(self.plan.walks.survey()))
+        result = run_scenario(
+            self.settings_for(survey, LEARNING_SEED, keep_journal=True, counts_lines=True, paper="off")
+        )
+        return Activity.of(result.journal, result.stalls)
 
     def walk(self, seed: int) -> Scenario:
         return Scenario(tidy(self.plan.walks.generate(Random(f"{seed}:{self.test}:walk"), self.activity)))
@@ -139,23 +140,21 @@ class Target:
             return WrittenBody(self.plan.written[scenario.name].function_of(scenario), scenario.arguments)
         return WalkBody(scenario.lines, self.plan.walks, is_patient=is_patient)
 
-    def new_run(self, scenario: Scenario, seed: int, *, keep_journal: bool = False) -> VirtualTimeRun:
-        run_class: type[VirtualTimeRun] = tools_of(self.solutions.lab).virtual_run()
-        return run_class(
-            solutions=self.solutions,
-            file=Path(__file__),
-            test=self.test,
-            seed=seed,
-            out=lambda line: None,
+    def settings_for(self, scenario: Scenario, seed: int, **changes: Any) -> TrialSettings:
+        settings = TrialSettings(
+            self.solutions,
+            Path(__file__),
+            self.test,
+            seed,
             body=self.body_of(scenario),
             paper="fail",
             reported_rules=frozenset(self.reported_rules),
             schedule=self.schedule,
             race_share=self.race_share,
-            keep_journal=keep_journal,
             rules_first=True,
             ends_floods=True,
         )
+        return replace(settings, **changes)
 
 
 @paused_garbage_collector()
@@ -163,41 +162,38 @@ def execute(
     target: Target, scenario: Scenario, seed: int, *, is_patient: bool = True, depth: Depth = "verdict"
 ) -> Outcome:
     """Run a scenario. Unless a walk `is_patient`, it fails as soon as a check is overdue, which proves nothing."""
-    run = target.new_run(scenario, seed, keep_journal=depth != "verdict")
-    run.body = body = target.body_of(scenario, is_patient=is_patient)
+    body = target.body_of(scenario, is_patient=is_patient)
+    settings = target.settings_for(scenario, seed, body=body, keep_journal=depth != "verdict")
     if depth == "steps":
-        run.window, run.shared_source = Window(only_changes=True), target.source
+        settings = replace(settings, window=Window(only_changes=True), shared_source=target.source)
     began = time.monotonic()
-    error = _error_of(run)
-    outcome = Outcome(scenario, seed, seconds=time.monotonic() - began, work=run.work)
-    outcome.notes = run.notes(has_failed=False)
+    result = run_scenario(settings)
+    error = result.error
+    outcome = Outcome(scenario, seed, notes=result.notes, seconds=time.monotonic() - began, work=result.length.events)
     if error is not None:
         outcome.message = message_of(error)
         kind = error.rule if isinstance(error, PaperBroken) else without_numbers(outcome.message)
         outcome.kind = cause_of(error), kind
-    if run.stalls:
-        outcome.unreached_stalls = run.stalls.unreached
-    if run.rules:
-        outcome.warnings, outcome.reported_rules = run.rules.warnings, run.rules.broken_reported
+    if result.stalls:
+        outcome.unreached_stalls = result.stalls.unreached
+    if result.rules:
+        outcome.warnings, outcome.reported_rules = result.rules.warnings, result.rules.broken_reported
     if hasattr(body.cfg, "duties"):
         outcome.warnings |= body.cfg.duties.warnings
     if isinstance(body, WalkBody):
         _add_facts_of_walk(outcome, body, target.plan.walks.first_lines)
     elif isinstance(body, WrittenBody):
-        _add_facts_of_written(outcome, body, run)
+        _add_facts_of_written(outcome, body, result)
     if depth != "verdict":
-        outcome.symptoms = _symptoms(run, outcome, error)
+        outcome.symptoms = _symptoms(result, outcome)
     return outcome
 
 
-def _error_of(run: VirtualTimeRun) -> Exception | None:
-    try:
-        run.run()
-    except (SolutionError, Unsupported):
-        raise
-    except Exception as e:
-        return e
-    return None
+def run_scenario(settings: TrialSettings) -> TrialResult:
+    result = run_trial(settings)
+    if isinstance(result.error, SolutionError | Unsupported):
+        raise result.error
+    return result
 
 
 def _add_facts_of_walk(outcome: Outcome, body: WalkBody, first_lines: int) -> None:
@@ -208,27 +204,26 @@ def _add_facts_of_walk(outcome: Outcome, body: WalkBody, first_lines: int) -> No
     outcome.is_hang = is_of_check and body.cfg is not None and body.cfg.walk.is_overdue
 
 
-def _add_facts_of_written(outcome: Outcome, body: WrittenBody, run: VirtualTimeRun) -> None:
-    outcome.learned = body.result or (sorted(run.stalls.holdable) if run.stalls else ())
+def _add_facts_of_written(outcome: Outcome, body: WrittenBody, result: TrialResult) -> None:
+    outcome.learned = body.result or (sorted(result.stalls.holdable) if result.stalls else ())
     outcome.missed_state = body.cfg.scenario.missed if body.cfg else ""
     outcome.has_missed_a_state = body.cfg is None or bool(outcome.missed_state)
-    if run.stalls:
-        outcome.has_missed_a_state |= run.stalls.has_held_in_vain
-    if run.rules:
-        outcome.unchecked = run.rules.unchecked
+    if result.stalls:
+        outcome.has_missed_a_state |= result.stalls.has_held_in_vain
+    if result.rules:
+        outcome.unchecked = result.rules.unchecked
 
 
-def _symptoms(trial: VirtualTimeRun, outcome: Outcome, error: Exception | None) -> list[str]:
+def _symptoms(result: TrialResult, outcome: Outcome) -> list[str]:
     """Return a text for each wrong step of a run, and for its failure or its warnings. Equal texts are one symptom.
 
     A warning's text names the first wrong step that had an effect, because the warning may follow from it.
     """
-    from labrun.trials.inspection import inspect_trial  # not above: other hunts do without the detectors
+    from labrun.explain.inspection import inspect_trial  # not above: other hunts do without the detectors
 
-    examination = Examination(trial, error)
-    findings, unchecked = inspect_trial(examination) if trial.recording else ((), ())
+    findings, unchecked = inspect_trial(result) if result.recording else ((), ())
     found = [*(f"{wrong.certainty}: {wrong.kind} at {wrong.place}" for wrong in findings), *unchecked]
-    if error is not None:
-        return [*found, f"{trial.test}, {symptom_of(error)}: {examination.explain().mistake}"]
+    if result.error is not None:
+        return [*found, f"{result.settings.test}, {symptom_of(result.error)}: {explain(result).failure.name}"]
     cause = next((wrong.kind for wrong in findings if wrong.has_effect), "")
     return [*found, *(f"{kind}: {cause}" for kind in outcome.warnings)]

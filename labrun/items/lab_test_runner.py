@@ -15,13 +15,16 @@ import warnings
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
+from labrpc.harness.config import Config
 from labrpc.harness.wording import shown
 from labrun.code_origin import is_library
 from labrun.command_line import pytest_internals
 from labrun.command_line.settings import terminal_width
+from labrun.explain.sanitizing import stored
 from labrun.guards.output_limit import logs_limited
 from labrun.guards.refused_calls import debugger_refused, exit_refused
 from labrun.items import WORKER, time_limit
@@ -34,14 +37,12 @@ from labrun.items.lifecycle.lab_item import LabItem
 from labrun.items.unexplained import plain_failure
 from labrun.layout.sections import Section, code_of, rows_of
 from labrun.record import Record, cause_of, message_of
+from labrun.stored_finding import LEAK, printed_warning, warning_of
 from labrun.trials.evidence import complaints_of_labgob
-from labrun.trials.excerpts import with_explanation
-from labrun.trials.sanitizing import worded
 from labrun.trials.similar_failure import symptom_of
-from labrun.trials.trial_run import LabTest
+from labrun.trials.trial_settings import LabTest
 from labrun.watchers.memory_limit import memory_limited
 from labrun.watchers.rule_check import PaperBroken, RuleCheck
-from labrun.worded_finding import LEAK, printed_warning, warning_of
 
 __tracebackhide__ = True
 
@@ -57,18 +58,21 @@ class LabTestRunner(ItemRunner):
         pytest_internals.hide_frames(item, is_library)
         pytest_internals.shorten_tracebacks(item)
         self._judging = Judging(self._lab_item, self._print_for_test)
-        self.execution = self._judging.run
+        self.result = self._judging.run.result()
 
     @contextmanager
     def active(self) -> Iterator[None]:
         """A context in which to run and report the trial."""
         option = _option_that_started(self.item.config)
         no_debugger = debugger_refused(lambda: self._judging.run.trial, option) if option else nullcontext()
-        limit = memory_limited(self.execution.solutions.owns)  # also while a failure is explained: threads may be left
-        with exit_refused(lambda: self._judging.run.trial), no_debugger, limit, self.execution.until_teardown:
+        limit = memory_limited(self._lab_item.solutions.owns)  # also while a failure is explained: threads may be left
+        with exit_refused(lambda: self._judging.run.trial), no_debugger, limit, self._judging.run.until_teardown:
             yield
-            if self.execution.trial:
-                self.settings.leaked += self.execution.trial.leaked
+            if trial := self._judging.run.trial:
+                self.settings.leaked += trial.leaked
+
+    def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:
+        return self._judging.run.make_config_before_test(*args, **kwargs)
 
     def run(self) -> None:
         began = time.monotonic()
@@ -76,22 +80,26 @@ class LabTestRunner(ItemRunner):
             handlers = pytest_internals.collecting_log_handlers(self.item.config)
             with self._showing_progress(began), logs_limited(handlers):
                 verdict = self._judging.judge()
-        finally:
-            self.execution = self._judging.run
-        if isinstance(verdict.error, PaperBroken) and not self.node.is_scenario:  # the test has just printed "Passed"
+        except BaseException as e:  # there is no verdict, as after Ctrl-C
+            self.result = self._judging.run.result(e)
+            raise
+        self.result, error = verdict.result, verdict.result.error
+        if isinstance(error, PaperBroken) and not self.node.is_scenario:  # the test has just printed "Passed"
             self.print_line("  the test's own checks have passed, but the solution has broken a rule of the paper")
-        if verdict.error is not None and not verdict.is_of_subtest:
-            self._show_at_once(verdict.error, time.monotonic() - began)
-        has_lab_warning = any(warning.kind for warning in self.warnings)
-        self.explained = Explaining(self._lab_item, self.execution, verdict).explain(has_lab_warning=has_lab_warning)
-        if verdict.error is None:
+        if error is not None and not verdict.is_of_subtest:
+            self._show_at_once(error, time.monotonic() - began)
+        explaining = Explaining(self._lab_item, verdict)
+        self.explained = explaining.explain(has_lab_warning=any(warning.kind for warning in self.warnings))
+        self.result = explaining.result
+        if error is None:
             self._warn_after_pass()
         if self.explained.polling:
             self.print_line(f"  {self.explained.polling.message}")
-        self.notes += self.execution.notes(has_failed=verdict.error is not None)
-        self._keep_warnings(verdict.warnings)
-        if verdict.error is not None:
-            raise verdict.error
+        self.notes += self.result.notes
+        self._keep_warnings(self.result.warnings)
+        if error is not None:
+            self.notes += self.result.notes_on_failure
+            raise error
         time_limit.restart(self.item)  # for the teardown
 
     def test(self) -> LabTest:
@@ -123,10 +131,10 @@ class LabTestRunner(ItemRunner):
         terminal = self.item.config.pluginmanager.getplugin("lab terminal")
         if terminal is None or pytest_internals.expects_failure(self.item):
             return
-        run = self.execution
 
         def get_output() -> list[Section]:
-            return prepare_output(pytest_internals.captured_so_far(self.item), run.journal, run.trouble_began(error))
+            captured = pytest_internals.captured_so_far(self.item)
+            return prepare_output(captured, self.result.journal, self.result.trouble_began)
 
         failure = plain_failure(self.item, self.settings, cause_of(error), message_of(error))
         terminal.show_at_once(failure, symptom_of(error), seconds, get_output)
@@ -137,32 +145,34 @@ class LabTestRunner(ItemRunner):
             self.warnings.append(warning)
 
     def _warn_after_pass(self) -> None:
-        run = self.execution
-        if run.rules and self.settings.paper != "off":
-            self._warn_of_rules(run.rules)
-        if run.findings.busy_loop:
-            self.warn(warning_of("busy loop", shown(run.findings.busy_loop.message(run.source()))))
-        if sleep := run.findings.locked_sleep:
-            self.warn(warning_of("sleep with a lock held", shown(sleep.message(run.source()))), counts=False)
-        if self.explained.warning.causes:
-            advice = f"likely cause: {self.explained.warning.causes[0]}"
+        result = self.result
+        if result.rules and self.settings.paper != "off":
+            self._warn_of_rules(result.rules)
+        if result.seen.busy_loop:
+            self.warn(warning_of("busy loop", shown(result.seen.busy_loop.message(result.source))))
+        if sleep := result.seen.locked_sleep:
+            self.warn(warning_of("sleep with a lock held", shown(sleep.message(result.source))), counts=False)
+        if not self.explained.warning:
+            return
+        record = self.record(None).with_findings(self.explained.warning)
+        if record.causes:
+            advice = f"likely cause: {record.causes[0]}"
             self.print_line(f"    {advice}")
             self.warnings = [
                 replace(each, advice=advice) if each.found_by == "test" else each for each in self.warnings
             ]
-            record = with_explanation(self.record(None), self.explained.warning, run)
             width = terminal_width(self.item.config)
             for row in rows_of(code_of(record, width), width):
                 self.print_line(row)
 
     def _warn_of_rules(self, rules: RuleCheck) -> None:
         for broken in rules.broken:
-            self.warn(worded(broken, broken.observation, "rules"), counts=rules.counts(broken.kind))
+            self.warn(stored(broken, broken.observation, "rules"), counts=rules.counts(broken.kind))
         if self.settings.paper == "fail":
             for hint in rules.hints:
                 self.print_line(f"  paper: hint: {hint}")
         for kind, warning in {each.kind: each for each in rules.findings if each.certainty == "warning"}.items():
-            self.warn(worded(warning, warning.with_kind, "rules"), counts=rules.counts(kind))
+            self.warn(stored(warning, warning.with_kind, "rules"), counts=rules.counts(kind))
 
     def _keep_warnings(self, caught: Iterable[warnings.WarningMessage]) -> None:
         """Keep those of Python's warnings that belong in the record."""
@@ -186,7 +196,7 @@ class LabTestRunner(ItemRunner):
             return ()
         from labwatch.detectors.encoding import line_of_complaint  # not above: most trials need no detector
 
-        source = self.execution.source()
+        source = self.result.source
         (complaint,) = complaints_of_labgob([warning], source)
         line = line_of_complaint(complaint, source)
         return (shown(str(line)),) if line else ()

@@ -20,9 +20,9 @@ from labrun.solution.absolute_paths import absolute_paths
 from labrun.solution.load import importable
 from labrun.solution.locate import Solution
 from labrun.solution.shared_state import shared
+from labrun.trials.hiding import no_output
 from labrun.trials.simulated_world import STATELESS, load_solution
-from labrun.trials.trial_run import TrialRun
-from labrun.trials.world_run import no_output
+from labrun.trials.trial_result import TrialResult
 from labsim import World
 from labwatch.journal import Journal, Sent
 
@@ -36,18 +36,18 @@ class _Searched(Exception):
     """Keeps the harness from starting a second server."""
 
 
-def warn_of_grading(item: pytest.Item, run: TrialRun) -> None:
+def warn_of_grading(item: pytest.Item, result: TrialResult) -> None:
     """Check a trial that has passed in one process. A run warns of each finding once."""
     stash = item.config.stash
     for warning in (
-        *_refused_classes(run, stash.setdefault(CHECKED_CLASSES, set())),
-        *_in_source(run, stash.setdefault(CHECKED_SOLUTIONS, set())),
+        *_refused_classes(result, stash.setdefault(CHECKED_CLASSES, set())),
+        *_in_source(result, stash.setdefault(CHECKED_SOLUTIONS, set())),
     ):
         item.warn(pytest.PytestWarning(warning))
 
 
-def _in_source(run: TrialRun, checked: set[Solution]) -> Iterator[str]:
-    for solution in run.solutions:
+def _in_source(result: TrialResult, checked: set[Solution]) -> Iterator[str]:
+    for solution in result.settings.solutions:
         if solution not in checked:
             checked.add(solution)
             for line in shared(solution, only_used=True):
@@ -56,13 +56,13 @@ def _in_source(run: TrialRun, checked: set[Solution]) -> Iterator[str]:
                 yield f"a grader may not have this folder; use a relative path, or tempfile.gettempdir(): {line}"
 
 
-def _refused_classes(run: TrialRun, checked: set[str]) -> Iterator[str]:
-    if run.journal is None or run.trial is None or run.trial.figures is None:
+def _refused_classes(result: TrialResult, checked: set[str]) -> Iterator[str]:
+    if result.journal is None or result.trial is None or result.trial.figures is None:
         return
-    for sent, cls in _classes_outside_modules(run.journal):
+    for sent, cls in _classes_outside_modules(result.journal):
         if cls.__qualname__ not in checked:
             checked.add(cls.__qualname__)
-            if _receiver_lacks(cls, run, sent.to, run.trial.figures.servers):
+            if _receiver_lacks(cls, result, sent.to, result.trial.figures.servers):
                 message = describe_missing_class(sent.request.method, cls.__module__, cls.__qualname__, sent.to)
                 yield f"graders will refuse this solution: {message}"
                 return  # the remedy is the same for all classes
@@ -80,13 +80,15 @@ def _is_in_module(cls: type) -> bool:
     return getattr(vars(cls).get("__init__"), "__globals__", {}).get(cls.__name__) is cls
 
 
-def _receiver_lacks(cls: type, run: TrialRun, me: int, servers: int) -> bool:
+def _receiver_lacks(cls: type, result: TrialResult, me: int, servers: int) -> bool:
     """Start server `me` alone in a simulated world, and search the class there as its own process would."""
-    solutions = run.solutions
+    solutions = result.settings.solutions
     fresh = [*LAB, *solutions.folders]
-    world = World("receiver", fresh=fresh, keep=run.harness, stateless=STATELESS, sources=pinned_files.PINNED)
+    world = World(
+        "receiver", fresh=fresh, keep=result.settings.harness, stateless=STATELESS, sources=pinned_files.PINNED
+    )
     of_others = {other for other in all_classes() if other.__qualname__ == cls.__qualname__}
-    role = run.lab.subject.entry_points[0].role
+    role = result.settings.lab.subject.entry_points[0].role
     is_missing = False
 
     def start_first_server() -> None:
@@ -99,7 +101,7 @@ def _receiver_lacks(cls: type, run: TrialRun, me: int, servers: int) -> bool:
             is_missing = find_class(world.import_module, cls.__module__, cls.__qualname__, ignore=of_others) is None
             raise _Searched
 
-        harness = world.import_module(run.lab.harness)
+        harness = world.import_module(result.settings.lab.harness)
         harness.Trial.of(makers | {role: make_and_search}, "receiver", print, virtual=True).make_config(servers)
 
     with (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from labrun.layout.sections import about_finding, fit_failure, rows_of
+from labrun.layout.sections import fit_failure, rows_of
 from labrun.mistakes import Occurrence, by_mistake
 from labrun.record import Record
 
@@ -64,6 +64,6 @@ def inspection_lines(records: Sequence[Record], width: int) -> Iterator[str]:
     for best in found:
         finding, record = best.finding, best.record
         yield finding.headline
-        screen = fit_failure(about_finding(record, finding).changed(repeat=""), "", width, MAX_CODE)
+        screen = fit_failure(record.about(finding).changed(repeat=""), "", width, MAX_CODE)
         yield from rows_of(screen.sections, width)
         yield f"  repeat with: {finding.repeat or record.repeat}"

@@ -49,7 +49,7 @@ from labrun.items.terminal_details import details_of
 from labrun.items.tested_version import note_for_edits, pin_solutions
 from labrun.items.unexplained import unexplained_reports
 from labrun.layout.code_rows import colour_code
-from labrun.layout.sections import Screen, Section, explanation_of, fit_failure, is_explanation, own_run, with_next_step
+from labrun.layout.sections import Screen, Section, explanation_of, fit_failure, is_explanation, with_next_step
 from labrun.layout.wrapping import count_rows, wrap, wrap_traceback
 from labrun.mistakes import failures_by_mistake
 from labrun.record import Kind, Record
@@ -297,7 +297,7 @@ class Terminal:
         if record.similar is None:
             return report
         own = copy.copy(report)
-        explanation = explanation_of(own_run(record), terminal_width(self.config))
+        explanation = explanation_of(record.with_similar(None), terminal_width(self.config))
         own.sections = [*filterfalse(is_explanation, report.sections), *explanation]
         return own
 

@@ -23,14 +23,14 @@ from labrun.items.debugging.captured_output import CAPTURED, prepare_output
 from labrun.items.shared_folder import InterruptedTrial
 from labrun.items.terminal_details import TerminalDetails
 from labrun.lab_files import has_references
-from labrun.layout.sections import Section, code_of, explanation_of, is_explanation, own_run
+from labrun.layout.sections import Section, code_of, explanation_of, is_explanation
 from labrun.layout.shortening import short_paths, split_message
 from labrun.layout.wrapping import wrap
 from labrun.record import Cause, Record, facts_of, message_of
 from labrun.solution.locate import SolutionError
 from labrun.solution.shared_state import shared
 from labrun.trials.tools import tools_of
-from labrun.trials.trial_run import RaceFound, TrialRun
+from labrun.trials.trial_result import RaceFound, TrialResult
 from labrun.version import digest_of
 from labrun.watchers.rule_check import PaperBroken
 from labwatch import Journal
@@ -58,34 +58,33 @@ COLUMN_WIDTH = 40  # characters for each server in a text file
 class TrialReport:
     """The report of a trial that has ended.
 
-    `error` is what the item has raised, and `error_of_trial` what has ended `run`. They differ only in a hunt.
+    `error` is what the item has raised. Only in a hunt does it differ from the error of the `result`.
     """
 
     def __init__(
         self,
         config: pytest.Config,
         settings: Settings,
-        run: TrialRun,
+        result: TrialResult,
         record: Record,
         error: BaseException | None,
-        error_of_trial: BaseException | None,
     ) -> None:
         self._config = config
         self._settings = settings
         self._is_verbose = is_verbose(config)
         self._record = record
         self._error = error
-        self._error_of_trial = error_of_trial
-        self._failed_at = run.failed_at(error_of_trial) if error_of_trial is not None else None
-        self._moment_of = run.moment_of
-        self._trial = run.trial
-        self._journal = run.journal  # None if the test created no servers, or after many similar failures
-        self._recording = run.recording  # None if the changes of fields were not recorded
-        self._lab = run.lab
-        self._races = run.findings.races
-        self._solutions = run.solutions
-        self._rules = run.rules
-        self._journal_error = run.journal_error  # why the journal or its file is missing
+        self._error_of_trial = error if result.error is None else result.error
+        self._failed_at = result.failed_at if error is not None else None
+        self._moment_of = result.moment_of
+        self._trial = result.trial
+        self._journal = result.journal  # None if the test created no servers, or after many similar failures
+        self._recording = result.recording  # None if the changes of fields were not recorded
+        self._lab = result.settings.lab
+        self._races = result.seen.races
+        self._solutions = result.settings.solutions
+        self._rules = result.rules if error is None else result.checked_rules
+        self._journal_error = result.journal_error  # why the journal or its file is missing
         self._picture_error = ""  # why the picture is missing
 
     def complete(self, report: pytest.TestReport, problem: Record | None) -> TerminalDetails:
@@ -99,7 +98,7 @@ class TrialReport:
             report.sections = prepare_output(report.sections, None, None)
         else:
             is_own_run = (problem.similar or problem).mode == self._record.mode
-            moment = self._moment_of(problem.first_excerpt if is_own_run else None, self._error_of_trial)
+            moment = self._moment_of(problem.first_excerpt if is_own_run else None)
             report.sections = prepare_output(report.sections, self._journal, moment)
             note_on_output = self._note_on_output(report.sections, is_own_run=is_own_run)
         if self._journal is not None and (report.failed or self._settings.picture):
@@ -197,7 +196,7 @@ class TrialReport:
         journal.write(path, **self._header)
         lines = [
             f"{record.test}, seed {record.seed}: {record.message}",
-            *own_run(record).facts,
+            *record.failure.facts,
             f"repeat with: {record.repeat}",
             "",
             *columns(
@@ -235,10 +234,10 @@ class TrialReport:
             "message": record.message,
             "facts": facts_of(self._error) if self._error is not None else "",
             "interrupted": isinstance(self._error, KeyboardInterrupt),
-            "recorded_facts": own_run(record).facts,
+            "recorded_facts": record.failure.facts,
             "causes": record.causes,
             "title": split_message(record.message, record.message)[0],
-            "excerpts": code_of(own_run(record), PICTURE_WIDTH),
+            "excerpts": code_of(record.with_similar(None), PICTURE_WIDTH),
             "cause_period": record.cause_period,
             "repeat": record.repeat,
             "broken": [

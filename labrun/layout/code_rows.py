@@ -17,7 +17,7 @@ import pytest
 
 from labrun.command_line.pytest_internals import highlight
 from labrun.layout.shortening import short_ids
-from labrun.worded_finding import Excerpt, Note, Statement
+from labrun.stored_finding import Excerpt, Note, Statement
 
 GUTTER = len("  233 | ")
 MIN_WIDTH = 30  # characters beside the gutter

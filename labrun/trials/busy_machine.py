@@ -1,7 +1,7 @@
 """Decide whether a busy machine may have made a trial in real time fail. Then the failure gets the cause `load`.
 
     with blamed_on_busy_machine(run):    # turns such a failure into TooBusy
-        ...                              # runs the test, and sets run.findings.standstills
+        ...                              # runs the test, and sets run.seen.standstills
 
 Both must hold: the standstills before the failure are long and recent enough to make a correct solution fail in this
 way, and nothing shows that the solution would fail on a quiet machine, too, or that it keeps the machine busy itself.
@@ -19,7 +19,7 @@ import pytest
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.failures import FailureKind, LabFailure, kind_of
 from labrun.record import Cause, cause_of, message_of
-from labrun.trials.examination import Examination
+from labrun.trials.trial_result import TrialResult
 from labrun.trials.trial_run import TrialRun
 from labrun.trials_table import LOAD_REMEDY
 from labwatch.findings.finding import FLOOD
@@ -58,7 +58,7 @@ class TooBusy(LabFailure):
 
 @contextmanager
 def blamed_on_busy_machine(run: TrialRun) -> Iterator[None]:
-    """Raise TooBusy in place of a failure that the machine may have caused, and set `run.findings.overload`."""
+    """Raise TooBusy in place of a failure that the machine may have caused, and set `run.seen.overload`."""
     try:
         yield
     except (AssertionError, pytest.fail.Exception) as e:  # a LabFailure, a world's copy of it, or pytest-timeout's
@@ -68,33 +68,37 @@ def blamed_on_busy_machine(run: TrialRun) -> Iterator[None]:
 
 
 def _judge_overload(run: TrialRun, error: BaseException) -> bool:
-    """Return whether the machine may have caused the failure. The finding `overload` says why it stood still."""
+    """Return whether the machine may have caused the failure. `run.seen.overload` says why it stood still."""
     journal, cause = run.journal, cause_of(error)
-    if journal is None or not run.findings.standstills or cause not in TOLERANCE_BY_CAUSE:
+    if journal is None or not run.seen.standstills or cause not in TOLERANCE_BY_CAUSE:
         return False
     tolerance = TOLERANCE_BY_KIND.get(kind_of(error), TOLERANCE_BY_CAUSE[cause])
     events = journal.events
     seconds = next((e for e in events if isinstance(e, Failed)), events[-1]).time if events else 0.0
     recent = min(tolerance.recent, seconds)
     failed_at = journal.origin + seconds
-    lost = sum(
-        max(0.0, min(end, failed_at) - max(begin, failed_at - recent)) for begin, end in run.findings.standstills
-    )
+    lost = sum(max(0.0, min(end, failed_at) - max(begin, failed_at - recent)) for begin, end in run.seen.standstills)
     if lost < tolerance.lost:
         return False
-    if Examination(run).finds(FLOOD) or _is_wrong_on_any_machine(run, error, events):
+    result = run.result()
+    if _floods(result) or _is_wrong_on_any_machine(result, error, events):
         return False
-    run.findings.overload = (
+    run.seen.overload = (
         f"the machine did not let the test run for {lost:.1f} of its last {recent:.1f} s, so this result says nothing "
         f"about the solution: {LOAD_REMEDY}"
     )
     return True
 
 
-def _is_wrong_on_any_machine(run: TrialRun, error: BaseException, events: Sequence[Event]) -> bool:
-    if run.findings.busy_loop or run.findings.self_deadlocks or kind_of(error) in WRONG_RESULTS:
+def _floods(result: TrialResult) -> bool:
+    detectors = result.settings.tools.diagnostics().detectors
+    return any(any(detector(result.model)) for detector in detectors if detector.kind == FLOOD)
+
+
+def _is_wrong_on_any_machine(result: TrialResult, error: BaseException, events: Sequence[Event]) -> bool:
+    if result.seen.busy_loop or result.seen.self_deadlocks or kind_of(error) in WRONG_RESULTS:
         return True
-    rules = run.check_rules()
+    rules = result.checked_rules
     if rules and cause_of(error) == "lab" and not any(isinstance(e, Sent) and e.server >= 0 for e in events):
         return True  # the servers of a protocol with rules call each other unasked, and none has even tried
     return bool(rules and rules.failing)

@@ -15,7 +15,7 @@ from labwatch.findings.evidence import Evidence
 from labwatch.source import CallSite, Complaint, Line, Raised, SelfDeadlock, Source
 
 if TYPE_CHECKING:
-    from labrun.trials.trial_run import TrialRun
+    from labrun.trials.trial_result import TrialResult
     from labwatch.state.recording import Recording
 
 CAUSES_WITH_FACTS = ("lab", "died", "paper", "duty", "deadlock")
@@ -30,49 +30,47 @@ def has_facts(error: BaseException | None) -> bool:
     return cause_of(error) in CAUSES_WITH_FACTS
 
 
-def gather_evidence(run: TrialRun, error: BaseException | None, warnings: Iterable[WarningMessage]) -> Evidence:
-    """Return the evidence of a trial that has a journal. `error` is what the test raised, if it has failed."""
-    journal = run.journal
+def gather_evidence(result: TrialResult) -> Evidence:
+    """Return the evidence of a trial that has a journal."""
+    settings, error, journal, source = result.settings, result.error, result.journal, result.source
     assert journal is not None
-    source = run.source(error)
-    rules = run.check_rules()
-    watched = run.findings
-    references = run.solutions.reference_files()
-    threads = run.trial.threads if run.trial else ()
+    rules = result.checked_rules
+    references = settings.solutions.reference_files()
+    threads = result.trial.threads if result.trial else ()
     return Evidence(
         journal,
         source,
-        recording=_usable_recording(run, error),
+        recording=_usable_recording(result),
         of_rules=rules.findings if rules else (),
         error=None if error is None else _describe_error(error, source),
         failure=kind_of(error),
         threads=[thread.outside(references) for thread in threads],
-        exits=list(run.trial.exits.values()) if run.trial else (),
-        locked_call=_locked_call(run, source),
-        self_deadlocks=_self_deadlocks(run, source),
-        complaints=complaints_of_labgob(warnings, source),
-        is_virtual=run.virtual,
-        durable=run.is_durable,
-        has_busy_loop=watched.busy_loop is not None,
+        exits=list(result.trial.exits.values()) if result.trial else (),
+        locked_call=_locked_call(result, source),
+        self_deadlocks=_self_deadlocks(result, source),
+        complaints=complaints_of_labgob(result.warnings, source),
+        is_virtual=settings.sim,
+        durable=settings.is_durable,
+        has_busy_loop=result.seen.busy_loop is not None,
         has_endless_loop=error is not None and cause_of(error) == "spin",
         has_timed_out=error is not None and cause_of(error) == "timeout",
-        standstills=[(begin - journal.origin, end - journal.origin) for begin, end in watched.standstills],
-        has_stalls=watched.has_stalls,
-        needs_stalls=watched.needs_stalls,
-        needless_stalls=watched.needless_stalls,
-        trusts_base=run.solutions.trusts_base or run.uses_stand_in or run.omits_base,
+        standstills=[(begin - journal.origin, end - journal.origin) for begin, end in result.seen.standstills],
+        has_stalls=result.has_stalls,
+        needs_stalls=result.needs_stalls,
+        needless_stalls=result.needless_stalls,
+        trusts_base=settings.solutions.trusts_base or result.uses_stand_in or result.omits_base,
         references=references,
-        harness=run.trial,
+        harness=result.trial,
     )
 
 
-def _usable_recording(run: TrialRun, error: BaseException | None) -> Recording | None:
+def _usable_recording(result: TrialResult) -> Recording | None:
     """Return the trial's recording, unless it is incomplete, shows another run, or cannot explain the error."""
-    if run.recording is None or run.recording.error is not None:
+    if result.recording is None or result.recording.error is not None:
         return None
-    if not run.is_repeatable or not has_facts(error):
+    if not result.is_repeatable or not has_facts(result.error):
         return None
-    return run.recording
+    return result.recording
 
 
 # --- the watchers' findings, with lines of the indexed source ---
@@ -85,18 +83,18 @@ def line_at(place: Any, source: Source) -> Line:
     return source.line(place.file, place.line, place.function)
 
 
-def _locked_call(run: TrialRun, source: Source) -> CallSite | None:
+def _locked_call(result: TrialResult, source: Source) -> CallSite | None:
     """Return the Call that a thread has made while it held a lock, if there was one."""
-    call = run.findings.locked_call
+    call = result.seen.locked_call
     if call is None:
         return None
     return call._replace(line=source.line(call.line.file, call.line.number, call.line.function))
 
 
-def _self_deadlocks(run: TrialRun, source: Source) -> list[SelfDeadlock]:
+def _self_deadlocks(result: TrialResult, source: Source) -> list[SelfDeadlock]:
     """Return the threads that wait for a lock which they hold themselves."""
     deadlocks = []
-    for thread, lock, waits_at, taken_at in run.findings.self_deadlocks:
+    for thread, lock, waits_at, taken_at in result.seen.self_deadlocks:
         deadlocks.append(SelfDeadlock(thread, lock, line_at(waits_at, source), line_at(taken_at, source)))
     return deadlocks
 

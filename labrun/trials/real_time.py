@@ -11,7 +11,6 @@ import importlib
 import random
 import threading
 import time
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +20,8 @@ from labrun.guards.output_capture import OutputCapture
 from labrun.guards.solution_logging import own_logging
 from labrun.solution import load
 from labrun.trials.busy_machine import blamed_on_busy_machine
-from labrun.trials.trial_run import LabTest, TrialRun
+from labrun.trials.trial_run import Out, TrialRun
+from labrun.trials.trial_settings import LabTest, TrialSettings
 from labrun.watchers.busy_loops import BusyLoopSampler
 from labrun.watchers.hang_watchdog import Watchdog
 from labrun.watchers.locked_calls import LockedCalls
@@ -32,44 +32,42 @@ from labwatch.journal import RING
 __tracebackhide__ = True
 
 
-@dataclass(eq=False, repr=False)
 class RealTimeRun(TrialRun):
     """Runs a trial on real threads."""
 
-    _context: contextlib.ExitStack = field(default_factory=contextlib.ExitStack, init=False)
-
-    def __post_init__(self) -> None:
-        super().__post_init__()
-        self._watchdog = Watchdog(self.file, self.solutions.reference_files)
+    def __init__(self, settings: TrialSettings, out: Out) -> None:
+        super().__init__(settings, out)
+        self._context = contextlib.ExitStack()
+        self._watchdog = Watchdog(self.settings.file, self.settings.solutions.reference_files)
         self._sampler: BusyLoopSampler | None = None
-        self._calls = LockedCalls(self.solutions.reference_files)
+        self._calls = LockedCalls(self.settings.solutions.reference_files)
 
     def execute(self, test: LabTest) -> None:
         """Call the test's function with a `make_config`. Raises what the function raises, or TooBusy."""
         assert test.function is not None
         function = test.function
-        harness = SavedAttributes(map(importlib.import_module, self.harness))
+        harness = SavedAttributes(map(importlib.import_module, self.settings.harness))
         self._context.callback(random.setstate, random.getstate())  # other code keeps its random numbers
-        random.seed(f"{self.streams}:student")
+        random.seed(f"{self.settings.streams}:student")
         with (
             blamed_on_busy_machine(self),
             own_logging(),
             self._context,
-            noted_standstills() as self.findings.standstills,
+            noted_standstills() as self.seen.standstills,
         ):
             try:
                 self._watchdog.run(lambda: function(self.make_config))
             finally:
                 changed = harness.restore()
-                self.findings.locked_call = self._calls.found
-                self.findings.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
-                self.findings.busy_loop = self._sampler.found if self._sampler else None
-                if self.findings.busy_loop:
-                    self.findings.standstills = ()  # the solution itself has kept the machine busy
+                self.seen.locked_call = self._calls.found
+                self.seen.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
+                self.seen.busy_loop = self._sampler.found if self._sampler else None
+                if self.seen.busy_loop:
+                    self.seen.standstills = ()  # the solution itself has kept the machine busy
             refuse_changes(changed)
 
     def _is_solution_file(self, path: str) -> bool:
-        return Path(path) != self.file and self.solutions.owns(path)
+        return Path(path) != self.settings.file and self.settings.solutions.owns(path)
 
     def make_config_before_test(self, *args: Any, **kwargs: Any) -> Config:
         """The servers of a fixture run until its teardown, so the solution stays loaded after the test."""
@@ -82,7 +80,9 @@ class RealTimeRun(TrialRun):
         """Load the solution until `lifetime` is closed, and create its servers."""
         journal = Journal(time.monotonic, RING)
         journal.calls = self._calls.examine
-        if self.paper == "fail":  # checking delays some threads, so by default the journal is checked afterwards
+        if (
+            self.settings.paper == "fail"
+        ):  # checking delays some threads, so by default the journal is checked afterwards
             self.follow_rules(journal)
         capture = self._context.enter_context(OutputCapture(journal, threading.get_ident))
         out = capture.reinstall_after(self.out)

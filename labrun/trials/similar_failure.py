@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable
-from typing import NamedTuple
 
 import pytest
 
 from labrpc.harness.failures import kind_of
 from labrun.record import cause_of, message_of, without_numbers
-from labrun.trials.trial_run import LabTest, TrialRun
-from labrun.trials.world_run import failure_of
+from labrun.trials.trial_result import TrialResult
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import LabTest, TrialSettings
 from labrun.watchers.rule_check import PaperBroken
 
 SECONDS = 3.0  # of CPU time, after which no further trial begins
@@ -23,23 +23,16 @@ def symptom_of(error: BaseException) -> str:
     return f"{cause_of(error)}, {kind or without_numbers(message_of(error))}"
 
 
-class Similar(NamedTuple):
-    """A trial in virtual time that has failed like another one."""
-
-    trial: TrialRun
-    failure: Exception
-
-
-def find_similar(error: BaseException, test: LabTest, trials: Iterable[TrialRun]) -> Similar | None:
-    """Run `trials` without output until one fails like `error`."""
+def find_similar(error: BaseException, test: LabTest, trials: Iterable[TrialSettings]) -> TrialResult | None:
+    """Run `trials` until one fails like `error`."""
     end = time.thread_time() + SECONDS
-    for trial in trials:
+    for settings in trials:
         try:
-            failure = failure_of(trial, test)
+            result = run_trial(settings, test)
         except (pytest.fail.Exception, pytest.skip.Exception):  # the test has taken another path, or has timed out
             break
-        if failure is not None and symptom_of(failure) == symptom_of(error):
-            return Similar(trial, failure)
+        if result.error is not None and symptom_of(result.error) == symptom_of(error):
+            return result
         if time.thread_time() > end:
             break
     return None

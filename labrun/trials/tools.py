@@ -49,10 +49,6 @@ class Tools:
 
         return Diagnostics[PlainModel](PlainModel, DETECTORS, INSPECTIONS)
 
-    def virtual_run(self) -> Any:
-        """Return the class that `virtual_run_name` names. It imports this module."""
-        return pkgutil.resolve_name(self.virtual_run_name)
-
     def stuck_at_time_limit(self, trial: Any, journal: Journal) -> float | None:
         """Return the time (s) since which the harness's trial has waited in vain for an operation, if it has."""
         return None

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from labrpc.harness.wording import time_of
 from labrun.scoring import PaperRules
-from labrun.worded_finding import WordedFinding
+from labrun.stored_finding import StoredFinding
 from labwatch import Journal
 from labwatch.findings.finding import HINT, Finding
 from labwatch.groups import Rules, RulesOfGroups
@@ -151,7 +151,7 @@ class RuleCheck:
         reason = "not checked: the rest of the trial, because of an internal error; please report it"
         return [*self.monitor.unchecked, *(f"{reason}: {error!r}" for error in self._journal.failures)]
 
-    def lines(self, causes: Sequence[WordedFinding] = ()) -> list[str]:
+    def lines(self, causes: Sequence[StoredFinding] = ()) -> list[str]:
         """Lines for the report: each broken rule, warnings and hints, unless it is one of the likely `causes`."""
         known = {(cause.kind, cause.period) for cause in causes}
         new = [finding for finding in self.findings if (finding.kind, finding.period) not in known]

@@ -216,6 +216,6 @@ def _outcome_of(record: Record, text: str, item: pytest.Item) -> Outcome:
     outcome = Outcome(record, text, polling=runner.explained.polling, reported_rules=runner.broken_reported_rules())
     if item.stash[TRIAL].is_hunt:
         return outcome
-    if runner.execution.rules and record.passed and not record.commands:  # commands may cause bursts of requests
-        return msgspec.structs.replace(outcome, hint=runner.execution.rules.mentioned_hint)
+    if runner.result.rules and record.passed and not record.commands:  # commands may cause bursts of requests
+        return msgspec.structs.replace(outcome, hint=runner.result.rules.mentioned_hint)
     return outcome

@@ -4,25 +4,18 @@ from __future__ import annotations
 
 from labwatch.detectors import (
     circumstances,
-    encoding,
     exceptions,
     exits,
     fields,
     locks,
-    pitfalls,
     slips,
     waiting_loops,
     waits,
 )
 from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.finding import Detector, only_if
+from labwatch.findings.finding import DEFECT, PITFALL, SLIP, Detector, diagnoses_in, only_if
 
-SLIPS: list[Detector[AnyModel]] = [
-    slips.called_target,
-    slips.unstarted_thread,
-    slips.useless_statement,
-    slips.unused_local,
-]
+SLIPS: list[Detector[AnyModel]] = diagnoses_in(__name__, SLIP)
 
 WITHOUT_JOURNAL: list[Detector[AnyModel]] = [
     exceptions.exception,
@@ -31,16 +24,9 @@ WITHOUT_JOURNAL: list[Detector[AnyModel]] = [
 ]
 """The detectors that work even if the journal has dropped events. The others come after `incomplete_journal`."""
 
-PITFALLS: list[Detector[AnyModel]] = [
-    encoding.decoded_empty_state,
-    encoding.decoded_none,
-    encoding.untyped_field,
-    encoding.decoded_dicts,
-    pitfalls.lost_reply,
-    pitfalls.unreleased_lock,
-]
+PITFALLS: list[Detector[AnyModel]] = diagnoses_in(__name__, PITFALL)
 
-DEFECTS: list[Detector[AnyModel]] = [encoding.reused_reply, encoding.undeclared_field, locks.lock_taken_twice]
+DEFECTS: list[Detector[AnyModel]] = diagnoses_in(__name__, DEFECT)
 
 DISTORTIONS: list[Detector[AnyModel]] = [
     circumstances.endless_loop,

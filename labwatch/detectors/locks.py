@@ -28,7 +28,7 @@ from labwatch.detectors.waits import (
 )
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import DEFECT, LOCK_CYCLE, LOCK_TAKEN_TWICE, SYMPTOM, Finding, Link, detects
+from labwatch.findings.finding import DEFECT, LOCK_CYCLE, LOCK_TAKEN_TWICE, SYMPTOM, Finding, Link, detects, diagnosis
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line, SelfDeadlock
 from labwatch.state.recording import Blockage, Wait
@@ -89,7 +89,7 @@ def call_blocks_handlers(trial: AnyModel) -> Iterator[Finding]:
             )
 
 
-@detects(LOCK_TAKEN_TWICE, DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))
+@diagnosis(LOCK_TAKEN_TWICE, DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))
 def lock_taken_twice(trial: AnyModel) -> Iterator[Finding]:
     """A thread waits for a lock that it holds itself. That proves the cause of a stall."""
     for own in trial.evidence.self_deadlocks:

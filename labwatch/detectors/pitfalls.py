@@ -9,11 +9,11 @@ import labgob
 from labrpc.harness.wording import counted, time_of
 from labwatch.detectors.locks import stuck_requests
 from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.finding import PITFALL, Finding, detects
+from labwatch.findings.finding import PITFALL, Finding, diagnosis
 from labwatch.source import Line, code_patterns
 
 
-@detects("lost reply", PITFALL)
+@diagnosis("lost reply", PITFALL)
 def lost_reply(trial: AnyModel) -> Iterator[Finding]:
     """All replies of a method were empty or refused, and its handler returns its reply or assigns a new one."""
     replies: dict[str, list[bytes]] = defaultdict(list)
@@ -33,7 +33,7 @@ def lost_reply(trial: AnyModel) -> Iterator[Finding]:
                 )
 
 
-@detects("unreleased lock", PITFALL)
+@diagnosis("unreleased lock", PITFALL)
 def unreleased_lock(trial: AnyModel) -> Iterator[Finding]:
     """From some time on the handlers of a server did not return, and a function returns without releasing a lock."""
     for lock, acquired, left in code_patterns.unreleased_locks(trial.evidence.source):

@@ -18,7 +18,7 @@ from itertools import pairwise
 from labrpc.harness.stacks.source_files import name_of
 from labrpc.harness.wording import joined, shown
 from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.finding import DEFECT, SLIP, Finding, detects
+from labwatch.findings.finding import DEFECT, SLIP, Finding, detects, diagnosis
 from labwatch.source import Source
 from labwatch.source.index import N
 
@@ -27,7 +27,98 @@ TARGET_POSITIONS = {"Thread": 1, "Timer": 1, "submit": 0}  # of the function amo
 WAITS = ("join", "result", "wait")
 
 
-@detects("statement without effect", SLIP)
+@diagnosis("called target", SLIP)
+def called_target(trial: AnyModel) -> Iterator[Finding]:
+    """`Thread(target=f(x))` calls `f` before the thread starts. That is right only if `f` returns a function."""
+    source = trial.evidence.source
+    for call, target in _targets_of_threads(source):
+        if not isinstance(target, ast.Call):
+            continue
+        name = name_of(target.func)
+        functions = [function for function, _ in source.functions(name)]
+        if (functions or name == "Call") and not any(map(_may_return_a_function, functions)):
+            line = source.lines[call]
+            yield Finding(f"{line} calls `{name}` at once, not in the thread", blamed=line)
+
+
+def _may_return_a_function(function: ast.FunctionDef) -> bool:
+    for node in _outside_functions([function]):
+        if isinstance(node, ast.Return) and node.value:
+            is_result_of_call = isinstance(node.value, ast.Call) and name_of(node.value.func) == "Call"
+            if not is_result_of_call and not isinstance(node.value, ast.Constant | ast.Compare | ast.Tuple):
+                return True
+    return False
+
+
+@diagnosis("unstarted thread", SLIP)
+def unstarted_thread(trial: AnyModel) -> Iterator[Finding]:
+    """A line creates a Thread or a Timer, and no line can start it."""
+    source = trial.evidence.source
+    classes = _thread_makers(source).keys() - {"submit"}
+    for call in _in_functions(source, ast.Call):
+        if name_of(call.func) in classes and (call.keywords or call.args) and _is_unused(call, source):
+            line = source.lines[call]
+            yield Finding(f"no line starts the {name_of(call.func)} that {line} creates", blamed=line)
+
+
+def _is_unused(thread: ast.Call, source: Source) -> bool:
+    """Whether a new thread is dropped, only run, or stored where no line starts it or passes it on."""
+    _, parent, *_ = source.around(thread)
+    if isinstance(parent, ast.Expr) or (isinstance(parent, ast.Attribute) and parent.attr == "run"):
+        return True
+    if not source.attributes("start"):  # wherever the thread is passed
+        return True
+    if not isinstance(parent, ast.Assign) or len(parent.targets) > 1 or not (name := name_of(parent.targets[0])):
+        return False
+    is_local = isinstance(parent.targets[0], ast.Name)
+    nodes = ast.walk(source.functions_around(thread)[-1]) if is_local else source.attributes(name)
+    for use in (node for node in nodes if name_of(node) == name and not _is_store(node) and node in source.lines):
+        _, user, *_ = source.around(use)
+        if not isinstance(user, ast.Attribute) or user.attr == "start":
+            return False
+    return True
+
+
+def _targets_of_threads(source: Source) -> Iterator[tuple[ast.Call, ast.expr]]:
+    """Yield each call that makes a thread, with the thread's function. It may call a helper such as `spawn(f)`."""
+    calls = _in_functions(source, ast.Call)
+    makers = _thread_makers(source)
+    positions = dict(makers)
+    for call in calls:
+        helper = source.functions_around(call)[0]
+        parameters = [parameter.arg for parameter in helper.args.args if parameter.arg != "self"]
+        target = _target_of(call, makers)
+        if isinstance(target, ast.Name) and target.id in parameters:
+            positions[helper.name] = parameters.index(target.id)
+    for call in calls:
+        if target := _target_of(call, positions):
+            yield call, target
+
+
+def _thread_makers(source: Source) -> dict[str, int]:
+    """The part of TARGET_POSITIONS that the solution does not define itself, as many do with `Timer` and `submit`."""
+    own = {node.name for node in source.nodes(ast.ClassDef)} | {node.name for node in source.nodes(ast.FunctionDef)}
+    return {name: position for name, position in TARGET_POSITIONS.items() if name not in own}
+
+
+def _target_of(call: ast.Call, positions: dict[str, int]) -> ast.expr | None:
+    position = positions.get(name_of(call.func))
+    if position is None:
+        return None
+    by_name = (keyword.value for keyword in call.keywords if keyword.arg in ("target", "function"))
+    return next(by_name, call.args[position] if position < len(call.args) else None)
+
+
+def _in_functions(source: Source, cls: type[N]) -> list[N]:
+    """The nodes of a class in the functions that have run; without a recording, that may have run."""
+    return [node for node, _ in source.executed(cls) if source.functions_around(node)]
+
+
+def _code(node: ast.expr) -> str:
+    return shown(ast.unparse(node), MAX_CODE)
+
+
+@diagnosis("statement without effect", SLIP)
 def useless_statement(trial: AnyModel) -> Iterator[Finding]:
     """A statement only compares, computes or names something, as `self.role == LEADER` and `self.persist` do."""
     source = trial.evidence.source
@@ -55,7 +146,7 @@ def _is_property(name: str, source: Source) -> bool:
     return any(name_of(decorator) in ("property", "cached_property") for decorator in decorators)
 
 
-@detects("unused local", SLIP)
+@diagnosis("unused local", SLIP)
 def unused_local(trial: AnyModel) -> Iterator[Finding]:
     """A method assigns a local variable that has the name of a field, and never reads it."""
     source = trial.evidence.source
@@ -170,94 +261,3 @@ def _free_variables(function: ast.Lambda | ast.FunctionDef) -> set[str]:
     names = [node for part in body for node in ast.walk(part) if isinstance(node, ast.Name)]
     parameters = {node.arg for node in ast.walk(function) if isinstance(node, ast.arg)}
     return {name.id for name in names} - {name.id for name in names if _is_store(name)} - parameters
-
-
-@detects("called target", SLIP)
-def called_target(trial: AnyModel) -> Iterator[Finding]:
-    """`Thread(target=f(x))` calls `f` before the thread starts. That is right only if `f` returns a function."""
-    source = trial.evidence.source
-    for call, target in _targets_of_threads(source):
-        if not isinstance(target, ast.Call):
-            continue
-        name = name_of(target.func)
-        functions = [function for function, _ in source.functions(name)]
-        if (functions or name == "Call") and not any(map(_may_return_a_function, functions)):
-            line = source.lines[call]
-            yield Finding(f"{line} calls `{name}` at once, not in the thread", blamed=line)
-
-
-def _may_return_a_function(function: ast.FunctionDef) -> bool:
-    for node in _outside_functions([function]):
-        if isinstance(node, ast.Return) and node.value:
-            is_result_of_call = isinstance(node.value, ast.Call) and name_of(node.value.func) == "Call"
-            if not is_result_of_call and not isinstance(node.value, ast.Constant | ast.Compare | ast.Tuple):
-                return True
-    return False
-
-
-@detects("unstarted thread", SLIP)
-def unstarted_thread(trial: AnyModel) -> Iterator[Finding]:
-    """A line creates a Thread or a Timer, and no line can start it."""
-    source = trial.evidence.source
-    classes = _thread_makers(source).keys() - {"submit"}
-    for call in _in_functions(source, ast.Call):
-        if name_of(call.func) in classes and (call.keywords or call.args) and _is_unused(call, source):
-            line = source.lines[call]
-            yield Finding(f"no line starts the {name_of(call.func)} that {line} creates", blamed=line)
-
-
-def _is_unused(thread: ast.Call, source: Source) -> bool:
-    """Whether a new thread is dropped, only run, or stored where no line starts it or passes it on."""
-    _, parent, *_ = source.around(thread)
-    if isinstance(parent, ast.Expr) or (isinstance(parent, ast.Attribute) and parent.attr == "run"):
-        return True
-    if not source.attributes("start"):  # wherever the thread is passed
-        return True
-    if not isinstance(parent, ast.Assign) or len(parent.targets) > 1 or not (name := name_of(parent.targets[0])):
-        return False
-    is_local = isinstance(parent.targets[0], ast.Name)
-    nodes = ast.walk(source.functions_around(thread)[-1]) if is_local else source.attributes(name)
-    for use in (node for node in nodes if name_of(node) == name and not _is_store(node) and node in source.lines):
-        _, user, *_ = source.around(use)
-        if not isinstance(user, ast.Attribute) or user.attr == "start":
-            return False
-    return True
-
-
-def _targets_of_threads(source: Source) -> Iterator[tuple[ast.Call, ast.expr]]:
-    """Yield each call that makes a thread, with the thread's function. It may call a helper such as `spawn(f)`."""
-    calls = _in_functions(source, ast.Call)
-    makers = _thread_makers(source)
-    positions = dict(makers)
-    for call in calls:
-        helper = source.functions_around(call)[0]
-        parameters = [parameter.arg for parameter in helper.args.args if parameter.arg != "self"]
-        target = _target_of(call, makers)
-        if isinstance(target, ast.Name) and target.id in parameters:
-            positions[helper.name] = parameters.index(target.id)
-    for call in calls:
-        if target := _target_of(call, positions):
-            yield call, target
-
-
-def _thread_makers(source: Source) -> dict[str, int]:
-    """The part of TARGET_POSITIONS that the solution does not define itself, as many do with `Timer` and `submit`."""
-    own = {node.name for node in source.nodes(ast.ClassDef)} | {node.name for node in source.nodes(ast.FunctionDef)}
-    return {name: position for name, position in TARGET_POSITIONS.items() if name not in own}
-
-
-def _target_of(call: ast.Call, positions: dict[str, int]) -> ast.expr | None:
-    position = positions.get(name_of(call.func))
-    if position is None:
-        return None
-    by_name = (keyword.value for keyword in call.keywords if keyword.arg in ("target", "function"))
-    return next(by_name, call.args[position] if position < len(call.args) else None)
-
-
-def _in_functions(source: Source, cls: type[N]) -> list[N]:
-    """The nodes of a class in the functions that have run; without a recording, that may have run."""
-    return [node for node, _ in source.executed(cls) if source.functions_around(node)]
-
-
-def _code(node: ast.expr) -> str:
-    return shown(ast.unparse(node), MAX_CODE)

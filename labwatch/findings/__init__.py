@@ -1,12 +1,14 @@
 """Explain a failed trial, in stages. No module here knows a protocol.
 
-    model     examined_model    the trial's calls and servers, its evidence, and its recording (state_index)
+    gather    examined_model    the trial's calls and servers, its evidence, and its recording (state_index)
     detect    finding           detector(model) yields Findings; see labwatch.detectors, and a lab's own folder
-    locate    locate            a Finding's events and variables -> recorded changes, each with its line
-    present   links             decide which findings may explain the failure, and their order
-              present           leave out consequences, and choose the facts and the likely causes
-              highlights        choose the lines that the report shows
-              wording           put a cause into words
+    link      detection         run the detectors, leave out consequences, and order the findings
+              links             decide whether a finding may explain the failure
+    choose    locate            a Finding's events and variables -> recorded changes, each with its line
+              highlights        the lines that the report shows
+              wording           a cause in words
+
+labrun.explain has the function that calls these stages.
 
 A likely cause states what was observed, with servers and times, and may go on with a question. A fact repeats what was
 recorded, in the solution's own names, so it is true even if it was badly chosen:

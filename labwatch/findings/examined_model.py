@@ -61,7 +61,7 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
 
     def examine(self, evidence: Evidence) -> None:
         self.evidence = evidence
-        self.named_servers: list[int] = []  # in the causes so far; see labwatch.findings.present
+        self.named_servers: list[int] = []  # in the causes so far; see labwatch.findings.detection
         if evidence.error is not None:
             self.errors.insert(0, evidence.error.text)
 

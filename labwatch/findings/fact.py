@@ -38,7 +38,14 @@ class Fact:
     def at(cls, origin: Origin, owner: Owner | str | None, text: str) -> Fact:
         return cls(origin.time, owner, text, origin.stack, visit=origin.visit)
 
+    @classmethod
+    def note(cls, text: str) -> Fact:
+        """Return a fact about the whole trial."""
+        return cls(math.inf, None, text)
+
     def __str__(self) -> str:
+        if self.time == math.inf:
+            return self.text
         time = f"before {self.time:.3f} s" if self.is_earlier else f"{self.time:.3f} s"
         parts = time, str(self.owner or ""), one_line(self.text, MAX_TEXT), describe_place(self.stack, self.callers)
         line = "  ".join(part for part in parts if part)

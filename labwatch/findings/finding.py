@@ -1,23 +1,28 @@
 """A finding about a trial, the families of findings, and the detectors that yield them.
 
-    @detects("split votes", SYMPTOM)
+    @diagnosis("split votes", SYMPTOM)
     def split_votes(trial: RaftModel) -> Iterator[Finding]:
         if ...:
             yield Finding("in 5 of 6 terms no candidate won", "are election timeouts random?")
 
 A question must not ask what the trial shows. `asking` takes its parts as `Doubt`s, and leaves out the answered ones.
 
-A lab lists its detectors with causes before their effects. A finding `explains` the kinds and families that follow from
-it, and a later finding of these is left out (labwatch.findings.present).
+A lab runs its detectors with causes before their effects, and a diagnosis runs with the others of its family. A finding `explains` the kinds and families that follow from
+it, and a later finding of these is left out (labwatch.findings.detection).
 """
 
 from __future__ import annotations
 
+import importlib
 import itertools
+import pkgutil
+import sys
+import traceback
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from enum import Enum, IntEnum, auto
-from typing import TYPE_CHECKING, Generic, Literal, NamedTuple, TypeVar
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar
 
 if TYPE_CHECKING:
     from labwatch.findings.fact import Fact
@@ -82,6 +87,9 @@ ORIGIN = "origin of a value"
 LOCK_CYCLE, LOCK_TAKEN_TWICE = "lock cycle", "lock taken twice"
 """The kinds of findings about threads that wait for each other's locks, or for their own."""
 
+STALLED = "stalled thread"
+"""The kind of the finding with the stalls that a failure needs (labwatch.findings.stalls)."""
+
 FLOOD = "RPCs without a pause"
 """The kind of a finding that the solution keeps the machine busy with its RPCs (labrun.trials.busy_machine)."""
 
@@ -140,6 +148,11 @@ class Finding:
             times = [fact.time for fact in self.facts if not fact.is_routine]
         return (min(times), max(times)) if times else None
 
+    @property
+    def is_exception(self) -> bool:
+        """Whether it has the solution's line that has raised the failure's exception."""
+        return self.kind == EXCEPTION and self.quoted is not None
+
     def after(self, phrase: str) -> Finding:
         """Return the finding with a phrase before its sentence."""
         return replace(self, preamble=(phrase, *self.preamble))
@@ -184,6 +197,7 @@ class Detector(Generic[Model]):
     kind: str
     family: Family
     explains: tuple[str | Family, ...] = ()
+    is_diagnosis: bool = False
 
     def __call__(self, model: Model) -> Iterator[Finding]:
         for found in self.find(model):
@@ -196,6 +210,23 @@ def detects(
 ) -> Callable[[Callable[[Model], Iterable[Finding]]], Detector[Model]]:
     """Make a function a detector. Its findings get this family, and this kind unless they have their own."""
     return lambda find: Detector(find, kind, family, explains)
+
+
+def diagnosis(
+    kind: str, family: Family, *, explains: tuple[str | Family, ...] = ()
+) -> Callable[[Callable[[Model], Iterable[Finding]]], Detector[Model]]:
+    """Like `detects`, for a detector that needs no place of its own in its lab's order. `diagnoses_in` finds it."""
+    return lambda find: Detector(find, kind, family, explains, is_diagnosis=True)
+
+
+def diagnoses_in(package: str, *families: Family) -> list[Detector[Any]]:
+    """Return a package's diagnoses of some families, in the order of their files and their definitions."""
+    found = []
+    for file in pkgutil.iter_modules(sys.modules[package].__path__, f"{package}."):
+        for value in vars(importlib.import_module(file.name)).values():
+            if isinstance(value, Detector) and value.is_diagnosis and value.family in families and value not in found:
+                found.append(value)
+    return found
 
 
 def only_if(applies: Callable[[Model], object], *detectors: Detector[Model]) -> list[Detector[Model]]:
@@ -259,3 +290,16 @@ class Broken:
     def of(cls, proved: Finding) -> Broken:
         first, second = proved.events[0], proved.events[-1]
         return cls(proved.kind, proved.observation, second.time, (first.number, second.number))
+
+
+def no_cause(error: Exception) -> str:
+    return f"unknown, because a diagnosis failed; {_ask_to_report(error)}"
+
+
+def no_facts(error: Exception) -> str:
+    return f"field changes are not shown; {_ask_to_report(error)}"
+
+
+def _ask_to_report(error: Exception) -> str:
+    place = traceback.extract_tb(error.__traceback__)[-1]
+    return f"please report this internal error: {error!r} at {Path(place.filename).name}:{place.lineno}"

@@ -22,7 +22,7 @@ from typing import Any, Literal, NamedTuple
 from labrpc.harness.stacks.source_files import is_docstring
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact, first_facts
-from labwatch.findings.finding import EXCEPTION, Family, Finding
+from labwatch.findings.finding import EXCEPTION, ORIGIN, STALLED, Family, Finding, Link
 from labwatch.findings.locate import functions_of, locate
 from labwatch.findings.same_visit import in_same_visit
 from labwatch.findings.state_index import StateIndex
@@ -45,6 +45,23 @@ class Highlight(NamedTuple):
     fact: Fact | None = None  # what happened in this line
     role: Literal["line", "function", "input", "helper", "value"] = "line"
     note: str = ""  # what is true of this line in the whole trial
+
+
+def choose_lines(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highlight, ...]:
+    """Return the lines for the report of a failure, given all its findings."""
+    return find_highlights(with_excerpts(findings), trial)
+
+
+def with_excerpts(findings: Sequence[Finding]) -> list[Finding]:
+    """Return the findings whose code a report shows: an exception, the first cause, and its origin or stall."""
+    findings = [finding for finding in findings if finding.link is not Link.NONE]
+    exceptions = [finding for finding in findings if finding.is_exception]
+    context = [finding for finding in findings if finding.kind in (ORIGIN, STALLED)]
+    others = [finding for finding in findings if finding.kind not in (EXCEPTION, ORIGIN, STALLED)]
+    causes = [finding for finding in others if finding.observation]
+    if not causes and not context:  # a finding without a sentence may still have a line, such as an endless loop
+        causes = [finding for finding in others if finding.quoted or finding.facts or finding.events]
+    return [*exceptions, *causes[:1], *context]
 
 
 def find_highlights(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highlight, ...]:

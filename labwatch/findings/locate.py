@@ -5,15 +5,17 @@ The most telling facts and functions come first, because a report shows only a f
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+import itertools
+import math
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from labwatch import journal as j
 from labwatch.findings.busy_senders import busiest_senders
 from labwatch.findings.contradiction import Contradiction, actions_in
 from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.fact import Fact, own_facts
-from labwatch.findings.finding import Family, Finding
+from labwatch.findings.fact import Fact, first_facts, own_facts
+from labwatch.findings.finding import ORIGIN, SHARED_OBJECT, STALLED, Family, Finding, Link
 from labwatch.findings.handlers import changes_in_handler
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
 from labwatch.source import Line
@@ -24,6 +26,15 @@ from labwatch.state.recording import Change, Decision
 def locate(finding: Finding, trial: AnyModel) -> Iterator[Fact]:
     """Yield the facts behind a finding; none without a recording."""
     return own_facts(_all_facts(finding, trial), trial.evidence.references)
+
+
+def facts_of_report(findings: Sequence[Finding], trial: AnyModel) -> list[Fact]:
+    """Return the facts for the report of a failure, the most telling one first."""
+    linked = [finding for finding in findings if finding.link is not Link.NONE]
+    # These come first, because the facts of an exception or of the first cause would fill the list.
+    first = [fact for finding in linked for fact in finding.facts if fact.heading or fact.time == math.inf]
+    first += [fact for finding in linked if finding.kind in (ORIGIN, STALLED, SHARED_OBJECT) for fact in finding.facts]
+    return first_facts(itertools.chain(first, *(locate(finding, trial) for finding in linked)))
 
 
 def _all_facts(finding: Finding, trial: AnyModel) -> Iterator[Fact]:
@@ -60,6 +71,30 @@ def _describe_wrong_step(finding: Finding, state: StateIndex[Any]) -> Iterator[F
                 yield from state.save(item, "saved here, and not again before the wrong step")
             case Fact():
                 yield item
+
+
+# --- the name of a mistake, by which failures are grouped ---
+
+
+def main_finding(findings: Sequence[Finding]) -> Finding | None:
+    """Return the first finding that explains the failure, or else a stall."""
+    for finding in findings:
+        if finding.link is not Link.NONE and finding.family not in (Family.CONTEXT, Family.HINT):
+            return finding
+    return next((finding for finding in findings if finding.kind == STALLED), None)
+
+
+def most_telling_line(finding: Finding, trial: AnyModel) -> Line | None:
+    """Return a finding's own line, or else a line of its first function, or else the line of its first fact."""
+    if finding.blamed or finding.quoted:
+        return finding.blamed or finding.quoted
+    functions = functions_of(finding, trial)
+    if functions:
+        return functions[0]
+    for fact in locate(finding, trial):
+        if fact.stack:
+            return fact.stack[0]
+    return None
 
 
 # --- the functions that a cause names ---

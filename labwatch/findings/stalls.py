@@ -19,7 +19,6 @@ from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
 
-STALLED = "stalled thread"  # the kind of the finding
 MAX_LINES = 5  # in the list of stalled lines
 
 

@@ -9,6 +9,7 @@ import os
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
+from dataclasses import replace
 from typing import Any
 
 import msgspec
@@ -27,7 +28,7 @@ from labrun.isolated.protocol.turns import Begin
 from labrun.trials.busy_machine import blamed_on_busy_machine
 from labrun.trials.rewritten_asserts import rewriting_asserts
 from labrun.trials.simulated_world import WAKEUPS, observe_encoding
-from labrun.trials.trial_run import LabTest
+from labrun.trials.trial_settings import LabTest
 from labrun.trials.world_run import WorldRun
 from labsim import Endless, World
 from labsim.modules.importer import Compiler
@@ -82,32 +83,32 @@ class IsolatedRun(WorldRun):
     @contextmanager
     def world(self, compiler: Compiler | None = None) -> Iterator[World]:
         """The judge's world. At the end, all processes are ended."""
-        wakeups = WAKEUPS if self.virtual else NO_LATENCY
-        fresh = [*LAB, self.file.parent]
+        wakeups = WAKEUPS if self.settings.sim else NO_LATENCY
+        fresh = [*LAB, self.settings.file.parent]
         world = World(
-            self.streams,
+            self.settings.streams,
             fresh=fresh,
-            keep=self.harness,
+            keep=self.settings.harness,
             limit=TIME_LIMIT,
             wakeups=wakeups,
             compiler=compiler,
         )
         self._observer = self._start_journal(world)
         with replaced(sys, "path", [str(HOME), *sys.path]), self._processes(), world:
-            if self.virtual:
+            if self.settings.sim:
                 observe_encoding(world)
             try:
                 yield world
             finally:
                 if self.judge is not None:
                     self.judge.close()
-                    self._keep_findings(self.judge)
+                    self._keep_observations(self.judge)
                 self.judge = self._observer = None  # pytest keeps this object
 
     def make_config(self, world: World, *args: Any, **kwargs: Any) -> Config:
         """Start the servers."""
-        trial = self.streams, self.out, self._observer
-        self.judge = self._judge_class(world, self._clock, self._begin.load, self.lab.harness, *trial)
+        trial = self.settings.streams, self.out, self._observer
+        self.judge = self._judge_class(world, self._clock, self._begin.load, self.settings.lab.harness, *trial)
         self.trial = self.judge.trial
         config: Config = self.judge.trial.make_config(*args, **kwargs)
         world.scheduler.set_limit(self.trial.time_limit)
@@ -115,48 +116,48 @@ class IsolatedRun(WorldRun):
 
     @property
     def _judge_class(self) -> type[Judge]:
-        return self.tools.judge() if isinstance(self.tools, JudgeTools) else Judge
+        return self.settings.tools.judge() if isinstance(self.settings.tools, JudgeTools) else Judge
 
     @contextmanager
     def _processes(self) -> Iterator[None]:
         """Prepare for starting server processes. In virtual time, they share a processor core with the judge."""
         self._begin = Begin(
             os.fsencode(os.getcwd()),
-            msgspec.structs.replace(self._judge_class.load(self.solutions), is_repetition=self.is_repetition),
+            msgspec.structs.replace(
+                self._judge_class.load(self.settings.solutions), is_repetition=self.settings.is_hidden
+            ),
             now=0,
-            schedule=self.schedule,
-            race_share=self.race_share,
-            test=os.fsencode(self.file),
-            evidence=self.keep_journal,
+            schedule=self.settings.schedule,
+            race_share=self.settings.race_share,
+            test=os.fsencode(self.settings.file),
+            evidence=self.settings.keep_journal,
         )
-        launcher = _launcher(virtual=self.virtual)
+        launcher = _launcher(virtual=self.settings.sim)
         pinned = {os.fsencode(path): content for path, content in pinned_files.PINNED.items()}
         launcher.prepare(msgspec.structs.replace(self._begin, pinned=pinned))
-        with one_core() if self.virtual else nullcontext(-1) as launcher.core, launcher.blamed_for_failure():
+        with one_core() if self.settings.sim else nullcontext(-1) as launcher.core, launcher.blamed_for_failure():
             yield
 
     def _clock(self, scheduler: Scheduler) -> Clock:
         return SharedClock(scheduler, _launcher(virtual=True), self._begin)
 
-    def _keep_findings(self, judge: Judge) -> None:
-        self.findings.races = group_by_line(judge.reports.races)
-        self.findings.busy_loop = judge.reports.busy_loop
-        self.findings.self_deadlocks = judge.reports.self_deadlocks
-        self.findings.locked_call = judge.reports.locked_call
+    def _keep_observations(self, judge: Judge) -> None:
+        self.seen.races = group_by_line(judge.reports.races)
+        self.seen.busy_loop = judge.reports.busy_loop
+        self.seen.self_deadlocks = judge.reports.self_deadlocks
+        self.seen.locked_call = judge.reports.locked_call
 
 
 class RealTimeIsolatedRun(IsolatedRun):
     """An IsolatedRun in real time. It always keeps its journal, because it cannot be repeated."""
 
-    virtual = False
-
     def execute(self, test: LabTest) -> None:
         """Run the test. Raises what the test raises, and TooBusy if it failed and the machine may be the reason."""
-        self.keep_journal = True
+        self.settings = replace(self.settings, keep_journal=True)
         with blamed_on_busy_machine(self):
             super().execute(test)
 
     def _clock(self, scheduler: Scheduler) -> Clock:
         clock = RealClock(scheduler, _launcher(virtual=False))
-        self.findings.standstills = clock.standstills
+        self.seen.standstills = clock.standstills
         return clock

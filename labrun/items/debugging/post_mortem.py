@@ -23,8 +23,8 @@ from labrun.items.debugging.stop_at_line import Closeness, Stop, stop_at
 from labrun.layout.sections import explanation_of, rows_of
 from labrun.layout.wrapping import wrap
 from labrun.record import COSTLY, Record, cause_of
-from labrun.trials.trial_run import LabTest, TrialRun
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_result import TrialResult
+from labrun.trials.trial_settings import LabTest
 
 PLACES = {
     Closeness.VISIT: "the line that the report shows",
@@ -37,10 +37,10 @@ PLACES = {
 
 @dataclass(frozen=True)
 class PostMortem:
-    """Prepares the debugger for the finished `run` of an item. `test` returns what a repetition calls."""
+    """Prepares the debugger for the `result` of an item. `test` returns what a repetition calls."""
 
     item: pytest.Item
-    run: TrialRun
+    result: TrialResult
     test: Callable[[], LabTest]
 
     def exception_to_debug(self, error: BaseException, record: Record | None) -> BaseException:
@@ -51,12 +51,12 @@ class PostMortem:
         of_user = _in_users_code(error)
         if record is None or (of_user is not None and cause_of(error) == "died"):
             return of_user or error
-        if not isinstance(self.run, VirtualTimeRun):
+        if not self.result.settings.can_record:
             self.item.config.stash[NOTE_FOR_DEBUGGER] = f"lab: {_how_to_stop(record)}"
             return of_user or error
         if of_user is not None and record.first_excerpt is None:
             return of_user
-        stop = None if cause_of(error) in COSTLY else self._stop_for(self.run, record, error)
+        stop = None if cause_of(error) in COSTLY else self._stop_for(record)
         if stop is None:
             return of_user or error
         return _raised_at(stop, record.message, below=of_user)
@@ -66,10 +66,10 @@ class PostMortem:
 
         If that is impossible, leave a note for the last screen.
         """
-        if not isinstance(self.run, VirtualTimeRun):
+        if not self.result.settings.can_record:
             add_note(_how_to_stop(record))
             return None
-        stop = self._stop_for(self.run, record, None) if record.first_excerpt else None
+        stop = self._stop_for(record) if record.first_excerpt else None
         if stop is None:
             add_note("--pdb cannot stop for this warning: add breakpoint() to your code, and run its command")
             return None
@@ -78,11 +78,11 @@ class PostMortem:
         error = _raised_at(stop, record.message, below=None)
         return functools.partial(pytest_internals.open_debugger, self.item, report, error)
 
-    def _stop_for(self, run: VirtualTimeRun, record: Record, error: BaseException | None) -> Stop | None:
+    def _stop_for(self, record: Record) -> Stop | None:
         """Repeat the trial up to the record's first excerpt, and leave a line that tells the user where she is."""
         excerpt = record.first_excerpt
         with progress_line(self.item.config).showing_time("repeating the trial for the debugger"):
-            stop = stop_at(run, self.test(), excerpt, run.moment_of(excerpt, error))
+            stop = stop_at(self.result.settings, self.test(), excerpt, self.result.moment_of(excerpt))
         if stop is None:
             return None
         server = "" if stop.server is None else f" on server {stop.server}"

@@ -20,11 +20,11 @@ from typing import Any, NamedTuple
 
 from labrpc.harness.stacks.threads import server_at
 from labrun import pinned_files
+from labrun.stored_finding import Excerpt
+from labrun.trials.hiding import no_output
 from labrun.trials.trial_recorder import parse_for_hooks
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
-from labrun.trials.world_run import no_output
-from labrun.worded_finding import Excerpt
+from labrun.trials.trial_run import new_run
+from labrun.trials.trial_settings import LabTest, TrialSettings
 from labsim.race.added_names import add_builtins
 from labsim.scheduler.thread_exit import untraced
 from labwatch.state.visits import Visit, Visits, add_visit_hooks, function_around, hook_name
@@ -66,7 +66,7 @@ class _Arrived(BaseException):
     """Ends a repetition. A solution's `except Exception` lets it pass."""
 
 
-def stop_at(run: VirtualTimeRun, test: LabTest, excerpt: Excerpt | None, until: float | None) -> Stop | None:
+def stop_at(settings: TrialSettings, test: LabTest, excerpt: Excerpt | None, until: float | None) -> Stop | None:
     """Repeat a trial up to the last step that is as close to an excerpt as any.
 
     `until` is the latest time for the stop, in seconds; only the excerpt's own call may reach its main line later.
@@ -90,7 +90,7 @@ def stop_at(run: VirtualTimeRun, test: LabTest, excerpt: Excerpt | None, until: 
             time_of_visit = step.time
         last_steps[closeness] = step.number
 
-    _repeat_in_steps(run, test, note_step)
+    _repeat_in_steps(settings, test, note_step)
     if not last_steps:
         return None
     closest = max(last_steps)
@@ -98,10 +98,10 @@ def stop_at(run: VirtualTimeRun, test: LabTest, excerpt: Excerpt | None, until: 
 
     def stop_at_closest(step: _Step) -> None:
         if step.number == last_steps[closest]:
-            stops.append(Stop(_frames_of_solution(step.frame, run), step.time, server_at(step.frame), closest))
+            stops.append(Stop(_frames_of_solution(step.frame, settings), step.time, server_at(step.frame), closest))
             raise _Arrived
 
-    _repeat_in_steps(run, test, stop_at_closest)
+    _repeat_in_steps(settings, test, stop_at_closest)
     return stops[0] if stops else None
 
 
@@ -118,9 +118,9 @@ def _closeness(step: _Step, excerpt: Excerpt | None) -> Closeness:
     return Closeness.VISIT if is_at_line and step.visit[: len(excerpt.visit)] == excerpt.visit else Closeness.CALL
 
 
-def _repeat_in_steps(run: VirtualTimeRun, test: LabTest, on_step: Callable[[_Step], None]) -> None:
+def _repeat_in_steps(settings: TrialSettings, test: LabTest, on_step: Callable[[_Step], None]) -> None:
     """Repeat a trial without output, and report each step of the solution."""
-    is_own = functools.cache(run.is_own)
+    is_own = functools.cache(settings.is_own)
     visits = Visits()
     visit_hook = visits.hook().__code__
     steps = 0
@@ -150,8 +150,7 @@ def _repeat_in_steps(run: VirtualTimeRun, test: LabTest, on_step: Callable[[_Ste
             step_in(frame)
         return trace
 
-    again = replace(run, out=lambda line: None, window=None, sim_check=False, keep_journal=True)
-    again.compiler = compile_with_visits
+    again = new_run(replace(settings, window=None, sim_check=False, keep_journal=True, compiler=compile_with_visits))
     with no_output(), untraced(), contextlib.suppress(Exception, _Arrived):
         earlier = sys.gettrace()
         sys.settrace(trace)
@@ -161,11 +160,11 @@ def _repeat_in_steps(run: VirtualTimeRun, test: LabTest, on_step: Callable[[_Ste
             sys.settrace(earlier)
 
 
-def _frames_of_solution(innermost: FrameType, run: VirtualTimeRun) -> list[tuple[FrameType, int]]:
+def _frames_of_solution(innermost: FrameType, settings: TrialSettings) -> list[tuple[FrameType, int]]:
     frames = []
     frame: FrameType | None = innermost
     while frame is not None:
-        if run.is_own(frame.f_code.co_filename):
+        if settings.is_own(frame.f_code.co_filename):
             frames.append((frame, frame.f_lineno))
         frame = frame.f_back
     return frames[::-1]

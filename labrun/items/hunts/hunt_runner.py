@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import time
 import traceback
-import warnings
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace
@@ -30,6 +29,8 @@ from labrun.command_line.options import Amount
 from labrun.command_line.repeat_command import command_for_file, repeat_command
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import Settings, get_settings, scenario_folder
+from labrun.explain import explain
+from labrun.explain.reruns import try_without_stalls
 from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.printing import as_test
 from labrun.hunt.search import Found, Hunt
@@ -37,18 +38,16 @@ from labrun.items.debugging.progress import progress_line
 from labrun.items.identities import TRIAL
 from labrun.items.item_runner import ItemRunner
 from labrun.items.lifecycle.claims import Answer, claims_of
-from labrun.items.lifecycle.explaining import diagnose
 from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.record import Record, cause_of, facts_of, message_of
 from labrun.result_store import SavedScenario, digest
 from labrun.scenario import Scenario
-from labrun.trials.examination import Examination
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun, Window
-from labrun.trials.world_run import no_output
-from labrun.worded_finding import warning_of
+from labrun.stored_finding import NO_FAILURE, warning_of
+from labrun.trials.hiding import no_output
+from labrun.trials.trial_result import TrialResult
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import LabTest, TrialSettings, Window
 from labsim.scheduler.thread_exit import untraced
-from labwatch.findings.explanation import Explanation, Mistake
 
 __tracebackhide__ = True
 
@@ -73,9 +72,7 @@ class HuntFailure(Exception):
 
 
 class HuntRunner(ItemRunner):
-    """Runs a hunt. After a failure, `execution` is the trial that failed."""
-
-    execution: VirtualTimeRun
+    """Runs a hunt. After a failure, `result` is that of the scenario that failed."""
 
     def __init__(self, item: pytest.Item) -> None:
         node = item.stash[TRIAL]
@@ -90,10 +87,8 @@ class HuntRunner(ItemRunner):
         self.hunt = Hunt(self.target, s.seeds.of(node.trial), amount, self._after_each_run)
         self.hunt.inspect = self.inspect_scenario if s.inspect else None
         self.doubt = ""  # why the passes of the last stored scenario prove nothing
-        self.error: Exception | None = None  # of `execution`
         self.progress_line = progress_line(item.config)
-        self.execution = self.target.new_run(Scenario(), self.hunt.seed)
-        self._caught: list[warnings.WarningMessage] = []  # in `execution`, such as those of labgob
+        self.result = TrialResult(self.target.settings_for(Scenario(), self.hunt.seed))
         self._has_kept_failure = False
         self._has_named_failure = False
 
@@ -184,18 +179,18 @@ class HuntRunner(ItemRunner):
         """Record and examine the failing scenario, as far as the hunt's time allows. Return the hunt's failure."""
         outcome = found.outcome
         if not self.hunt.has_time_to_explain(outcome):
-            self.execution, self.error = self.new_run(outcome), None
-            self.explained.failure = Explanation(facts=(NO_TIME_TO_EXPLAIN,))
+            self.result = TrialResult(self.settings_of(outcome))
+            self.explained.failure = (NO_FAILURE.with_note(NO_TIME_TO_EXPLAIN),)
             return HuntFailure(outcome, (), self._origin_of(found))
         self.run_visibly(outcome)
         with self.progress_line.showing_time("explaining the failure"):
             self.repeat_with_journal(outcome, Window())
             if self.hunt.has_time_to_explain(outcome):
-                self.execution.try_without_stalls(LabTest(), self.error)
-            self.notes += self.execution.notes(has_failed=True)
+                self.result = try_without_stalls(self.result, LabTest())
+            self.notes += [*self.result.notes, *self.result.notes_on_failure]
             failure = HuntFailure(outcome, self._stack_of_error() or self._rest_of_message(), self._origin_of(found))
-            error = failure if self.error is None else self.error
-            self.explained.failure = diagnose(Examination(self.execution, error, self._caught))
+            result = replace(self.result, error=failure) if self.result.error is None else self.result
+            self.explained.failure = explain(result).findings
         return failure
 
     def _origin_of(self, found: Found) -> str:
@@ -215,25 +210,23 @@ class HuntRunner(ItemRunner):
     def run_visibly(self, outcome: Outcome) -> None:
         """Run a scenario with the solution's output and breakpoints, if a user is watching. This decides nothing."""
 
-    def error_of_trial(self, raised: BaseException) -> BaseException:
-        return self.error if isinstance(raised, HuntFailure) and self.error is not None else raised
+    def exception_to_debug(self, raised: BaseException, record: Record | None) -> BaseException:
+        if isinstance(raised, HuntFailure) and self.error is not None:
+            raised = self.error
+        return super().exception_to_debug(raised, record)
 
-    def new_run(self, outcome: Outcome) -> VirtualTimeRun:
-        """Prepare a run that repeats an outcome, and keeps its journal."""
-        run = self.target.new_run(outcome.scenario, outcome.seed, keep_journal=True)
-        run.reported_rules = frozenset(outcome.reported_rules)
-        return run
+    @property
+    def error(self) -> BaseException | None:
+        return self.result.error
+
+    def settings_of(self, outcome: Outcome) -> TrialSettings:
+        """Return the settings that repeat an outcome, and keep its journal."""
+        rules = frozenset(outcome.reported_rules)
+        return self.target.settings_for(outcome.scenario, outcome.seed, keep_journal=True, reported_rules=rules)
 
     def repeat_with_journal(self, outcome: Outcome, window: Window | None) -> None:
-        """Repeat an outcome in a hidden run, which becomes the `execution`."""
-        self.execution = self.new_run(outcome)
-        self.execution.window = window
-        self.error = None
-        try:
-            with no_output(), untraced(), warnings.catch_warnings(record=True, action="always") as self._caught:
-                self.execution.run()
-        except Exception as e:
-            self.error = e
+        """Repeat an outcome in a hidden run, which gives the `result`."""
+        self.result = run_trial(replace(self.settings_of(outcome), window=window, is_hidden=True))
 
     def _rest_of_message(self) -> list[str]:
         if self.error is None:
@@ -265,18 +258,17 @@ class HuntRunner(ItemRunner):
             return
         if outcome.kind:
             self.keep_failure(outcome)
-        claims.answers.update(dict.fromkeys(new, Answer(self.node.test, Mistake())))
+        claims.answers.update(dict.fromkeys(new, Answer(self.node.test)))
         earlier = self.explained.findings
         self.repeat_with_journal(outcome, Window())
-        examination = Examination(self.execution, self.error, self._caught)
-        self.explained.inspect(examination)
-        self.report_symptoms(outcome, examination)
+        self.explained.inspect(self.result)
+        self.report_symptoms(outcome)
         self.explained.findings = tuple(
             {finding.key: finding for finding in (*self.explained.findings, *earlier)}.values()
         )
 
-    def report_symptoms(self, outcome: Outcome, examination: Examination) -> None:
-        """Pass on a scenario that has just been recorded. `explained.findings` and `error` are its own."""
+    def report_symptoms(self, outcome: Outcome) -> None:
+        """Pass on a scenario that has just been recorded. `explained.findings` and `result` are its own."""
 
     # --- the record ---
 

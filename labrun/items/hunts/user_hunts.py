@@ -27,10 +27,9 @@ from labrun.items.lifecycle.judging import is_debugger_exit
 from labrun.items.terminal_details import NOT_RUN, Coverage
 from labrun.result_store import Result, StoredSolution, store_of
 from labrun.solution.locate import SolutionError
-from labrun.trials.examination import Examination
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import Window
-from labrun.worded_finding import WordedFinding, first_wrong_step
+from labrun.stored_finding import StoredFinding, first_wrong_step
+from labrun.trials.trial_run import new_run
+from labrun.trials.trial_settings import LabTest, Window
 from labsim import Unsupported
 
 __tracebackhide__ = True
@@ -66,7 +65,7 @@ class UserHunt(HuntRunner):
             self.print_line(f"  {self.explained.polling.message}")
         self._show_passed_scenario()
 
-    def warn(self, finding: WordedFinding, *, counts: bool = True) -> None:
+    def warn(self, finding: StoredFinding, *, counts: bool = True) -> None:
         """Print only the first warning of each kind, because many scenarios may have it."""
         if finding.kind in self._budget.shown_warnings:
             self.warnings.append(replace(finding, cost="points"))
@@ -116,7 +115,7 @@ class UserHunt(HuntRunner):
             )
         )
 
-    def report_symptoms(self, outcome: Outcome, examination: Examination) -> None:
+    def report_symptoms(self, outcome: Outcome) -> None:
         """Give the wrong steps of a passing scenario a command that runs only this scenario."""
         if outcome.kind or not self.explained.findings:
             return
@@ -154,12 +153,12 @@ class UserHunt(HuntRunner):
             self.print_line("  the scenario runs once more, with your output:")
         has_terminal = not hasattr(self.item.config, "workerinput")
         debugger = contextlib.nullcontext() if has_terminal else debugger_replaced(self._note_debugger)
-        run = self.new_run(outcome)
+        run = new_run(self.settings_of(outcome))
         run.rehearse(LabTest())
         began = time.monotonic()
         try:
             with debugger, warnings.catch_warnings(action="ignore"):  # the recorded run collects the warnings
-                run.run()
+                run.run(LabTest())
         except Exception as e:
             if is_debugger_exit(e) or isinstance(e, pytest.exit.Exception):
                 pytest.exit("Quitting debugger")

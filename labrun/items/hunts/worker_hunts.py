@@ -5,18 +5,17 @@ from __future__ import annotations
 import pytest
 
 from labrpc.harness.wording import shown
+from labrun.explain import explain
 from labrun.hunt.execute import Outcome
 from labrun.hunt.search import Hunt
 from labrun.items import WORKER
 from labrun.items.hunts.hunt_runner import HuntRunner, to_saved
 from labrun.items.item_runner import ItemRunner
-from labrun.items.lifecycle.explaining import diagnose
 from labrun.items.trial_report import whole_message
 from labrun.items.unexplained import plain_failure
 from labrun.result_store import SavedScenario
 from labrun.scenario import Tried
-from labrun.trials.examination import Examination
-from labrun.worded_finding import warning_of
+from labrun.stored_finding import warning_of
 
 __tracebackhide__ = True
 
@@ -91,9 +90,9 @@ class CheckHunt(HuntRunner):
             self._reported.add(outcome.kind[1])
             self.target.reported_rules.add(outcome.kind[1])
 
-    def report_symptoms(self, outcome: Outcome, examination: Examination) -> None:
+    def report_symptoms(self, outcome: Outcome) -> None:
         if self.error is not None:
-            self.explained.failure = diagnose(examination)
+            self.explained.failure = explain(self.result).findings
         if outcome.kind and self.error is None:  # its repetition has ended differently
             record = plain_failure(self.item, self.settings, outcome.kind[0], outcome.message)
         else:

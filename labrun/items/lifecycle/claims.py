@@ -12,14 +12,14 @@ import pytest
 
 from labrun.items.shared_folder import share, shared_folder
 from labrun.result_store import digest
-from labwatch.findings.explanation import Mistake
 
 
 class Answer(NamedTuple):
     """The result of a recording, to which later trials with the same subject refer."""
 
     test: str
-    mistake: Mistake
+    kind: str = ""  # of the mistake
+    place: str = ""
 
 
 class Claims:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import inspect
 import warnings
 from bdb import BdbQuit
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 
 import pytest
@@ -22,8 +22,8 @@ from labrun.items.refused_by_graders import warn_of_grading
 from labrun.items.unexplained import keep_unexplained, plain_failure
 from labrun.record import cause_of, message_of
 from labrun.trials.busy_machine import TooBusy, blamed_on_busy_machine
-from labrun.trials.similar_failure import Similar, find_similar, symptom_of
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.similar_failure import find_similar, symptom_of
+from labrun.trials.trial_result import TrialResult
 
 __tracebackhide__ = True
 
@@ -35,10 +35,9 @@ MAX_CONFIRMING = 20  # trials in virtual time that may confirm a failure on a bu
 class Verdict:
     """How a trial has ended."""
 
-    error: BaseException | None  # None after a pass
-    warnings: Sequence[warnings.WarningMessage]  # that Python's `warnings` has seen
+    result: TrialResult
     is_of_subtest: bool  # if so, pytest has reported the error already, and a hidden run would not raise it
-    confirmation: Similar | None  # of a failure on a busy machine
+    confirmation: TrialResult | None  # of a failure on a busy machine
 
 
 class Judging:
@@ -53,7 +52,7 @@ class Judging:
         self._lab_item = lab_item
         self._item = lab_item.item
         self._out = out
-        self._confirmation: Similar | None = None
+        self._confirmation: TrialResult | None = None
 
     def judge(self) -> Verdict:
         """Return the verdict. Raises only if there is none, as after a skip or Ctrl-C."""
@@ -71,11 +70,11 @@ class Judging:
         finally:
             for w in caught:
                 warnings.warn_explicit(w.message, w.category, w.filename, w.lineno, source=w.source)  # for pytest
-        return Verdict(error, caught, self.subtest_error is not None, self._confirmation)
+        return Verdict(self.run.result(error, caught), self.subtest_error is not None, self._confirmation)
 
     def _rehearse(self) -> None:
         lab_item = self._lab_item
-        if lab_item.node.is_scenario and isinstance(self.run, VirtualTimeRun) and not lab_item.is_job:
+        if lab_item.node.is_scenario and self.run.settings.can_record and not lab_item.is_job:
             with lab_item.hidden_runs("preparing the scenario"):
                 self.run.rehearse(lab_item.test())
             time_limit.restart(self._item)
@@ -90,7 +89,7 @@ class Judging:
             error = e
         else:
             if not self._lab_item.settings.isolate:
-                warn_of_grading(self._item, self.run)
+                warn_of_grading(self._item, self.run.result())
             return None
         if is_debugger_exit(error):
             pytest.exit("Quitting debugger")
@@ -135,7 +134,7 @@ class Judging:
         assert failure is not None
         if isinstance(failure, Exception):  # not that of pytest-timeout, which has no place in virtual time
             self._keep_safe(excuse)
-            trials = lab_item.new_hidden_runs(lab_item.solutions, MAX_CONFIRMING, isolate=lab_item.settings.isolate)
+            trials = lab_item.hidden_trials(lab_item.solutions, MAX_CONFIRMING, isolate=lab_item.settings.isolate)
             with lab_item.hidden_runs("trying the failure in virtual time"):
                 self._confirmation = find_similar(failure, lab_item.test(), trials)
             if self._confirmation or symptom_of(failure) in lab_item.hidden_subtests.symptoms:

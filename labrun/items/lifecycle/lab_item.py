@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 
-from labrun.catalog.description import Lab
 from labrun.command_line import pytest_internals
 from labrun.command_line.seeds import Seeds
 from labrun.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings
@@ -19,12 +18,9 @@ from labrun.items.identities import trial_of
 from labrun.scoring import PaperRules
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.solutions import Solutions
-from labrun.trials.real_time import RealTimeRun
 from labrun.trials.similar_failure import symptom_of
-from labrun.trials.tools import tools_of
-from labrun.trials.trial_run import LabTest, TrialRun
-from labrun.trials.virtual_time import VirtualTimeRun, Window
-from labrun.trials.world_run import WorldRun
+from labrun.trials.trial_run import TrialRun, new_run
+from labrun.trials.trial_settings import LabTest, TrialSettings, Window
 
 __tracebackhide__ = True
 
@@ -48,12 +44,12 @@ class LabItem:
 
     def visible_run(self, out: Callable[[str], None]) -> TrialRun:
         """Prepare the run that the user has asked for. `out` receives the lab's lines."""
-        return self._new_run(self.solutions, self.settings, out)
+        return new_run(self._settings_of_trial(self.solutions, self.settings), out)
 
-    def new_hidden_runs(
+    def hidden_trials(
         self, solutions: Solutions, number: int, *, isolate: bool = False, paper: PaperRules | None = None
-    ) -> Iterator[TrialRun]:
-        """Yield runs in virtual time that print nothing, with this trial's seed and the following ones.
+    ) -> Iterator[TrialSettings]:
+        """Yield the settings of hidden runs in virtual time, with this trial's seed and the following ones.
 
         The paper's rules judge them as they judge this trial, unless `paper` has another setting.
         """
@@ -69,10 +65,7 @@ class LabItem:
             picture=False,
         )
         for first in range(settings.seeds.first, settings.seeds.first + number):
-            trial = self._new_run(solutions, replace(settings, seeds=Seeds(first)), lambda line: None)
-            assert isinstance(trial, WorldRun)
-            trial.is_repetition = True  # so that isolated servers hide their output and their files, too
-            yield trial
+            yield replace(self._settings_of_trial(solutions, replace(settings, seeds=Seeds(first))), is_hidden=True)
 
     @contextmanager
     def hidden_runs(self, purpose: str) -> Iterator[None]:
@@ -102,30 +95,27 @@ class LabItem:
             pytest_internals.rewritten_files(self.item.config),
         )
 
-    def _new_run(self, solutions: Solutions, settings: Settings, out: Callable[[str], None]) -> TrialRun:
-        trial = _run_class(settings, solutions.lab)(
+    def _settings_of_trial(self, solutions: Solutions, settings: Settings) -> TrialSettings:
+        return TrialSettings(
             solutions,
             self.item.path,
             self.node.function,
             settings.seeds.of(self.node.trial),
-            out,
             case=self.node.case,
             part=self.node.part,
+            is_scenario=self.node.is_scenario,
+            sim=settings.sim,
+            isolate=settings.isolate,
             paper=settings.paper,
             reported_rules=settings.reported_rules,
-            is_scenario=self.node.is_scenario,
             rules_first=self.node.is_scenario,
+            schedule=settings.schedule,
+            race_share=settings.race_share,
+            keep_journal=settings.trials == 1 or settings.sim_check or settings.columns,
+            sim_check=settings.sim_check,
+            window=Window() if settings.watch or settings.picture else None,
+            ends_floods=self.item.get_closest_marker("hunt") is not None,
         )
-        if isinstance(trial, WorldRun):
-            trial.schedule = settings.schedule
-            trial.race_share = settings.race_share
-            trial.keep_journal = settings.trials == 1 or settings.sim_check or settings.columns
-        if isinstance(trial, VirtualTimeRun):
-            trial.sim_check = settings.sim_check
-            trial.ends_floods = self.item.get_closest_marker("hunt") is not None
-            if settings.watch or settings.picture:
-                trial.window = Window()
-        return trial
 
 
 class HiddenSubtests:
@@ -140,12 +130,3 @@ class HiddenSubtests:
             yield
         except (Exception, pytest.fail.Exception, pytest.skip.Exception) as e:
             self.symptoms.add(symptom_of(e))
-
-
-def _run_class(settings: Settings, lab: Lab) -> type[TrialRun]:
-    if not settings.isolate:
-        virtual_run: type[TrialRun] = tools_of(lab).virtual_run()
-        return virtual_run if settings.sim else RealTimeRun
-    from labrun.isolated.judge.run import IsolatedRun, RealTimeIsolatedRun  # not on Windows
-
-    return IsolatedRun if settings.sim else RealTimeIsolatedRun

@@ -24,7 +24,7 @@ from labrun.record import Record, to_line
 from labrun.report import RECORDS
 from labrun.result_store import ResultStore
 from labrun.scoring import Scoring
-from labrun.worded_finding import warning_of
+from labrun.stored_finding import warning_of
 from support.course.small_course import PASSES
 from support.course.small_course import course as course
 

@@ -11,7 +11,7 @@ import pytest
 from conftest import Lab
 from labrun.record import Record
 from labrun.report import MOST_LOGS
-from labrun.worded_finding import WordedFinding, printed_warning, warning_of
+from labrun.stored_finding import StoredFinding, printed_warning, warning_of
 from support.changes import INHERITED, changed
 
 FAILS_SOMETIMES = """
@@ -150,7 +150,7 @@ def test_solution_that_does_not_load_is_recorded(lab: Lab) -> None:
 
 def test_record_of_an_earlier_release_gets_its_findings_from_the_public_fields() -> None:
     found = [
-        WordedFinding("two votes", "proved", "", "it voted twice", found_by="rules", cost="points"),
+        StoredFinding("two votes", "proved", "", "it voted twice", found_by="rules", cost="points"),
         warning_of("needless election", "needless election: too early", counts=False),
         warning_of("LeakWarning", "LeakWarning: a thread", "python"),
         printed_warning("warning: term changed even though there were no failures"),

@@ -1,5 +1,7 @@
 """The detectors of a Raft's mistakes, with causes before their effects (labwatch.findings).
 
+A new `diagnosis` in any file of this folder gets a RaftModel. Its family is PITFALL, DEFECT, WRONG_STEP or SYMPTOM.
+
 A detector that needs something unknown, such as a field with another name than in the paper, yields nothing. Nothing
 proves that an observation made the test fail, so the lab calls it a likely cause.
 """
@@ -19,29 +21,20 @@ from labrun.labs.lab2.diagnoses import (
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
-from labwatch.findings.finding import Detector, only_if
+from labwatch.findings.finding import DEFECT, PITFALL, SYMPTOM, WRONG_STEP, Detector, diagnoses_in, only_if
 
 MISTAKES: list[Detector[RaftModel]] = [
-    interface.empty_handler,
-    threads.long_sleep,
-    threads.uncancelled_timers,
-    interface.wrong_return_value,
-    interface.wrong_term_from_start,
-    interface.placeholder_sent,
-    interface.wrong_first_index,
-    interface.ignored_message,
-    persistence.nothing_saved,
-    wrong_steps.first_wrong_step(
+    *diagnoses_in(__name__, PITFALL),
+    *diagnoses_in(__name__, DEFECT),
+    wrong_steps.first_wrong_step(  # if several steps are in one event, the first one here counts
         interface.start_on_a_follower,
         persistence.forgot_in_a_crash,
         applying.snapshot_not_saved,
         rules.broken_rule,
         rules.older_snapshot,
         applying.applied_another_command,
-        applying.different_commands,
         applying.snapshot_rolled_back,
-        applying.applied_out_of_order,
-        applying.rejected_message,
+        *diagnoses_in(__name__, WRONG_STEP),
     ),
     stages.repeated_exchange,
 ]
@@ -51,9 +44,7 @@ SYMPTOMS: list[Detector[RaftModel]] = [
     threads.snapshot_hangs,
     traffic.calls_itself,
     rules.warning,
-    threads.slow_handlers,
-    threads.full_pool,
-    threads.waits_for_a_call,
+    *diagnoses_in(__name__, SYMPTOM),
 ]
 """Reasons why a Raft makes slow progress. They say more than the stage at which it stops."""
 

@@ -18,12 +18,12 @@ from labrun.labs.lab2.model.message_text import field_of_entry
 from labrun.labs.lab2.model.recognition import is_command
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import WRONG_STEP, Doubt, Finding, asking, detects
+from labwatch.findings.finding import WRONG_STEP, Doubt, Finding, asking, detects, diagnosis
 from labwatch.findings.handlers import changes_in_handler
 from labwatch.findings.state_index import concerns
 
 
-@detects("different commands", WRONG_STEP)
+@diagnosis("different commands", WRONG_STEP)
 def different_commands(trial: RaftModel) -> Iterator[Finding]:
     """Two servers applied commands at one index that came from different calls of Start, or have different values."""
     started = {repr(took.command) for took in trial.accepted}  # others may be commands that a service has changed
@@ -85,7 +85,7 @@ def _skipped_rule(heard: Sequence[RaftCall], index: int) -> tuple[str, RaftCall 
     return "", None
 
 
-@detects("applies out of order", WRONG_STEP)
+@diagnosis("applies out of order", WRONG_STEP)
 def applied_out_of_order(trial: RaftModel) -> Iterator[Finding]:
     """A server put an entry on applyCh that follows neither the entry nor the snapshot before it.
 
@@ -195,7 +195,7 @@ def _acceptance_of_snapshot(trial: RaftModel, put: j.AppliedSnapshot) -> Iterato
             yield state.fact(change)
 
 
-@detects("wrong message on applyCh", WRONG_STEP)
+@diagnosis("wrong message on applyCh", WRONG_STEP)
 def rejected_message(trial: RaftModel) -> Iterator[Finding]:
     """The test's service has rejected a message on applyCh. The failure says why, so this finding only has facts."""
     put = _rejected_message(trial)

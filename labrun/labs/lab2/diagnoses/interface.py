@@ -11,12 +11,12 @@ from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.history import HANDLERS
 from labrun.labs.lab2.model.message_fields import ANSWERS, SPELT
 from labrun.labs.lab2.model.message_text import field_of_entry
-from labwatch.findings.finding import DEFECT, HINT, PITFALL, STAGE, SYMPTOM, WRONG_STEP, Finding, detects
+from labwatch.findings.finding import DEFECT, HINT, PITFALL, STAGE, SYMPTOM, WRONG_STEP, Finding, detects, diagnosis
 from labwatch.findings.sources import request_built
 from labwatch.source import code_patterns
 
 
-@detects("empty handler", PITFALL)
+@diagnosis("empty handler", PITFALL)
 def empty_handler(trial: RaftModel) -> Iterator[Finding]:
     """A test has failed, and the handler of one of the paper's RPCs is as empty as in the skeleton."""
     if trial.evidence.error is None:
@@ -34,7 +34,7 @@ def empty_handler(trial: RaftModel) -> Iterator[Finding]:
             )
 
 
-@detects("wrong return value", DEFECT, explains=(SYMPTOM,))
+@diagnosis("wrong return value", DEFECT, explains=(SYMPTOM,))
 def wrong_return_value(trial: RaftModel) -> Iterator[Finding]:
     """Start or GetState returned another number of values, or other types."""
     for name, event, expected in (
@@ -52,7 +52,7 @@ def wrong_return_value(trial: RaftModel) -> Iterator[Finding]:
             )
 
 
-@detects("wrong term from Start", DEFECT, explains=("Start on a follower", "Start returns another entry", SYMPTOM))
+@diagnosis("wrong term from Start", DEFECT, explains=("Start on a follower", "Start returns another entry", SYMPTOM))
 def wrong_term_from_start(trial: RaftModel) -> Iterator[Finding]:
     """Start accepted a command and returned a term in which its server has never been."""
     if trial.has_other_methods:
@@ -105,7 +105,7 @@ def start_on_a_follower(trial: RaftModel) -> Iterator[Finding]:
             )
 
 
-@detects("placeholder sent", DEFECT, explains=("wrong first index", WRONG_STEP, SYMPTOM, STAGE))
+@diagnosis("placeholder sent", DEFECT, explains=("wrong first index", WRONG_STEP, SYMPTOM, STAGE))
 def placeholder_sent(trial: RaftModel) -> Iterator[Finding]:
     """A request has an entry of term 0 after PrevLogIndex 0. No leader has that term."""
     if trial.evidence.error is None or not trial.counts_from_one():
@@ -125,7 +125,7 @@ def placeholder_sent(trial: RaftModel) -> Iterator[Finding]:
             )
 
 
-@detects("wrong first index", DEFECT, explains=("Start returns another entry", SYMPTOM))
+@diagnosis("wrong first index", DEFECT, explains=("Start returns another entry", SYMPTOM))
 def wrong_first_index(trial: RaftModel) -> Iterator[Finding]:
     """The first command of a failed test of the Raft did not get index 1."""
     for took in trial.accepted[:1]:
@@ -141,7 +141,7 @@ def wrong_first_index(trial: RaftModel) -> Iterator[Finding]:
             )
 
 
-@detects("invalid message on applyCh", DEFECT, explains=(SYMPTOM,))
+@diagnosis("invalid message on applyCh", DEFECT, explains=(SYMPTOM,))
 def ignored_message(trial: RaftModel) -> Iterator[Finding]:
     """A message on applyCh had neither CommandValid nor SnapshotValid.
 

@@ -9,11 +9,11 @@ from labrpc.harness.wording import time_of
 from labrun.labs.lab2.diagnoses.common import MAX_START_TIME
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labwatch import journal as j
-from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects
+from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects, diagnosis
 from labwatch.source import Line
 
 
-@detects("nothing saved", DEFECT, explains=(WRONG_STEP, SYMPTOM))
+@diagnosis("nothing saved", DEFECT, explains=(WRONG_STEP, SYMPTOM))
 def nothing_saved(trial: RaftModel) -> Iterator[Finding]:
     """A server was restarted, and no server has ever saved any state, though one has asked for votes."""
     saves = [saved for known in trial.servers.values() for saved in known.saves]

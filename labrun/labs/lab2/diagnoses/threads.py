@@ -13,7 +13,7 @@ from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.lab2.model.history import HANDLERS
 from labwatch.detectors.locks import SLOW_HANDLER, line_of, slow_requests
 from labwatch.detectors.waits import LONG, has_stalled, lasts, wait_fact
-from labwatch.findings.finding import PITFALL, STAGE, SYMPTOM, Finding, Link, detects
+from labwatch.findings.finding import PITFALL, STAGE, SYMPTOM, Finding, Link, detects, diagnosis
 from labwatch.source import Line, code_patterns
 
 FEW_HEARTBEATS = 3  # to one follower in a whole term
@@ -23,7 +23,7 @@ MIN_QUEUED = 3  # Calls; fewer may follow the end of another one by chance
 WAKE_UP_TIME = 0.005  # s that a thread needs to go on
 
 
-@detects("slow handlers", SYMPTOM)
+@diagnosis("slow handlers", SYMPTOM)
 def slow_handlers(trial: RaftModel) -> Iterator[Finding]:
     """At least a fifth of all requests occupied their handler for long, although it has nothing to wait for."""
     slow, requests = slow_requests(trial), len(trial.received(*HANDLERS, "other"))
@@ -88,20 +88,7 @@ def _queued_calls(trial: RaftModel) -> list[tuple[RaftCall, RaftCall]]:
     return found if 3 * len(found) >= pauses else []
 
 
-@detects("waits for a Call", SYMPTOM)
-def waits_for_a_call(trial: RaftModel) -> Iterator[Finding]:
-    """A Call was sent only when another one had returned."""
-    for first, second in _queued_calls(trial):
-        yield Finding(
-            f"server {first.sent.server} calls one peer after another: {_describe_queued(first, second)}",
-            "does each Call have a thread of its own?",
-            places=trial.places.way_to_call(first.kind),
-            servers=[first.sent.server],
-            times=[first.sent.time, second.sent.time],
-        )
-
-
-@detects(waits_for_a_call.kind, SYMPTOM)
+@diagnosis("waits for a Call", SYMPTOM)
 def full_pool(trial: RaftModel) -> Iterator[Finding]:
     """Calls have waited for a free worker of a thread pool. That delays all messages, so it explains a stall."""
     submits = trial.source.reads("submit")
@@ -146,7 +133,20 @@ def _describe_queued(first: RaftCall, second: RaftCall) -> str:
     )
 
 
-@detects("long sleep", PITFALL)
+@diagnosis("waits for a Call", SYMPTOM)
+def waits_for_a_call(trial: RaftModel) -> Iterator[Finding]:
+    """A Call was sent only when another one had returned."""
+    for first, second in _queued_calls(trial):
+        yield Finding(
+            f"server {first.sent.server} calls one peer after another: {_describe_queued(first, second)}",
+            "does each Call have a thread of its own?",
+            places=trial.places.way_to_call(first.kind),
+            servers=[first.sent.server],
+            times=[first.sent.time, second.sent.time],
+        )
+
+
+@diagnosis("long sleep", PITFALL)
 def long_sleep(trial: RaftModel) -> Iterator[Finding]:
     """Elections or heartbeats are missing, and a thread that sends them had slept for seconds when the test failed."""
     state = trial.state
@@ -179,7 +179,7 @@ def _missing_requests(trial: RaftModel) -> str:
     return "append" if all(len(link) <= FEW_HEARTBEATS for link in by_link(trial.heartbeats())) else ""
 
 
-@detects("uncancelled Timers", PITFALL)
+@diagnosis("uncancelled Timers", PITFALL)
 def uncancelled_timers(trial: RaftModel) -> Iterator[Finding]:
     """A server has started elections faster than any election timeout allows, and no line cancels their Timers."""
     if trial.source.reads("cancel"):

@@ -1,5 +1,8 @@
 """The detectors of lab 3, with causes before their effects (labwatch.findings). Lab 4 uses most of them, too.
 
+A new `diagnosis` in any file of this folder gets a ServiceIndex if it is a PITFALL or a DEFECT, and a WrongResult if it
+is a SYMPTOM.
+
 No service can work on a faulty Raft. So a wrong step of the Raft comes first, unless the Rafts have served their
 service well in this trial.
 """
@@ -20,7 +23,6 @@ from labrun.labs.lab3.diagnoses import (
     service_progress,
     stages,
     trail,
-    unwritten,
     wrong_answers,
     wrong_effects,
 )
@@ -30,7 +32,19 @@ from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
 from labwatch.findings.examined_model import AnyModel, Scene
-from labwatch.findings.finding import DEFECT, WRONG_STEP, Detector, Finding, Link, about_operation, detects, only_if
+from labwatch.findings.finding import (
+    DEFECT,
+    PITFALL,
+    SYMPTOM,
+    WRONG_STEP,
+    Detector,
+    Finding,
+    Link,
+    about_operation,
+    detects,
+    diagnoses_in,
+    only_if,
+)
 
 
 class HasWrongResult(Protocol):
@@ -82,12 +96,9 @@ DISTORTIONS: list[Detector[AnyModel]] = [
     *only_if(lambda trial: not trial.evidence.is_hang, circumstances.stalls),  # a hang outlasts them by far
 ]
 
-WRONG_EFFECTS: list[Detector[WrongResult]] = [
-    wrong_effects.executed_twice,
-    wrong_effects.not_executed,
-    wrong_effects.repeated_read_has_no_result,
-    wrong_effects.snapshot_before_read,
-]
+MISTAKES_OF_SERVICE: list[Detector[ServiceIndex]] = diagnoses_in(__name__, PITFALL, DEFECT)
+
+WRONG_EFFECTS: list[Detector[WrongResult]] = diagnoses_in(__name__, SYMPTOM)
 """The mistakes of the thread that executes the log, inside one group."""
 
 
@@ -117,7 +128,7 @@ DETECTORS: list[Detector[KeyValueModel]] = [
     *only_if(lambda trial: trial.evidence.journal.dropped, *of_raft(raft.traffic.flood)),
     circumstances.incomplete_journal,
     *general.PITFALLS,
-    *of_service(unwritten.unwritten_part),
+    *of_service(*MISTAKES_OF_SERVICE),
     *general.DEFECTS,
     locks.call_with_lock_held,
     *of_service(commands.changed_command),

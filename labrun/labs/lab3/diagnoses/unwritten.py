@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 from labrpc.harness.wording import counted
 from labrun.labs.lab3.service_model import ServiceIndex
-from labwatch.findings.finding import PITFALL, Finding, detects
+from labwatch.findings.finding import PITFALL, Finding, diagnosis
 from labwatch.source.code_patterns import empty_handlers
 
 
-@detects("unwritten part", PITFALL)
+@diagnosis("unwritten part", PITFALL)
 def unwritten_part(service: ServiceIndex) -> Iterator[Finding]:
     """Follow an operation from the clerk through its handler and Start to applyCh, up to the first missing code."""
     trial, source = service.trial, service.source

@@ -17,7 +17,7 @@ from labrun.labs.lab3.diagnoses.snapshots import lost_in_snapshot
 from labrun.labs.lab3.diagnoses.without_messages import has_stand_ins
 from labrun.labs.lab3.diagnoses.wrong_result import WrongResult
 from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex
-from labwatch.findings.finding import SYMPTOM, Finding, detects
+from labwatch.findings.finding import SYMPTOM, Finding, detects, diagnosis
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
@@ -42,7 +42,7 @@ def field_lost_in_snapshot(result: WrongResult) -> Iterator[Finding]:
 # --- a write that was executed twice ---
 
 
-@detects("executed twice", SYMPTOM)
+@diagnosis("executed twice", SYMPTOM)
 def executed_twice(result: WrongResult) -> Iterator[Finding]:
     """A read shows the effect of a write twice, or shows it again after a later write."""
     write = result.write
@@ -147,7 +147,7 @@ def restored_snapshots(service: ServiceIndex, server: int, indices: range) -> It
 # --- a write without an effect ---
 
 
-@detects("write has no effect", SYMPTOM)
+@diagnosis("write has no effect", SYMPTOM)
 def not_executed(result: WrongResult) -> Iterator[Finding]:
     """A log contains a lost write, but the server that confirmed it, or that answered the read, has skipped it."""
     write = result.write
@@ -227,31 +227,7 @@ def _has_shown(service: ServiceIndex, server: int, write: AnyOperation) -> bool:
     return False
 
 
-@detects("write lost in a snapshot", SYMPTOM)
-def snapshot_before_read(result: WrongResult) -> Iterator[Finding]:
-    """The server that answered the read had the lost write only from a snapshot, and no field is known to be lost."""
-    answer = result.answer(result.read)
-    if result.write is None or result.harm != "lost" or answer is None:
-        return
-    service = result.service_of(result.read)
-    entries = service.applied_entries(result.write)
-    effects = effects_of(service, answer.server, result.write, answer.ended)
-    if not entries or (effects and (effects[-1].times or not effects[-1].change.is_initial)):
-        return  # the server has the value, or the trail shows the line that has removed it
-    for restored in _restored_with(service, answer, entries[0].index):
-        yield Finding(
-            f"{result.read} lacks the effect of {result.write}, though entry {entries[0].index} of the log contains "
-            f"it, and {restored}",
-            "does the snapshot contain all data up to its index, and does the server restore it?",
-            places=service.places.restoring(),
-            facts=[effect.fact for effect in effects[-1:]],
-        )
-
-
-# --- a read without its result ---
-
-
-@detects("repeated Get has no result", SYMPTOM)
+@diagnosis("repeated Get has no result", SYMPTOM)
 def repeated_read_has_no_result(result: WrongResult) -> Iterator[Finding]:
     """A read that its clerk had to repeat returned nothing, though its server had executed the missing write."""
     read, write = result.read, result.write
@@ -279,3 +255,27 @@ def repeated_read_has_no_result(result: WrongResult) -> Iterator[Finding]:
         places=[*service.handler(read), *service.places.applying()],
         facts=facts,
     )
+
+
+@diagnosis("write lost in a snapshot", SYMPTOM)
+def snapshot_before_read(result: WrongResult) -> Iterator[Finding]:
+    """The server that answered the read had the lost write only from a snapshot, and no field is known to be lost."""
+    answer = result.answer(result.read)
+    if result.write is None or result.harm != "lost" or answer is None:
+        return
+    service = result.service_of(result.read)
+    entries = service.applied_entries(result.write)
+    effects = effects_of(service, answer.server, result.write, answer.ended)
+    if not entries or (effects and (effects[-1].times or not effects[-1].change.is_initial)):
+        return  # the server has the value, or the trail shows the line that has removed it
+    for restored in _restored_with(service, answer, entries[0].index):
+        yield Finding(
+            f"{result.read} lacks the effect of {result.write}, though entry {entries[0].index} of the log contains "
+            f"it, and {restored}",
+            "does the snapshot contain all data up to its index, and does the server restore it?",
+            places=service.places.restoring(),
+            facts=[effect.fact for effect in effects[-1:]],
+        )
+
+
+# --- a read without its result ---

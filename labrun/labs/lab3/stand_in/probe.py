@@ -16,20 +16,16 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kvraft._harness.extras import Served
-from labrun.hunt.execute import Target
+from labrun.hunt.execute import Target, run_scenario
 from labrun.hunt.walks import tidy
 from labrun.labs.lab3.hunt.lines import SERVERS
 from labrun.labs.lab3.hunt.walks import ServiceWalks
 from labrun.scenario import Scenario
-from labrun.solution.locate import SolutionError
 from labrun.solution.solutions import Solutions
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
-from labrun.trials.world_run import failure_of
-from labsim import Unsupported
+from labrun.trials.trial_result import TrialResult
 from labwatch import journal as j
 
 SEED = 1  # the answer must be the same in each process
@@ -41,6 +37,7 @@ class FoundExtras(NamedTuple):
 
     unserved: str = ""  # why it cannot run on the stand-in, in words that continue "because"; "" if it can
     served: Mapping[str, str] = {}  # the meanings of the extras that the stand-in has, by their names
+    is_learning: bool = False  # whether this is the run on the own Raft in which the probe finds them
 
 
 def find_extras(solutions: Solutions, part: str) -> FoundExtras:
@@ -49,7 +46,7 @@ def find_extras(solutions: Solutions, part: str) -> FoundExtras:
     assert isinstance(walks, ServiceWalks)
     scenario = Scenario(tidy(walks.steps_class.calm_walk(walks.limits)))
 
-    own, own_failure = _run(target, scenario, served=None)
+    own = _run(target, scenario, served=None)
     if own.trial is None or own.journal is None:
         return FoundExtras()  # the servers cannot start, and the other scenarios say why
     served, unexplained = own.trial.extras.conclude()
@@ -59,29 +56,24 @@ def find_extras(solutions: Solutions, part: str) -> FoundExtras:
     if solutions.trusts_base or not solutions.own:
         return FoundExtras("", served)  # the reference Raft has nothing else to rely on
 
-    stand_in: Any
-    stand_in, failure = _run(target, scenario, served)
+    stand_in = _run(target, scenario, served)
     assert stand_in.journal is not None
     if stand_in.trial and not stand_in.uses_stand_in:  # it has had to begin again
-        return FoundExtras(*stand_in.extras)
-    if failure and own_failure:  # the other scenarios will find this mistake
+        return FoundExtras(*stand_in.settings.extras)
+    if stand_in.error and own.error:  # the other scenarios will find this mistake
         return FoundExtras("a mistake in simple elections and restarts hides whether the service needs that Raft")
-    if failure:
+    if stand_in.error:
         return FoundExtras(f"the service survives simple elections and restarts only with that Raft{_advice(own)}")
     if "maxraftstate" in scenario.lines[0] and not _has_restarted_with_snapshot(stand_in.journal.events):
         return FoundExtras("the service made no snapshot, so the lab cannot tell whether it needs that Raft after one")
     return FoundExtras("", served)
 
 
-def _run(target: Target, scenario: Scenario, served: Served | None) -> tuple[VirtualTimeRun, Exception | None]:
+def _run(target: Target, scenario: Scenario, served: Served | None) -> TrialResult:
     """Run a walk on the stand-in with some extras. Without them, run it on the own Raft, and learn them."""
-    run: Any = target.new_run(scenario, SEED, keep_journal=True)  # a ServiceRun, which imports this module
-    run.paper, run.learns_extras = "off", served is None
-    run.extras = FoundExtras("the probe") if served is None else FoundExtras("", served)
-    failure = failure_of(run, LabTest())
-    if isinstance(failure, SolutionError | Unsupported):
-        raise failure
-    return run, failure
+    extras = FoundExtras("the probe", is_learning=True) if served is None else FoundExtras("", served)
+    settings = target.settings_for(scenario, SEED, keep_journal=True, is_hidden=True, paper="off", extras=extras)
+    return run_scenario(settings)
 
 
 def _has_restarted_with_snapshot(events: Sequence[j.Event]) -> bool:
@@ -94,7 +86,7 @@ def _has_restarted_with_snapshot(events: Sequence[j.Event]) -> bool:
     return False
 
 
-def _advice(own: VirtualTimeRun) -> str:
+def _advice(own: TrialResult) -> str:
     """Continue a sentence with a remedy, if the own Raft has begun with a snapshot on applyCh after a restart."""
     assert own.journal is not None
     first_messages: dict[tuple[int, int], j.Event] = {}

@@ -1,7 +1,7 @@
 """The detectors of lab 4, with causes before their effects (labwatch.findings).
 
 The detectors of labs 2 and 3 explain a mistake inside one group. This package adds what concerns configurations and
-moves.
+moves. A new `diagnosis` in any of its files gets a ShardedModel, and its family is PITFALL, DEFECT or SYMPTOM.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from labrun.labs.lab2 import diagnoses as raft
 from labrun.labs.lab2.diagnoses.stages import untrimmed_log
 from labrun.labs.lab3.diagnoses import (
     DISTORTIONS,
+    MISTAKES_OF_SERVICE,
     WRONG_EFFECTS,
     commands,
     of_raft,
@@ -18,17 +19,26 @@ from labrun.labs.lab3.diagnoses import (
     replicated_state,
     service_progress,
     trail,
-    unwritten,
     wrong_answers,
     wrong_effects,
 )
 from labrun.labs.lab3.diagnoses.raft_below import suspects_raft
-from labrun.labs.lab4.diagnoses import configurations, floods, hangs, histories, results, shard_trail
+from labrun.labs.lab4.diagnoses import floods, hangs, histories, results
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
 from labwatch import detectors as general
 from labwatch.detectors import circumstances, locks
 from labwatch.detectors.waits import has_stalled
-from labwatch.findings.finding import DEFECT, Detector, Finding, about_operation, detects, only_if
+from labwatch.findings.finding import (
+    DEFECT,
+    PITFALL,
+    SYMPTOM,
+    Detector,
+    Finding,
+    about_operation,
+    detects,
+    diagnoses_in,
+    only_if,
+)
 from labwatch.grouped_model import in_each_group
 
 
@@ -52,8 +62,7 @@ OF_WRONG_RESULT: list[Detector[ShardedModel]] = [
     *of_wrong_result(wrong_effects.field_lost_in_snapshot),
     results.executed_in_two_groups,
     *of_wrong_result(*WRONG_EFFECTS),
-    configurations.wrong_configuration,
-    shard_trail.lost_value,
+    *diagnoses_in(__name__, SYMPTOM),
 ]
 
 DETECTORS: list[Detector[ShardedModel]] = [
@@ -62,8 +71,9 @@ DETECTORS: list[Detector[ShardedModel]] = [
     circumstances.incomplete_journal,
     hangs.states_of_groups,
     *general.PITFALLS,
-    *in_each_group(*of_service(unwritten.unwritten_part)),
+    *in_each_group(*of_service(*MISTAKES_OF_SERVICE)),
     *general.DEFECTS,
+    *diagnoses_in(__name__, PITFALL, DEFECT),
     locks.call_with_lock_held,
     *in_each_group(commands.changed_in_log, *of_raft(*raft.MISTAKES)),
     *about_operation(*of_wrong_result(wrong_answers.wrong_answer)),

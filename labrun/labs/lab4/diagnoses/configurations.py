@@ -18,7 +18,7 @@ from labrun.labs.lab3.diagnoses.execution import stores_of
 from labrun.labs.lab3.service_model import ServiceIndex
 from labrun.labs.lab4.diagnoses.controller import ControllerIndex, configurations_in
 from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel
-from labwatch.findings.finding import SYMPTOM, Finding, detects
+from labwatch.findings.finding import SYMPTOM, Finding, diagnosis
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
 from labwatch.source.code import Code
@@ -52,7 +52,7 @@ KINDS: dict[Subject, str] = {
 }
 
 
-@detects("wrong configuration", SYMPTOM)
+@diagnosis("wrong configuration", SYMPTOM)
 def wrong_configuration(trial: ShardedModel) -> Iterator[Finding]:
     """The results of the controller's clerks, or its stored configurations, contradict its contract."""
     if trial.evidence.failure != "wrong result" or (trial.shard_groups and not trial.violation):

@@ -29,7 +29,7 @@ from labrun.labs.lab3.service_model import fields_of
 from labrun.labs.lab4.diagnoses.shard_way import Move, ShardWay, Transfer
 from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel
 from labrun.labs.lab4.diagnoses.transfers import acceptance_of, source_of
-from labwatch.findings.finding import SYMPTOM, Finding, detects
+from labwatch.findings.finding import SYMPTOM, Finding, diagnosis
 from labwatch.source import Line
 from shardkv._harness.scenarios.walk import TRANSFER_TIME
 
@@ -38,7 +38,7 @@ ONLY_AFTERWARDS = "does the group install a shard exactly once, and serve its ke
 IN_ONE_STEP = "does a server check its ownership in the step that applies the operation?"
 
 
-@detects(LOST_VALUE, SYMPTOM)
+@diagnosis(LOST_VALUE, SYMPTOM)
 def lost_value(trial: ShardedModel) -> Iterator[Finding]:
     """A Get lacks the value of a write that a group has confirmed."""
     result = trial.wrong_result

@@ -10,7 +10,7 @@ from labrun.check.estimate import Estimate, cost_of, estimate
 from labrun.check.results import Results
 from labrun.result_store import ResultStore
 from labrun.scoring import Policy, Scoring
-from labrun.worded_finding import warning_of
+from labrun.stored_finding import warning_of
 from labrun.worker.exchange import Outcome
 from test_labrun.check.fake_check import PARTS, record_of
 

@@ -6,11 +6,11 @@ from typing import Any
 import pytest
 
 from labrun.check.checks import TESTS
-from labrun.check.entries import Entry, entries_of, group_entries
+from labrun.check.entries import Entry, entries_of
 from labrun.check.listing import Listing, Mistake
-from labrun.mistakes import failure_in
+from labrun.mistakes import by_mistake, failure_in
 from labrun.scoring import Scoring
-from labrun.worded_finding import LEAK, Excerpt, ShownCode, Statement, WordedFinding, warning_of
+from labrun.stored_finding import LEAK, Excerpt, ShownCode, Statement, StoredFinding, warning_of
 from labrun.worker.exchange import Outcome
 from test_labrun.check.fake_check import PARTS, POLICY, Machine, fails, record_of
 
@@ -20,7 +20,7 @@ def best_entries(screen):
 
 
 def grouped(outcomes, part=PARTS[0]):
-    return group_entries(entry for outcome in outcomes for entry in entries_of(outcome, part, TESTS, 0))
+    return by_mistake(entry for outcome in outcomes for entry in entries_of(outcome, part, TESTS, 0))
 
 
 def index_of(*groups):
@@ -93,11 +93,11 @@ def test_hint_is_shown_once_and_does_not_prevent_done() -> None:
 
 
 VOTE_CODE = ShownCode((Excerpt("my.py:10", (Statement(10, ("vote = 1",), 1.0),)),), loose_facts=("a fact",))
-VOTE = WordedFinding(
+VOTE = StoredFinding(
     "vote changed", "proved", "my.py:10", "it voted twice", ("a fact",), "my.py:10 | vote = 1", shown_code=VOTE_CODE
 )
 OTHER_VOTE = replace(VOTE, place="my.py:20")
-WAIT = WordedFinding("long wait", "warning", "my.py:30", "it waits", code="my.py:30 | wait()")
+WAIT = StoredFinding("long wait", "warning", "my.py:30", "it waits", code="my.py:30 | wait()")
 TWO_VOTES = {"cause": "paper", "broken_rules": ("two votes",), "mistake_kind": "two votes", "mistake_place": "my.py:5"}
 
 
@@ -240,14 +240,14 @@ def test_one_wrong_diagnosis_does_not_join_two_mistakes() -> None:
     assert len(listed({"2A": [two_votes, misread, older_term]})) == 2
 
 
-def after(finding: WordedFinding, **fields: Any) -> dict[str, Any]:
+def after(finding: StoredFinding, **fields: Any) -> dict[str, Any]:
     """The fields of a failure whose likely causes begin with a guess, and go on with `finding`."""
-    guess = WordedFinding("stuck", "suspected", "", "it is stuck", found_by="diagnosis")
+    guess = StoredFinding("stuck", "suspected", "", "it is stuck", found_by="diagnosis")
     findings = guess, replace(finding, found_by="diagnosis")
     return {"cause": "lab", "mistake_kind": "stuck", "mistake_place": "my.py:1", "all_findings": findings} | fields
 
 
-CYCLE = WordedFinding("lock cycle", "suspected", "my.py:3", "they wait", lines=("my.py:3", "my.py:7"))
+CYCLE = StoredFinding("lock cycle", "suspected", "my.py:3", "they wait", lines=("my.py:3", "my.py:7"))
 
 
 @pytest.mark.parametrize(
@@ -273,7 +273,7 @@ def test_several_unchecked_rules_take_one_line() -> None:
 
 
 def test_wrong_step_without_a_line_joins_a_failure_of_its_part() -> None:
-    wrong_result = {"findings": (WordedFinding("wrong history", "proved", "", "a wrong result"),)}
+    wrong_result = {"findings": (StoredFinding("wrong history", "proved", "", "a wrong result"),)}
     assert listed({"2A": [wrong_result, TWO_VOTES]}) == [("2A", "failure", "my.py:5")]
     assert len(listed({"2A": [wrong_result], "2B": [TWO_VOTES]})) == 2
 

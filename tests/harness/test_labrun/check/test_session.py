@@ -22,12 +22,13 @@ from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.catalog import lab_of_part
 from labrun.check.checks import HUNT, RACE, TESTS, Check, Part
-from labrun.check.entries import entries_of, group_entries
+from labrun.check.entries import entries_of
 from labrun.check.jobs import Job, RunningJob
 from labrun.check.queue import Item
 from labrun.check.session import needed_parts
 from labrun.check.workers import Workers
 from labrun.hunt.plan import hunts_of
+from labrun.mistakes import by_mistake
 from labrun.scenario import Tried
 from labrun.worker.exchange import Outcome
 from support.changes import INHERITED, REFERENCE, changed
@@ -222,7 +223,7 @@ def test_hunt_reports_each_mistake_with_a_command_that_shows_its_line(lab: Lab, 
     job = job_of_hunt("2C", ["ignores_votes_of_an_earlier_term", "commits_no_older_entry_by_counting"])
     with closing(ended(job, workers, "--raft=my.py")) as running:
         entries = [entry for outcome in outcomes_of(running) for entry in entries_of(outcome, job.part, HUNT, 0)]
-    found = [best for best, *_ in group_entries(entries)]
+    found = [best for best, *_ in by_mistake(entries)]
     assert {entry.finding.kind for entry in found} == {"commits an older entry", "counts an older vote"}
     result = lab.run_as_given(*shlex.split(found[-1].record.repeat)[1:])
     number, code = found[-1].record.code.removeprefix("my.py:").split(" | ")

@@ -8,7 +8,7 @@ from labrpc.harness import LabFailure
 from labrun.layout.sections import fit_failure, rows_of
 from labrun.layout.wrapping import count_rows, wrap
 from labrun.record import Record
-from labrun.worded_finding import Excerpt, Note, ShownCode, Statement, WordedFinding
+from labrun.stored_finding import Excerpt, Note, ShownCode, Statement, StoredFinding
 
 WORDS = " ".join(f"word{n}" for n in range(30))
 
@@ -40,7 +40,7 @@ def test_tiny_terminal_keeps_the_whole_message_and_cause() -> None:
 
 @pytest.mark.parametrize(("brief", "shown"), [("", []), ("see f (raft.py:7)", ["see f (raft.py:7)"])])
 def test_broken_rule_is_not_repeated_as_a_likely_cause(brief: str, shown: list[str]) -> None:
-    other = WordedFinding("", "suspected", "", "other", found_by="diagnosis")
+    other = StoredFinding("", "suspected", "", "other", found_by="diagnosis")
     record = failure(message="two votes").with_findings([replace(other, text="two votes, in full", brief=brief), other])
     assert fit_failure(record, record.message, 80, 20).sections == [("likely causes", "\n".join([*shown, "other"]))]
 
@@ -112,7 +112,7 @@ def test_function_of_a_cause_is_named_if_its_excerpt_does_not_fit(text, height, 
         Excerpt("my.py:9 in vote", (Statement(9, ("grant()",)),), "my.py:9", "vote"),
         Excerpt("my.py:21 in send", (Statement(21, ("call()",)),), "my.py:21", "send"),
     )
-    cause = WordedFinding("", "suspected", "", text, found_by="diagnosis", brief="a cause")
+    cause = StoredFinding("", "suspected", "", text, found_by="diagnosis", brief="a cause")
     record = failure(shown_code=ShownCode(excerpts)).with_findings([cause])
     sections = dict(fit_failure(record, "it broke", 80, height).sections)
     assert sections.pop("likely causes") == causes
@@ -125,7 +125,7 @@ def test_name_of_a_function_leaves_the_room_to_a_later_excerpt():
         Excerpt("my.py:9 in vote", (Statement(9, ("grant()",)),), "my.py:9", "vote"),
         Excerpt("my.py:40 in shortened_since_the_trial", ()),
     )
-    cause = WordedFinding("", "suspected", "", "a cause; see send (my.py:20)", found_by="diagnosis", brief="a cause")
+    cause = StoredFinding("", "suspected", "", "a cause; see send (my.py:20)", found_by="diagnosis", brief="a cause")
     record = failure(shown_code=ShownCode(excerpts)).with_findings([cause])
     sections = fit_failure(record, "it broke", 80, 6).sections
     assert sections == [("likely causes", "a cause"), ("my.py:9 in vote", "    9 | grant()")]

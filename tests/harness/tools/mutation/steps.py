@@ -28,7 +28,7 @@ from labrun.trials.examination import Examination
 from labrun.trials.trial_run import LabTest
 from labrun.trials.virtual_time import VirtualTimeRun
 from labrun.trials.world_run import no_output
-from labrun.worded_finding import LAB_WARNING
+from labrun.stored_finding import LAB_WARNING
 
 from .changes import add_probes
 from .hunting import hunt

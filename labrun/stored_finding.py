@@ -1,15 +1,19 @@
-"""A finding as a trial's record keeps it: with its sentence and its code, but without the journal and the recording."""
+"""A finding as a trial's record keeps it: with its sentence, its facts and its code, but without the journal.
+
+labrun.explain.stored_form makes it from a live Finding (labwatch.findings.finding).
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 LAB_WARNING = "warning: term changed"  # begins the only warning that Go's tests print
 LEAK = "LeakWarning"  # the kind of a finding about a thread that outlives Kill
 
 FoundBy = Literal[
+    "failure",  # the failure itself, with the name of its mistake and the facts and code of its report
     "diagnosis",  # a likely cause of the failure
     "rules",  # the paper's rules, and the checks for busy loops and slow duties
     "inspection",  # --inspect, which changes no verdict
@@ -57,8 +61,8 @@ class ShownCode:
 
 
 @dataclass(frozen=True)
-class WordedFinding:
-    """A likely cause, a broken rule, a wrong step or a warning (labwatch.findings.finding)."""
+class StoredFinding:
+    """A failure, a likely cause, a broken rule, a wrong step or a warning."""
 
     kind: str  # such as "vote changed"
     certainty: Literal["proved", "warning", "suspected"]
@@ -77,6 +81,19 @@ class WordedFinding:
     brief: str | None = None  # of a likely cause: its text without what the rest of a report says, if that differs
     advice: str = ""  # of a warning: its question, or its likely cause
     repeat: str = ""  # the command that shows it, if a hunt has found it in one of many scenarios
+    fact_ranks: tuple[int, ...] = ()  # for each of the `facts`: 0 for the most telling one, and so on
+    fact_code: tuple[str, ...] = ()  # for each of the `facts`: its line as "LINE | CODE", or ""
+    table: tuple[str, ...] = ()  # rows about the state of the servers
+
+    def with_note(self, note: str) -> StoredFinding:
+        """Return the finding with a sentence that says why it has no facts."""
+        code = self.shown_code and replace(self.shown_code, loose_facts=(note,))
+        return replace(self, facts=(note,), fact_ranks=(), fact_code=(), shown_code=code)
+
+    @property
+    def name(self) -> str:
+        """Such as "two votes at myraft.py:169"."""
+        return f"{self.kind} at {self.place}" if self.place else self.kind
 
     @property
     def key(self) -> tuple[str, str]:
@@ -97,20 +114,29 @@ class WordedFinding:
         return f"the paper forbids this: {self.text}" if self.is_broken_rule else self.text
 
 
-def first_wrong_step(findings: Sequence[WordedFinding]) -> WordedFinding:
+NO_FAILURE = StoredFinding("", "proved", "", "", found_by="failure")
+"""Stands for a failure that has no explanation."""
+
+
+def likely_cause(text: str) -> StoredFinding:
+    """Return a cause that has no kind, line, servers or period."""
+    return StoredFinding("", "suspected", "", text, found_by="diagnosis")
+
+
+def first_wrong_step(findings: Sequence[StoredFinding]) -> StoredFinding:
     """Return the first proved one of some findings of --inspect, or else the first warning."""
     return min(findings, key=lambda finding: finding.certainty != "proved")
 
 
-def warning_of(kind: str, text: str, found_by: FoundBy = "rules", *, counts: bool = True) -> WordedFinding:
+def warning_of(kind: str, text: str, found_by: FoundBy = "rules", *, counts: bool = True) -> StoredFinding:
     """Return a warning that has no line, servers or period."""
-    return WordedFinding(kind, "warning", "", text, found_by=found_by, cost="points" if counts else "no points")
+    return StoredFinding(kind, "warning", "", text, found_by=found_by, cost="points" if counts else "no points")
 
 
-def printed_warning(line: str) -> WordedFinding | None:
+def printed_warning(line: str) -> StoredFinding | None:
     """Return the finding for a line that a test prints, if it is a warning. As in Go, a test can only print one."""
     line = line.strip()
     if not line.startswith("warning: "):
         return None
     kind = "needless election" if line.startswith(LAB_WARNING) else ""
-    return WordedFinding(kind, "warning", "", line.removeprefix("warning: "), found_by="test")
+    return StoredFinding(kind, "warning", "", line.removeprefix("warning: "), found_by="test")

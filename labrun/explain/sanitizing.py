@@ -4,32 +4,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import replace
 
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.wording import shown
-from labrun.worded_finding import FoundBy, WordedFinding
+from labrun.stored_finding import FoundBy, StoredFinding
 from labsim.modules.time_shims import CLOCK_STARTS
 from labwatch import Journal
-from labwatch.findings.explanation import Cause, Explanation, Mistake
 from labwatch.findings.finding import Family, Finding
 
 LARGE_FLOAT = re.compile(r"\b\d{5,}\.\d{3}\b")  # may be the reading of a simulated clock
-
-
-def sanitize_explanation(explanation: Explanation, journal: Journal) -> Explanation:
-    causes = []
-    for finding, text, brief in explanation.found:
-        whole, short = sanitize_facts([text, brief or ""], journal)  # a cause may quote a change
-        causes.append(Cause(finding, whole, None if brief is None else short))
-    return replace(
-        explanation,
-        facts=sanitize_facts(explanation.facts, journal),
-        found=tuple(causes),
-        fact_code=tuple(shown(code) for code in explanation.fact_code),
-        code=shown(explanation.code),
-        mistake=Mistake(shown(explanation.mistake.kind), shown(explanation.mistake.place)),
-    )
 
 
 def sanitize_facts(facts: Iterable[str], journal: Journal) -> tuple[str, ...]:
@@ -54,11 +37,11 @@ def sanitize_facts(facts: Iterable[str], journal: Journal) -> tuple[str, ...]:
     return tuple(sanitized)
 
 
-def worded(finding: Finding, text: str, found_by: FoundBy) -> WordedFinding:
+def stored(finding: Finding, text: str, found_by: FoundBy) -> StoredFinding:
     """Return a finding with its sentence, in the form that a record keeps. The caller adds any facts and code."""
     lines = (finding.blamed, finding.quoted, *finding.lines, *finding.places)
     places = [shown(str(line)) for line in lines if line]
-    return WordedFinding(
+    return StoredFinding(
         shown(finding.kind),
         finding.certainty,
         shown(str(finding.blamed or "")),

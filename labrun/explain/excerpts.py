@@ -6,19 +6,15 @@ import ast
 import linecache
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from labrpc.harness.stacks.source_files import head_of, is_docstring
 from labrpc.harness.wording import one_line
-from labrun.trials.sanitizing import sanitize_facts, worded
-from labrun.worded_finding import Excerpt, Note, ShownCode, Statement
+from labrun.explain.sanitizing import sanitize_facts
+from labrun.stored_finding import Excerpt, Note, Statement
 
 if TYPE_CHECKING:
-    from labrun.record import Record
-    from labrun.trials.trial_run import TrialRun
     from labwatch import Journal
-    from labwatch.findings.explanation import Explanation
     from labwatch.findings.fact import Fact
     from labwatch.findings.highlights import Highlight
     from labwatch.source import Line, Source
@@ -32,35 +28,13 @@ MAX_NOTE = 200
 FILLER = 6  # is added to the rank of a `def`, which the title replaces, and half of it to that of a `with`
 
 
-def with_explanation(record: Record, explanation: Explanation, run: TrialRun) -> Record:
-    """Add the explanation of a trial to its record."""
-    if explanation.highlights and explanation.source and run.journal is not None:
-        record = record.changed(shown_code=choose_code(explanation, explanation.source, run.journal))
-    causes = (replace(worded(found, text, "diagnosis"), brief=brief) for found, text, brief in explanation.found)
-    return record.with_findings([*causes, *record.all_findings]).changed(
-        facts=explanation.facts,
-        fact_ranks=explanation.fact_ranks,
-        fact_code=explanation.fact_code,
-        code=explanation.code,
-        groups=explanation.table,
-        mistake=str(explanation.mistake),
-        mistake_kind=explanation.mistake.kind,
-        mistake_place=explanation.mistake.place,
-    )
-
-
-def choose_code(explanation: Explanation, source: Source, journal: Journal) -> ShownCode | None:
-    """Return the code for an explanation's highlights; None if their files cannot be read any more."""
-    highlights = explanation.highlights
+def make_excerpts(highlights: Sequence[Highlight], source: Source, journal: Journal) -> tuple[Excerpt, ...]:
+    """Return an excerpt for each function with highlights, unless its file cannot be read any more."""
     by_scope: dict[ast.stmt, list[Highlight]] = defaultdict(list)
     for highlight in highlights:
         if statement := source.statement(highlight.line):
             by_scope[_scope_of(statement, source)].append(highlight)
-    if not by_scope:
-        return None
-    excerpts = [_make_excerpt(scope, own, source, journal) for scope, own in by_scope.items()]
-    with_line = sanitize_facts(explanation.facts_with_line, journal)
-    return ShownCode(tuple(excerpts), tuple(fact for fact in explanation.facts if fact not in with_line))
+    return tuple(_make_excerpt(scope, own, source, journal) for scope, own in by_scope.items())
 
 
 def _scope_of(statement: ast.stmt, source: Source) -> ast.stmt:
