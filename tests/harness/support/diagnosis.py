@@ -1,4 +1,4 @@
-"""Get the likely causes of a trial, and compare them with a solution's docstring."""
+"""Get the likely causes of a trial or of a bare model, and compare them with a solution's docstring."""
 
 from __future__ import annotations
 
@@ -8,21 +8,28 @@ import json
 import re
 import tempfile
 import warnings
+from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import HOME
 from labrun.catalog import LABS
 from labrun.catalog.description import Lab
+from labrun.explain import Explanation, explain
+from labrun.explain.stored_form import store_causes
 from labrun.layout.shortening import short_ids
 from labrun.record import COSTLY, cause_of, message_of
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
-from labrun.trials.examination import Examination
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
-from labwatch.findings.finding import ORIGIN
+from labrun.stored_finding import StoredFinding
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import LabTest, TrialSettings
+from labwatch.findings.detection import detect, link
+from labwatch.findings.examined_model import AnyModel
+from labwatch.findings.finding import ORIGIN, Detector, Finding
+from labwatch.findings.locate import main_finding
 from screens import assert_no_internal_error
 from support.fork_server import run_module
 
@@ -31,8 +38,9 @@ import json, pathlib
 from labrun.items import RUNNER
 
 def pytest_runtest_teardown(item):
-    explanation = item.stash[RUNNER].explained.failure
-    pathlib.Path("record.json").write_text(json.dumps([messages[0], explanation.causes, explanation.kinds]))
+    causes = [finding for finding in item.stash[RUNNER].explained.failure if finding.found_by == "diagnosis"]
+    texts, kinds = [cause.text for cause in causes], [cause.kind for cause in causes if cause.kind]
+    pathlib.Path("record.json").write_text(json.dumps([messages[0], texts, kinds]))
 
 def pytest_runtest_logreport(report):
     if report.when == "call":
@@ -56,6 +64,33 @@ class Raft(NamedTuple):
     tests: tuple[str, ...]  # that fail
     expected: tuple[str, ...]  # the kinds of correct diagnoses; () for a correct Raft
     messages: tuple[str, ...] = ()  # parts of messages that need no diagnosis
+
+
+class ExplainedModel(NamedTuple):
+    findings: Sequence[Finding]  # in the order of the report
+    causes: tuple[StoredFinding, ...]
+
+    @property
+    def mistake_kind(self) -> str:
+        """The kind by which the failure would be grouped, or ""."""
+        main = main_finding(self.findings)
+        return main.kind if main else ""
+
+
+def explain_model(model: AnyModel, detectors: Sequence[Detector[Any]]) -> ExplainedModel:
+    """Run some detectors on a model as labrun.explain does, but choose no facts and no code."""
+    findings = link(detect(model, detectors), model)
+    return ExplainedModel(findings, store_causes(findings, (), model))
+
+
+def texts_of(explanation: Explanation | ExplainedModel) -> tuple[str, ...]:
+    """Return the sentences of the likely causes."""
+    return tuple(cause.text for cause in explanation.causes)
+
+
+def kinds_of(explanation: Explanation | ExplainedModel) -> tuple[str, ...]:
+    """Return the kinds of the likely causes that detectors have found."""
+    return tuple(cause.kind for cause in explanation.causes if cause.kind)
 
 
 def is_service(path: Path) -> bool:
@@ -86,23 +121,19 @@ def diagnose(
     lab, file = defined_in or lab_and_file_of(test)
     own = lab.subject if is_service(path) else lab.pieces[0]
     found = Solutions.of(*(locate.find(str(path) if p == own else p.default, HOME, p) for p in lab.pieces))
-    trial = VirtualTimeRun(found, file, test, seed, lambda line: None, keep_journal=True, paper="warn")
-    message, error = "", None
-    with warnings.catch_warnings(record=True) as seen:
-        warnings.simplefilter("always")
-        try:
-            trial.run()
-        except Exception as e:
-            message, error = message_of(e) or repr(e), e
-    if trial.journal is None or not (message or if_passed):
+    with warnings.catch_warnings(record=True, action="always") as seen:
+        result = run_trial(TrialSettings(found, file, test, seed, keep_journal=True, paper="warn"))
+    error = result.error
+    message = "" if error is None else message_of(error) or repr(error)
+    if result.journal is None or not (message or if_passed):
         return Diagnosed(message, ())
-    assert not trial.journal.failures, trial.journal.failures
-    if recorded and error is not None and cause_of(error) not in COSTLY:
-        trial.record_changes(LabTest(), error)
-    explanation = Examination(trial, error, seen).explain()
-    assert_no_internal_error(repr((explanation.causes, explanation.facts)))
-    _assert_single_sentences(explanation.causes)
-    return Diagnosed(message, explanation.causes, explanation.kinds)
+    assert not result.journal.failures, result.journal.failures
+    may_run_again = recorded and error is not None and cause_of(error) not in COSTLY
+    explanation = explain(replace(result, warnings=seen), LabTest() if may_run_again else None)
+    causes = texts_of(explanation)
+    assert_no_internal_error(repr((causes, explanation.failure.facts)))
+    _assert_single_sentences(causes)
+    return Diagnosed(message, causes, kinds_of(explanation))
 
 
 def diagnose_as_student(path: Path, test: str, seed: int) -> Diagnosed:

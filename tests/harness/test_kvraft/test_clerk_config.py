@@ -2,8 +2,9 @@
 
 import itertools
 
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_settings import TrialSettings
 from support.solutions import solutions
+from support.virtual_trials import run_or_raise
 
 TEN_CLIENTS = """
 import threading
@@ -23,9 +24,8 @@ def TestTenClients3A(make_config):
 
 def test_operations_are_few_and_quick_and_overlap(tmp_path):
     (tmp_path / "test_it.py").write_text(TEN_CLIENTS)
-    run = VirtualTimeRun(solutions(service="kvraft"), tmp_path / "test_it.py", "TestTenClients3A", 1, print)
-    run.run()
-    history = run.trial.history
+    settings = TrialSettings(solutions(service="kvraft"), tmp_path / "test_it.py", "TestTenClients3A", 1)
+    history = run_or_raise(settings).trial.history
     assert 100 < len(history) < 400
     assert max(operation.returned - operation.called for operation in history) < 0.05
     assert sum(second.called < first.returned for first, second in itertools.pairwise(history)) > 0.8 * len(history)

@@ -6,6 +6,7 @@ import functools
 import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -16,12 +17,12 @@ from labrun.command_line.options import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt
 from labrun.isolated.judge import run as isolated_run
-from labrun.isolated.judge.run import IsolatedRun
 from labrun.solution import load, locate
-from labrun.trials.trial_run import RaceFound
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_result import RaceFound
+from labrun.trials.trial_settings import TrialSettings
 from support.paths import STYLES
 from support.solutions import find_service, solutions
+from support.virtual_trials import run_or_raise
 
 SERVICES = GALLERY.with_name("broken_services")
 NAMES = [name for file in sorted(TESTS.glob("test_3?.py")) for name in re.findall(r"def (Test\w+)", file.read_text())]
@@ -38,12 +39,12 @@ def run(
     seed: int = 1,
     service: str = "kvraft",
     raft: str = "raft/raft.py",
-    kind: Callable[..., VirtualTimeRun] = VirtualTimeRun,
+    **options: Any,
 ) -> list[str]:
     """Run a test of lab 3, and return what it printed. Raises what the test raises."""
     lines: list[str] = []
     file = TESTS / f"test_{test[-2:].lower()}.py"
-    kind(solutions(raft, service), file, test, seed, lines.append).run()
+    run_or_raise(TrialSettings(solutions(raft, service), file, test, seed, **options), out=lines.append)
     return lines
 
 
@@ -96,7 +97,7 @@ def test_history_of_a_finished_trial_is_drawn(lab: Lab) -> None:
 @pytest.mark.parametrize("test", ["TestOnePartition3A", "TestPersistOneClient3A", "TestSnapshotRPC3B"])
 def test_reference_service_passes_in_processes(test: str) -> None:
     """In TestPersistOneClient3A, all servers crash at the same time."""
-    assert run(test, kind=IsolatedRun)[-1].startswith("  ... Passed --")
+    assert run(test, isolate=True)[-1].startswith("  ... Passed --")
 
 
 SHARED = """
@@ -126,7 +127,7 @@ def test_isolated_clerks_do_not_share_globals(tmp_path: Path) -> None:
     service = str(tmp_path / "shared.py")
     run("TestUnreliableOneKey3A", service=service)
     with pytest.raises(AssertionError, match="missing element"):
-        run("TestUnreliableOneKey3A", service=service, kind=IsolatedRun)
+        run("TestUnreliableOneKey3A", service=service, isolate=True)
 
 
 @pytest.mark.slow
@@ -141,7 +142,7 @@ def test_isolated_clerks_do_not_share_globals(tmp_path: Path) -> None:
 def test_failure_in_a_clerk_names_the_clerk(tmp_path: Path, code: str, message: str) -> None:
     (tmp_path / "shared.py").write_text(SHARED.replace('return data.get(key, "")', f"import os; {code}"))
     with pytest.raises(AssertionError, match=message):
-        run("TestUnreliableOneKey3A", service=str(tmp_path / "shared.py"), kind=IsolatedRun)
+        run("TestUnreliableOneKey3A", service=str(tmp_path / "shared.py"), isolate=True)
 
 
 # --- mistakes ---
@@ -165,7 +166,7 @@ def load_on_real_threads(test: str, service: str) -> None:
         pass
 
 
-@pytest.mark.parametrize("start", [load_on_real_threads, run, functools.partial(run, kind=IsolatedRun)])
+@pytest.mark.parametrize("start", [load_on_real_threads, run, functools.partial(run, isolate=True)])
 @pytest.mark.parametrize(
     ("client", "message"),
     [
@@ -232,7 +233,6 @@ def StartKVServer(*args):
 
 def test_only_races_of_the_service_are_reported(tmp_path: Path) -> None:
     (tmp_path / "racy.py").write_text(RACY)
-    kind = functools.partial(VirtualTimeRun, race_share=0.02)
-    run("TestUnreliableOneKey3A", kind=kind)
+    run("TestUnreliableOneKey3A", race_share=0.02)
     with pytest.raises(RaceFound, match="KVServer.requests"):
-        run("TestUnreliableOneKey3A", service=str(tmp_path / "racy.py"), kind=kind)
+        run("TestUnreliableOneKey3A", service=str(tmp_path / "racy.py"), race_share=0.02)

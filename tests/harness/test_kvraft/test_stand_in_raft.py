@@ -10,8 +10,7 @@ from hypothesis import strategies as st
 
 from labrun import HOME, pinned_files
 from labrun.labs.lab3.stand_in.probe import FoundExtras
-from labrun.trials.trial_run import LabTest
-from labrun.trials.world_run import failure_of
+from labrun.trials.trial_run import run_trial
 from labwatch import journal as j
 from support.changes import changed
 from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, walk_of
@@ -23,11 +22,9 @@ TARGET = target_for("3B", PLAIN_SERVICE)
 
 def events_of(scenario, seed):
     """Run a walk on the stand-in, and return its events and its failure."""
-    run = TARGET.new_run(scenario, seed, keep_journal=True)
-    run.extras = FoundExtras()
-    failure = failure_of(run, LabTest())
-    assert run.uses_stand_in
-    return list(j.before_clean_up(run.journal.events)), failure
+    result = run_trial(TARGET.settings_for(scenario, seed, keep_journal=True, is_hidden=True, extras=FoundExtras()))
+    assert result.uses_stand_in
+    return list(j.before_clean_up(result.journal.events)), result.error
 
 
 def check_terms(events):

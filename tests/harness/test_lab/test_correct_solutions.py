@@ -15,12 +15,13 @@ import pytest
 
 from conftest import REPOSITORY
 from labrun.command_line.options import RACE_SHARE
+from labrun.explain import explain
 from labrun.isolated.judge import run as isolated
 from labrun.labs.lab2.diagnoses.wrong_steps import every_wrong_step
-from labrun.trials.examination import Examination
-from labrun.trials.virtual_time import VirtualTimeRun, Window
+from labrun.trials.trial_settings import TrialSettings, Window
 from support.paths import SOLUTIONS
 from support.solutions import solutions
+from support.virtual_trials import run_or_raise
 
 pytestmark = pytest.mark.filterwarnings("error")
 
@@ -54,20 +55,19 @@ def runs() -> Iterator[object]:
 @pytest.mark.parametrize(("raft", "test"), list(runs()))
 def test_correct_raft_passes_without_any_complaint(raft: Path, test: str) -> None:
     lines: list[str] = []
-    kind = isolated.IsolatedRun if test in ISOLATED else VirtualTimeRun
     share = RACE_SHARE if test in WITH_RACES else None
     options = {"window": Window()} if test in INSPECTED else {"race_share": share, "keep_journal": test in DIAGNOSED}
-    trial = kind(solutions(raft), FILES[test], test, 1, lines.append, paper="fail", **options)
-    trial.run()  # raises for a failure, a race or a broken rule
+    settings = TrialSettings(solutions(raft), FILES[test], test, 1, isolate=test in ISOLATED, paper="fail", **options)
+    result = run_or_raise(settings, out=lines.append)  # raises for a failure, a race or a broken rule
 
     assert lines[-1].startswith("  ... Passed --")
-    assert trial.findings.busy_loop is None
-    assert trial.rules is not None
-    assert trial.rules.warnings == {}
-    assert trial.rules.monitor.unchecked == []
+    assert result.seen.busy_loop is None
+    assert result.rules is not None
+    assert result.rules.warnings == {}
+    assert result.rules.monitor.unchecked == []
     if test in DIAGNOSED:  # a diagnosis that is also true of a correct Raft would mislead after a failure
-        assert trial.journal is not None
-        assert Examination(trial).explain().causes == ()
+        assert result.journal is not None
+        assert explain(result).causes == ()
     if test in INSPECTED:
-        assert trial.recording.changes
-        assert not list(every_wrong_step(Examination(trial).model))
+        assert result.recording.changes
+        assert not list(every_wrong_step(result.model))

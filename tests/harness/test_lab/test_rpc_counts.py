@@ -9,13 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from conftest import REPOSITORY
 from labgrade.base.paths import GALLERY
 from labrun.isolated.judge import run as isolated
-from labrun.trials.virtual_time import VirtualTimeRun
 from support.changes import PLAIN, changed, write_raft
 from support.diagnosis import diagnose
-from support.solutions import solutions
+from support.virtual_trials import run_or_raise, trial_of
 
 SEEDS = range(1, 4)
 
@@ -26,21 +24,21 @@ def close_fork_servers() -> Iterator[None]:
     isolated.close()
 
 
-def run(kind: type[VirtualTimeRun], raft: Path, seed: int) -> None:
-    kind(solutions(raft), REPOSITORY / "tests/test_2b.py", "TestCount2B", seed, print).run()
+def run(raft: Path, seed: int, *, isolate: bool) -> None:
+    run_or_raise(trial_of(raft, "TestCount2B", seed, isolate=isolate), out=print)
 
 
 NEEDS_FORK = pytest.mark.skipif(os.name != "posix", reason="isolated servers need fork")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", [VirtualTimeRun, pytest.param(isolated.IsolatedRun, marks=NEEDS_FORK)])
-def test_raft_passes_unless_each_commit_sends_rpcs(tmp_path: Path, kind: type[VirtualTimeRun]) -> None:
+@pytest.mark.parametrize("isolate", [False, pytest.param(True, marks=NEEDS_FORK)])
+def test_raft_passes_unless_each_commit_sends_rpcs(tmp_path: Path, isolate: bool) -> None:
     """Both Rafts start a thread for each RPC, so each command is committed before the test gets far with the next."""
-    run(kind, write_raft(tmp_path, changed(PLAIN, methods="pass")), 1)
+    run(write_raft(tmp_path, changed(PLAIN, methods="pass")), 1, isolate=isolate)
     for seed in SEEDS:
         with pytest.raises(AssertionError, match=r"too many RPCs \(\d+\) for 10 entries"):
-            run(kind, GALLERY / "announces_each_commit.py", seed)
+            run(GALLERY / "announces_each_commit.py", seed, isolate=isolate)
 
 
 SURPLUS = {

@@ -26,6 +26,7 @@ from support.fork_server import run_module
 from support.paths import BROKEN, SOLUTIONS
 from support.raft_hunts import ONLY_WALKS, walk, with_scenario
 from support.solutions import solutions
+from support.virtual_trials import run_or_raise
 
 
 def target(part: str, file: Path = REPOSITORY / "raft/raft.py") -> Target:
@@ -268,11 +269,10 @@ def test_scenario_that_misses_its_situation_gets_further_seeds() -> None:
 
 
 def test_scenario_frees_its_rules_and_its_world() -> None:
-    trial = target("2A").new_run(walk("walk.elect(0)", "walk.cut_off(0)", "sleep(0.2)"), 1)
-    trial.run()
-    assert trial.rules is not None
-    monitor = weakref.ref(trial.rules.monitor)
-    del trial
+    result = run_or_raise(target("2A").settings_for(walk("walk.elect(0)", "walk.cut_off(0)", "sleep(0.2)"), 1))
+    assert result.rules is not None
+    monitor = weakref.ref(result.rules.monitor)
+    del result
     gc.collect()
     assert monitor() is None
 

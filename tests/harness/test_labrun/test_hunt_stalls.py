@@ -15,7 +15,7 @@ from labrun.hunt.execute import Target, execute
 from labrun.hunt.printing import as_test
 from labrun.hunt.search import Hunt
 from labrun.trials.stalls import StallLine
-from labrun.trials.virtual_time import Window
+from labrun.trials.trial_settings import Window
 from labwatch import journal as j
 from raft.raft import AppendEntriesArgs, AppendEntriesReply, RequestVoteArgs, RequestVoteReply
 from support.changes import MARK, PLAIN, changed, edit, marked_line, write_raft
@@ -23,6 +23,7 @@ from support.fake_raft_trial import FakeTrial
 from support.fork_server import run_module
 from support.raft_hunts import walk
 from support.solutions import solutions
+from support.virtual_trials import run_or_raise
 
 TWO_SECTIONS = {
     "            self.log.append(LogEntry(self.currentTerm, command))\n": (
@@ -123,11 +124,10 @@ def test_recording_and_counting_repeat_the_same_stalls(tmp_path, race_share):
     lines = lines_of(raft)
     steps = [f"stalls.before({line.function!r}, {line.code!r}, 0.05, nth={line.nth})" for line in lines]
 
-    def stalls(**fields):
-        trial = raft.new_run(walk(*NEW_LEADER[:2], *steps, *NEW_LEADER[2:]), 1, keep_journal=True)
-        vars(trial).update(fields)
-        trial.run()
-        return [(e.time, e.server, e.where) for e in trial.journal.events if type(e) is j.Stalled]
+    def stalls(**changes):
+        scenario = walk(*NEW_LEADER[:2], *steps, *NEW_LEADER[2:])
+        result = run_or_raise(raft.settings_for(scenario, 1, keep_journal=True, **changes))
+        return [(e.time, e.server, e.where) for e in result.journal.events if type(e) is j.Stalled]
 
     plain = stalls()
     assert StallLine("Raft.applier", "self.applyCh.put(message)") in lines

@@ -26,8 +26,8 @@ from labrpc.harness.stacks.threads import held_at
 from labrun.isolated.judge import run as isolated
 from labrun.solution import locate as solution
 from labrun.solution.solutions import Solutions
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_run import TrialRun, new_run
+from labrun.trials.trial_settings import LabTest, TrialSettings
 from labsim.scheduler import core as scheduler
 
 RAFT = """\
@@ -129,11 +129,7 @@ HABITS = {
     """,
 }
 
-WAYS = {
-    "sim": (VirtualTimeRun, None),
-    "race": (VirtualTimeRun, 0.1),
-    "isolated": (isolated.IsolatedRun, None),
-}
+WAYS = {"sim": {}, "race": {"race_share": 0.1}, "isolated": {"isolate": True}}
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -142,14 +138,14 @@ def close_fork_servers() -> Iterator[None]:
     isolated.close()
 
 
-def make_trial(folder: Path, habit: str, way: str, **observers: Any) -> VirtualTimeRun:
+def make_trial(folder: Path, habit: str, way: str, **observers: Any) -> TrialRun:
     if not (folder / "mine.py").exists():
         shutil.copy(GALLERY / "_plain.py", folder)
         (folder / "mine.py").write_text(RAFT.format(habit=textwrap.dedent(HABITS[habit])))
         (folder / "test_one.py").write_text(TEST)
-    kind, share = WAYS[way]
     found = solution.find(str(folder / "mine.py"), REPOSITORY)
-    return kind(Solutions.of(found), folder / "test_one.py", "TestOne2B", 1, print, race_share=share, **observers)
+    settings = TrialSettings(Solutions.of(found), folder / "test_one.py", "TestOne2B", 1, **WAYS[way], **observers)
+    return new_run(settings, print)
 
 
 @pytest.mark.parametrize("way", ["sim", *(pytest.param(way, marks=pytest.mark.slow) for way in ("race", "isolated"))])

@@ -12,12 +12,12 @@ from conftest import needs_fork
 from labrun import HOME, TESTS
 from labrun.catalog.lab4 import CONTROLLER_LAB, SHARDED_LAB
 from labrun.isolated.judge import run as isolated_run
-from labrun.isolated.judge.run import IsolatedRun
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_settings import TrialSettings
 from shardkv.api import key2shard
 from support.changes import write_service
+from support.virtual_trials import run_failing, run_or_raise
 
 BANNERS = {
     "TestStaticShards": "static shards ...",
@@ -54,14 +54,15 @@ def fork_server():
     isolated_run.close()
 
 
-def run(test, *, file=None, kind=VirtualTimeRun, seed=1, **folders):
+def run(test, *, file=None, isolate=False, seed=1, **folders):
     """Run a test with the reference solutions, or with `folders` by package. Return what it printed."""
     lab = CONTROLLER_LAB if test in STEPS_OF_4A else SHARDED_LAB
     pieces = [find(str(folders.get(piece.package, piece.default)), HOME, piece) for piece in lab.pieces]
     lines = []
     with warnings.catch_warnings():
         warnings.simplefilter("error")  # such as a leak
-        kind(Solutions.of(*pieces), file or TESTS / lab.parts[0].file, test, seed, lines.append).run()
+        settings = TrialSettings(Solutions.of(*pieces), file or TESTS / lab.parts[0].file, test, seed, isolate=isolate)
+        run_or_raise(settings, out=lines.append)
     return lines
 
 
@@ -97,7 +98,7 @@ def test_plain_piece_works_with_the_other_reference(package: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("test", ["TestMinimalAgain", "TestMissChange"])
 def test_isolated_servers_pass(test: str) -> None:
-    assert run(test, kind=IsolatedRun)[-1] == "  ... Passed"
+    assert run(test, isolate=True)[-1] == "  ... Passed"
 
 
 @pytest.mark.release
@@ -106,12 +107,11 @@ def test_hang_lists_the_same_threads_with_isolated_servers(tmp_path: Path) -> No
     file = tmp_path / "test_hang.py"
     file.write_text(HANG)
     lists = []
-    for kind in (VirtualTimeRun, IsolatedRun):
+    for isolate in (False, True):
         pieces = [find(piece.default, HOME, piece) for piece in SHARDED_LAB.pieces]
-        trial = kind(Solutions.of(*pieces), file, "TestHang", 1, lambda line: None)
-        with pytest.raises(AssertionError, match="has not returned"):
-            trial.run()
-        threads = [step.split(None, 2)[2] for step in trial.trial.events if step.kind == "thread"]
+        settings = TrialSettings(Solutions.of(*pieces), file, "TestHang", 1, isolate=isolate)
+        result = run_failing(settings, match="has not returned")
+        threads = [step.split(None, 2)[2] for step in result.trial.events if step.kind == "thread"]
         lists.append([line for line in threads if "server 3" in line])
         assert not any("MainThread" in line for line in threads)
         assert threads[-1].endswith("more threads, at lines where each server of its group waits")

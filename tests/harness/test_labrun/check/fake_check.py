@@ -16,7 +16,7 @@ from labrun.check.jobs import EarlyEnd, Job, ends_item
 from labrun.check.queue import Item, Plan
 from labrun.check.results import Results, Subject
 from labrun.check.screen import Screen
-from labrun.record import Record
+from labrun.record import Record, converted
 from labrun.result_store import FORMAT, Result, ResultStore, SavedScenario
 from labrun.scenario import Scenario, Tried
 from labrun.scoring import Policy, Scoring
@@ -48,9 +48,10 @@ def fails(where: str, what: str, **fields: Any) -> Verdict:
 
 def record_of(test: str, seed: int = 1, **fields: Any) -> Record:
     fields = {"outcome": "failed" if fields.get("cause") else "passed", "message": "it broke", "elapsed": 0.5} | fields
-    return Record(
+    record = Record(
         nodeid=test, test=test, trial=seed, seed=seed, mode="virtual", repeat=f"pytest {test} {seed}", **fields
     )
+    return converted(record)
 
 
 def saved_walk(seed: int) -> SavedScenario:

@@ -18,6 +18,7 @@ from labrun.catalog import PARTS
 from labrun.command_line.repeat_command import repeat_command
 from labrun.command_line.settings import get_settings
 from labrun.solution import load, locate
+from labrun.stored_finding import printed_warning
 from labrun.trial_id import TrialId
 from support.changes import INHERITED, changed
 from support.fork_server import run_module
@@ -583,7 +584,10 @@ def test_long_name_gets_a_line_of_its_own_in_a_narrow_table() -> None:
 
 def test_warnings_of_trials_are_listed_once_for_each_kind() -> None:
     passed = record.Record(nodeid="", test="TestX2A", trial=0, seed=1, mode="virtual", outcome="passed")
-    records = [passed, *(passed.changed(seed=n, lines=(f"  warning: server {n} spins",)) for n in (3, 2))]
+    records = [
+        passed,
+        *(passed.changed(seed=n).with_findings([printed_warning(f"  warning: server {n} spins")]) for n in (3, 2)),
+    ]
     assert trials_table.trials_table(records)[2:] == ["warning: server 2 spins: 2 of 3 trials of TestX2A, seeds 2, 3"]
 
 

@@ -12,7 +12,7 @@ import pytest
 from conftest import ISOLATE, needs_fork
 from labrun.guards.file_overlay import FileOverlay
 from labrun.guards.protected_files import limit_hidden_files
-from labrun.trials.world_run import no_output
+from labrun.trials.hiding import no_output
 from labsim import World
 from support.changes import INHERITED, changed
 

@@ -35,7 +35,9 @@ from labrun.solution.shared_state import shared
 from labrun.solution.solutions import Solutions
 from labrun.trials import busy_machine
 from labrun.trials.busy_machine import TooBusy
+from labrun.trials.trial_settings import TrialSettings
 from raft.config import LabFailure, Trial
+from support.virtual_trials import run_failing, run_or_raise
 
 pytestmark = needs_fork
 
@@ -110,12 +112,15 @@ class Servers:
         file.write_text(SERVER.format(body=textwrap.indent(textwrap.dedent(body), "    "), top=textwrap.dedent(top)))
         return locate.find("raft.py", self.folder)
 
+    def settings(self, body: str = "", top: str = "") -> TrialSettings:
+        """Return the settings for TestX in test_x.py, with isolated servers in real time."""
+        found = Solutions.of(self.find(body, top))
+        return TrialSettings(found, self.folder / "test_x.py", "TestX", 1, sim=False, isolate=True)
+
     @contextlib.contextmanager
     def cluster(self, n: int, body: str = "", top: str = "", launcher: Launcher | None = None) -> Iterator[Any]:
         """Yield a Config with isolated servers. It has its own clock: sleep and start threads with these methods."""
-        trial = run.RealTimeIsolatedRun(
-            Solutions.of(self.find(body, top)), self.folder / "test_x.py", "TestX", 1, print
-        )
+        trial = run.RealTimeIsolatedRun(self.settings(body, top), print)
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(run, "_launcher", lambda virtual: launcher or self.launcher)
             try:
@@ -980,7 +985,7 @@ def test_failure_on_overloaded_machine_is_not_judged(servers: Servers, monkeypat
 
     def fail(min_standstill: float) -> None:
         monkeypatch.setattr(real_clock, "MIN_STANDSTILL", min_standstill)
-        run.RealTimeIsolatedRun(Solutions.of(servers.find()), file, "TestX", 1, print).run()
+        run_or_raise(servers.settings())
 
     with pytest.raises(TooBusy, match="too busy to judge; the test ended with: no answer"):
         fail(-math.inf)
@@ -1001,12 +1006,10 @@ def test_machine_is_not_blamed_for_a_loop_that_never_waits(servers: Servers, mon
     file.write_text(
         "def TestX(make_config):\n    with make_config(1) as cfg:\n        cfg.fail(str(cfg.GetState(0)))\n"
     )
-    trial = run.RealTimeIsolatedRun(Solutions.of(servers.find(body, top)), file, "TestX", 1, print)
     monkeypatch.setattr(real_clock.RealClock, "begin_test", lambda clock: clock.standstills.append((0.0, math.inf)))
-    with pytest.raises(AssertionError, match=r"^\(0, False\)"):
-        trial.run()
-    assert trial.findings.busy_loop is not None
-    assert (Path(trial.findings.busy_loop.file).name, trial.findings.busy_loop.function) == ("raft.py", "GetState")
+    loop = run_failing(servers.settings(body, top), match=r"^\(0, False\)").seen.busy_loop
+    assert loop is not None
+    assert (Path(loop.file).name, loop.function) == ("raft.py", "GetState")
 
 
 def test_texts_of_a_message_are_made_printable() -> None:

@@ -23,17 +23,16 @@ from labrun.catalog import lab_of_part
 from labrun.isolated.judge import run as isolated_run
 from labrun.isolated.judge import server_proxy, shared_clock
 from labrun.isolated.judge.judge import Judge
-from labrun.isolated.judge.run import IsolatedRun, RealTimeIsolatedRun
 from labrun.isolated.protocol import frames as wire
 from labrun.isolated.protocol.turns import NEVER, Begin, Go
 from labrun.isolated.server import virtual_server
 from labrun.solution import load, locate
 from labrun.solution.solutions import Solutions
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_settings import TrialSettings
 from labsim import World
 from labsim.scheduler.core import SECOND
 from raft.config import LabFailure
+from support.virtual_trials import run_or_raise
 
 pytestmark = needs_fork
 
@@ -81,7 +80,7 @@ class Raft:
 # A loop without end, which labsim stops after 0.2 s instead of its usual 3 s
 SPINS = "from labsim.scheduler.spin_watchdog import _watchdog, hurry\nassert _watchdog.target[1] == 3\nhurry()\nwhile True: pass"
 
-Run = Callable[..., IsolatedRun]
+Run = Callable[..., list[str]]
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -94,19 +93,18 @@ def fork_server() -> Iterator[None]:
 def run(tmp_path: Path) -> Run:
     """Return a function that runs a test with three servers, which execute the statements given to Start.
 
-    `body` is the body of the test.
+    `body` is the body of the test. The function returns the lines that the test has printed.
     """
 
-    def run(body: str, *, server: str = "", kind: type[VirtualTimeRun] = IsolatedRun, **how: Any) -> Any:
+    def run(body: str, *, server: str = "", isolate: bool = True, sim: bool = True) -> list[str]:
         (tmp_path / "raft.py").write_text(SERVER + textwrap.indent(textwrap.dedent(server), "    ") + MAKE)
         body = textwrap.indent(textwrap.dedent(body), " " * 8)
         (tmp_path / "test_x.py").write_text(f"def TestX(make_config):\n    with make_config(3) as cfg:\n{body}")
         lines: list[str] = []
         found = locate.find("raft.py", tmp_path)
-        trial = kind(Solutions.of(found), tmp_path / "test_x.py", "TestX", 1, lines.append, **how)
-        trial.lines = lines  # type: ignore[attr-defined]
-        trial.execute(LabTest())
-        return trial
+        settings = TrialSettings(Solutions.of(found), tmp_path / "test_x.py", "TestX", 1, isolate=isolate, sim=sim)
+        run_or_raise(settings, out=lines.append)
+        return lines
 
     return run
 
@@ -131,15 +129,15 @@ def test_same_seed_prints_the_same_lines_in_every_run(lab: Lab) -> None:
     assert first == lines()
 
 
-@pytest.mark.parametrize("kind", [VirtualTimeRun, IsolatedRun])
-def test_rpc_and_byte_counts_equal_those_of_one_process(run: Run, kind: type[VirtualTimeRun]) -> None:
+@pytest.mark.parametrize("isolate", [False, True])
+def test_rpc_and_byte_counts_equal_those_of_one_process(run: Run, isolate: bool) -> None:
     body = """
         cfg.begin("calls")
         cfg.rafts[0].Start("assert self.call('x' * 100, to=1) == (True, 'x' * 100)")
         cfg.print(f"{cfg.rpcTotal()} {cfg.bytesTotal()} {cfg.rpcCount(1)} {cfg.rpcCount(0)}")
     """
-    trial: Any = run(body, kind=kind)
-    calls, size, to_1, to_0 = map(int, trial.lines[1].split())
+    lines = run(body, isolate=isolate)
+    calls, size, to_1, to_0 = map(int, lines[1].split())
     assert (calls, to_1, to_0) == (1, 1, 0)
     assert 200 < size < 300
 
@@ -176,28 +174,26 @@ def test_output_is_prefixed_with_server_number(run: Run, capsys: pytest.CaptureF
 
 
 @pytest.mark.parametrize(
-    ("kind", "statement", "end"),
+    ("sim", "statement", "end"),
     [
-        (IsolatedRun, "pass", nullcontext()),
-        (RealTimeIsolatedRun, "pass", nullcontext()),
-        (IsolatedRun, "sys.stdout.flush(); sys.stdout.close()", nullcontext()),
-        (RealTimeIsolatedRun, "os._exit(3)", pytest.raises(LabFailure, match="os._exit")),
-        (IsolatedRun, SPINS, pytest.raises(LabFailure, match="has run for 0.2 s")),
+        (True, "pass", nullcontext()),
+        (False, "pass", nullcontext()),
+        (True, "sys.stdout.flush(); sys.stdout.close()", nullcontext()),
+        (False, "os._exit(3)", pytest.raises(LabFailure, match="os._exit")),
+        (True, SPINS, pytest.raises(LabFailure, match="has run for 0.2 s")),
     ],
 )
 def test_last_line_is_shown_without_its_newline(
-    run: Run, capsys: pytest.CaptureFixture[str], kind: type[VirtualTimeRun], statement: str, end: Any
+    run: Run, capsys: pytest.CaptureFixture[str], sim: bool, statement: str, end: Any
 ) -> None:
     statements = f"print('first'); print('last', end='')\n{statement}"
     with end:
-        run(f"cfg.rafts[1].Start({statements!r})", kind=kind)
+        run(f"cfg.rafts[1].Start({statements!r})", sim=sim)
     assert capsys.readouterr().out == "server 1: first\nserver 1: last\n"
 
 
-@pytest.mark.parametrize(("kind", "name"), [(VirtualTimeRun, ""), (IsolatedRun, "server 1: ")])
-def test_threads_may_print_after_kill(
-    run: Run, capsys: pytest.CaptureFixture[str], kind: type[VirtualTimeRun], name: str
-) -> None:
+@pytest.mark.parametrize(("isolate", "name"), [(False, ""), (True, "server 1: ")])
+def test_threads_may_print_after_kill(run: Run, capsys: pytest.CaptureFixture[str], isolate: bool, name: str) -> None:
     server = """
         def Kill(self): self.killed = True
         killed = False
@@ -205,7 +201,7 @@ def test_threads_may_print_after_kill(
             while not self.killed: time.sleep(0.1)
             print("ended")
     """
-    run("cfg.rafts[1].Start('threading.Thread(target=self.loop).start()')", server=server, kind=kind)
+    run("cfg.rafts[1].Start('threading.Thread(target=self.loop).start()')", server=server, isolate=isolate)
     assert capsys.readouterr().out == f"{name}ended\n"
 
 
@@ -221,9 +217,9 @@ def test_thread_may_print_any_amount_after_kill(run: Run, capsys: pytest.Capture
     assert capsys.readouterr().out.startswith("server 1: xxx")
 
 
-@pytest.mark.parametrize("kind", [IsolatedRun, RealTimeIsolatedRun])
+@pytest.mark.parametrize("sim", [True, False])
 def test_process_that_a_server_has_started_ends_with_it(
-    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: type[VirtualTimeRun]
+    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, sim: bool
 ) -> None:
     monkeypatch.setattr(shared_clock, "MAX_SILENCE", 1)
     os.mkfifo(tmp_path / "pipe")
@@ -236,7 +232,7 @@ def test_process_that_a_server_has_started_ends_with_it(
         system._exit(3)
     """
     with pytest.raises(LabFailure, match="its process was ended|exit status 3"):
-        run(f"cfg.rafts[1].Start({textwrap.dedent(statements)!r})", kind=kind)
+        run(f"cfg.rafts[1].Start({textwrap.dedent(statements)!r})", sim=sim)
     assert select.select([pipe], [], [], 5)[0] == [pipe]  # no process has the other end open
     os.close(pipe)
 
@@ -489,8 +485,8 @@ def save_twice(self):
 """
 
 
-@pytest.mark.parametrize("kind", [VirtualTimeRun, IsolatedRun, RealTimeIsolatedRun])
-def test_crash_after_save_keeps_the_first_save_and_nothing_later(run: Run, kind: type[VirtualTimeRun]) -> None:
+@pytest.mark.parametrize(("isolate", "sim"), [(False, True), (True, True), (True, False)])
+def test_crash_after_save_keeps_the_first_save_and_nothing_later(run: Run, isolate: bool, sim: bool) -> None:
     body = """
         with cfg.scenario as scenario:
             cfg.rafts[0].Start("threading.Thread(target=self.save_twice).start()")
@@ -500,4 +496,4 @@ def test_crash_after_save_keeps_the_first_save_and_nothing_later(run: Run, kind:
         assert cfg.rafts[0].Start("self.result = int(self.persister.ReadRaftState() == b'first')")[0] == 1
         assert cfg.rpcCount(1) == 0
     """
-    run(body, server=SAVES_TWICE, kind=kind)
+    run(body, server=SAVES_TWICE, isolate=isolate, sim=sim)

@@ -23,15 +23,15 @@ NEVER_EXECUTES = {"self.execute(msg.Command)": "pass"}
 
 NOTE_WORK = """
 import json, pathlib
-from labrun.trials.examination import Examination
 from labrun.trials.virtual_time import VirtualTimeRun
+from labwatch.findings import detection
 
 WORK = {"examinations": 0, "runs": []}
-explain, simulate = Examination.explain, VirtualTimeRun.simulate
+detect, simulate = detection.detect, VirtualTimeRun.simulate
 
-def count_and_explain(self):
+def count_and_detect(*args):
     WORK["examinations"] += 1
-    return explain(self)
+    return detect(*args)
 
 def simulate_and_note(self, *args, **kwargs):
     __tracebackhide__ = True
@@ -41,19 +41,19 @@ def simulate_and_note(self, *args, **kwargs):
         recorded = self._recorder.recording.ran if self._recorder else ()
         WORK["runs"].append([self._length.seconds, sorted(pathlib.Path(path).name for path in recorded)])
 
-Examination.explain, VirtualTimeRun.simulate = count_and_explain, simulate_and_note
+detection.detect, VirtualTimeRun.simulate = count_and_detect, simulate_and_note
 
 def pytest_unconfigure():
     pathlib.Path("work.json").write_text(json.dumps(WORK))
 """
 
 INTERRUPT_HIDDEN_RUN = """
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.explain import reruns
 
 def interrupt(*args):
     raise KeyboardInterrupt
 
-VirtualTimeRun.record_changes = interrupt
+reruns.run_trial = interrupt
 """
 
 SHORT_TEST = """

@@ -116,7 +116,7 @@ def test_trouble_in_a_hidden_run_loses_no_failure(lab, option, trouble):
 @pytest.mark.parametrize(("ending", "outcome"), [("cfg.checkTerms()", "passed"), ('cfg.fail("a mistake")', "failed")])
 def test_error_while_explaining_changes_no_verdict(lab, ending, outcome):
     lab.allows_internal_errors = True
-    lab.solution("import labrun.trials.inspection\nlabrun.trials.inspection.inspect_trial = None\n", "breaks.py")
+    lab.solution("import labrun.explain.inspection\nlabrun.explain.inspection.inspect_trial = None\n", "breaks.py")
     source = TESTS.replace("cfg.checkOneLeader()", ending)
     assert (
         "a diagnosis failed" in lab.run_quick("--inspect", "-p", "breaks", "--report=out", source=source).stdout.str()

@@ -9,7 +9,7 @@ import pytest
 
 from conftest import Lab
 from labrun.mistakes import failures_by_mistake
-from labrun.record import Record
+from labrun.record import Record, converted
 from labrun.trials_table import repeat_lines
 from support.changes import INHERITED, changed
 
@@ -37,7 +37,7 @@ def TestRaises2B(make_config):
 
 def failure(test: str, message: str, seed: int = 1, **fields: object) -> Record:
     record = Record(nodeid=test, test=test, trial=seed, seed=seed, mode="virtual", outcome="failed", cause="lab")
-    return record.changed(**{"message": message, "rpcs": 9, "repeat": f"pytest {test}"} | fields)
+    return converted(record.changed(**{"message": message, "rpcs": 9, "repeat": f"pytest {test}"} | fields))
 
 
 def blaming(line: int) -> dict[str, str]:
@@ -64,8 +64,8 @@ def blaming(line: int) -> dict[str, str]:
 )
 def test_failures_of_two_tests(first: dict, second: dict, is_one: bool) -> None:
     records = [
-        failure("TestA", "server 1 failed").changed(**first),
-        failure("TestB", "server 2 failed").changed(**second),
+        failure("TestA", **{"message": "server 1 failed"} | first),
+        failure("TestB", **{"message": "server 2 failed"} | second),
     ]
     assert len(failures_by_mistake(records)) == (1 if is_one else 2)
 

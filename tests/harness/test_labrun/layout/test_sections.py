@@ -7,14 +7,14 @@ import pytest
 from labrpc.harness import LabFailure
 from labrun.layout.sections import fit_failure, rows_of
 from labrun.layout.wrapping import count_rows, wrap
-from labrun.record import Record
-from labrun.stored_finding import Excerpt, Note, ShownCode, Statement, StoredFinding
+from labrun.record import Record, converted
+from labrun.stored_finding import NO_FAILURE, Excerpt, Note, ShownCode, Statement, StoredFinding
 
 WORDS = " ".join(f"word{n}" for n in range(30))
 
 
 def failure(**fields: object) -> Record:
-    return Record(nodeid="", test="TestX2A", trial=0, seed=1, mode="virtual", outcome="failed").changed(**fields)
+    return converted(Record(nodeid="", test="TestX2A", trial=0, seed=1, mode="virtual", outcome="failed", **fields))
 
 
 @pytest.mark.parametrize("fact_words", [3, 15, 60])
@@ -113,7 +113,7 @@ def test_function_of_a_cause_is_named_if_its_excerpt_does_not_fit(text, height, 
         Excerpt("my.py:21 in send", (Statement(21, ("call()",)),), "my.py:21", "send"),
     )
     cause = StoredFinding("", "suspected", "", text, found_by="diagnosis", brief="a cause")
-    record = failure(shown_code=ShownCode(excerpts)).with_findings([cause])
+    record = failure().with_findings([replace(NO_FAILURE, shown_code=ShownCode(excerpts)), cause])
     sections = dict(fit_failure(record, "it broke", 80, height).sections)
     assert sections.pop("likely causes") == causes
     assert list(sections) == titles
@@ -126,6 +126,6 @@ def test_name_of_a_function_leaves_the_room_to_a_later_excerpt():
         Excerpt("my.py:40 in shortened_since_the_trial", ()),
     )
     cause = StoredFinding("", "suspected", "", "a cause; see send (my.py:20)", found_by="diagnosis", brief="a cause")
-    record = failure(shown_code=ShownCode(excerpts)).with_findings([cause])
+    record = failure().with_findings([replace(NO_FAILURE, shown_code=ShownCode(excerpts)), cause])
     sections = fit_failure(record, "it broke", 80, 6).sections
     assert sections == [("likely causes", "a cause"), ("my.py:9 in vote", "    9 | grant()")]

@@ -9,11 +9,11 @@ import pytest
 
 from conftest import ISOLATE, Lab
 from labrpc import Request
+from labrun.explain import explain
 from labrun.record import Record, cause_of, from_line
 from labrun.trials.busy_machine import blamed_on_busy_machine
-from labrun.trials.examination import Examination
-from labrun.trials.real_time import RealTimeRun
-from labrun.trials.trial_run import TrialRun
+from labrun.trials.trial_run import TrialRun, new_run
+from labrun.trials.trial_settings import TrialSettings
 from labrun.trials_table import repeat_lines, trials_table
 from labrun.watchers import standstills
 from labrun.watchers.busy_loops import BusyLoop
@@ -31,8 +31,8 @@ HANG = LabFailure("Kill has not returned for 10 s", cause="deadlock")
 def failed_trial(*periods: tuple[float, float], rpcs: int = 200, gap: float = 0.1, commands: int = 0) -> TrialRun:
     """A trial that failed after 20 s, in which server 0 sent an RPC each `gap` s, and accepted some commands."""
     now = 0.0
-    run = RealTimeRun(solutions(), Path("test_x.py"), "TestX2A", 1, print)
-    run.findings.standstills = periods
+    run = new_run(TrialSettings(solutions(), Path("test_x.py"), "TestX2A", 1, sim=False))
+    run.seen.standstills = periods
     run.journal = journal = Journal(lambda: now)
     journal.began_trial(2)
     for server in range(2):
@@ -98,7 +98,7 @@ def test_early_standstill_explains_a_low_mean_speed() -> None:
 
 def test_busy_loop_is_not_excused() -> None:
     run = failed_trial((12.0, 19.0))
-    run.findings.busy_loop = BusyLoop("raft.py", 10, "ticker")
+    run.seen.busy_loop = BusyLoop("raft.py", 10, "ticker")
     assert cause_after(run) == "lab"
 
 
@@ -118,7 +118,7 @@ def test_broken_rule_is_not_excused() -> None:
 def test_flood_is_named_unless_commands_explain_it() -> None:
     run = failed_trial((12.0, 19.0), gap=0.01)
     assert cause_after(run) == "lab"
-    assert Examination(run).explain().causes[0].startswith("server 0 sent 199 RPCs to server 1, each within 30 ms")
+    assert explain(run.result()).causes[0].text.startswith("server 0 sent 199 RPCs to server 1, each within 30 ms")
     assert cause_after(failed_trial((12.0, 19.0), gap=0.01, commands=50)) == "load"
 
 
@@ -174,10 +174,10 @@ def real_runs():
     from labrun.trials import busy_machine, trial_run
     runs, run, judge = [], trial_run.TrialRun.run, busy_machine._judge_overload
     def counted(trial, test):
-        runs.append(None if trial.virtual else sum(map(bool, runs)) + 1)
+        runs.append(None if trial.settings.sim else sum(map(bool, runs)) + 1)
         run(trial, test)
     def stalled(trial, error):
-        trial.findings.standstills = [(0.0, float("inf"))]
+        trial.seen.standstills = [(0.0, float("inf"))]
         return judge(trial, error)
     trial_run.TrialRun.run, busy_machine._judge_overload = counted, stalled
     busy_machine.TOLERANCE_BY_CAUSE["lab"] = busy_machine.Tolerance(0.0, 15.0)

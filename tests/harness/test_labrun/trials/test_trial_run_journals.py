@@ -14,12 +14,11 @@ from typing import Any
 import pytest
 
 from conftest import REPOSITORY, Lab
-from labrun.isolated.judge.run import IsolatedRun, RealTimeIsolatedRun
+from labrun.explain.reruns import repeat
 from labrun.record import from_line, without_numbers
 from labrun.solution.solutions import Solutions
-from labrun.trials.real_time import RealTimeRun
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_run import new_run
+from labrun.trials.trial_settings import LabTest, TrialSettings
 from labrun.version import digest_of
 from labwatch import Journal
 from labwatch.journal import KINDS, as_json
@@ -27,6 +26,7 @@ from raft.config import Config
 from support.changes import INHERITED, TWO_LEADERS, changed
 from support.paths import BROKEN
 from support.solutions import solutions
+from support.virtual_trials import run_failing, run_or_raise
 
 RAFT = REPOSITORY / "raft/raft.py"
 
@@ -35,9 +35,9 @@ def of(file: Path) -> Solutions:
     return solutions(file)
 
 
-def virtual(raft: Path, test: str = "TestReElection2A", **how: Any) -> VirtualTimeRun:
+def virtual(raft: Path, test: str = "TestReElection2A", **how: Any) -> TrialSettings:
     file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
-    return VirtualTimeRun(of(raft), file, test, 1, lambda line: None, **how)
+    return TrialSettings(of(raft), file, test, 1, **how)
 
 
 def lines(journal: Journal | None) -> list[dict[str, Any]]:
@@ -53,7 +53,7 @@ def elects(make_config: Callable[..., Config]) -> None:
 
 
 def test_journal_is_always_kept_on_real_threads() -> None:
-    running = RealTimeRun(of(RAFT), REPOSITORY / "tests/test_2a.py", "TestElects2A", 1, lambda line: None)
+    running = new_run(TrialSettings(of(RAFT), REPOSITORY / "tests/test_2a.py", "TestElects2A", 1, sim=False))
     assert running.journal is None
     running.run(LabTest(elects))
     assert running.journal is not None
@@ -81,12 +81,13 @@ def test_journal_is_always_kept_on_real_threads() -> None:
 
 
 @pytest.mark.skipif(os.name != "posix", reason="POSIX processes")
-@pytest.mark.parametrize("kind", [IsolatedRun, RealTimeIsolatedRun], ids=["virtual", "real"])
-def test_isolated_trial_leaves_no_references_to_its_journal(tmp_path: Path, kind: type[IsolatedRun]) -> None:
+@pytest.mark.parametrize("sim", [True, False], ids=["virtual", "real"])
+def test_isolated_trial_leaves_no_references_to_its_journal(tmp_path: Path, sim: bool) -> None:
     (tmp_path / "test_x.py").write_text(
         "def TestX(make_config):\n    with make_config(3) as cfg: cfg.checkOneLeader()\n"
     )
-    running = kind(of(RAFT), tmp_path / "test_x.py", "TestX", 1, lambda line: None, keep_journal=True)
+    settings = TrialSettings(of(RAFT), tmp_path / "test_x.py", "TestX", 1, sim=sim, isolate=True, keep_journal=True)
+    running = new_run(settings)
     running.execute(LabTest())
     assert running.journal is not None
     assert {"sent", "saved", "said", "end"} <= {KINDS[type(event)] for event in running.journal.events}
@@ -96,9 +97,9 @@ def test_isolated_trial_leaves_no_references_to_its_journal(tmp_path: Path, kind
     assert journal() is None
 
 
-@pytest.mark.parametrize("how", [{"paper": True}, {"keep_journal": True}])
+@pytest.mark.parametrize("how", [{"paper": "fail"}, {"keep_journal": True}])
 def test_virtual_trial_leaves_no_references_to_its_journal(
-    monkeypatch: pytest.MonkeyPatch, how: dict[str, bool]
+    monkeypatch: pytest.MonkeyPatch, how: dict[str, Any]
 ) -> None:
     made: list[weakref.ref[Journal]] = []
 
@@ -108,7 +109,7 @@ def test_virtual_trial_leaves_no_references_to_its_journal(
         return journal
 
     monkeypatch.setattr("labrun.trials.world_run.Journal", make)
-    virtual(RAFT, "TestInitialElection2A", **how).execute(LabTest())
+    run_or_raise(virtual(RAFT, "TestInitialElection2A", **how))
     gc.collect()
     assert [journal() for journal in made] == [None]
 
@@ -120,41 +121,35 @@ def test_world_that_outlives_its_trial_keeps_no_encoded_entries(
     monkeypatch.setattr("typing.kept", kept, raising=False)  # all worlds share this module
     raft = tmp_path / "kept.py"
     raft.write_text(f"{RAFT.read_text()}\nimport typing\ntyping.kept.append(labgob.packing.block_cache)\n")
-    virtual(raft, "TestBackup2B").execute(LabTest())
+    run_or_raise(virtual(raft, "TestBackup2B"))
     assert [cache._blocks for cache in kept] == [{}]
 
 
 def test_virtual_trial_keeps_a_journal_only_if_requested(monkeypatch: pytest.MonkeyPatch) -> None:
     made: list[Journal] = []
     monkeypatch.setattr("labrun.trials.world_run.Journal", lambda *args: made.append(Journal(*args)) or made[-1])
-    trial = virtual(RAFT, "TestInitialElection2A")
-    trial.execute(LabTest())
-    assert (trial.journal, made) == (None, [])
-    trial = virtual(RAFT, "TestInitialElection2A", keep_journal=True)
-    trial.execute(LabTest())
-    assert lines(trial.journal)
+    result = run_or_raise(virtual(RAFT, "TestInitialElection2A"))
+    assert (result.journal, made) == (None, [])
+    result = run_or_raise(virtual(RAFT, "TestInitialElection2A", keep_journal=True))
+    assert lines(result.journal)
 
 
 def test_rules_can_be_checked_after_the_world_is_closed() -> None:
-    trial = virtual(RAFT, "TestBasicAgree2B", keep_journal=True)
-    trial.execute(LabTest())
-    assert trial.journal is not None
-    watch = trial.check_rules()
+    result = run_or_raise(virtual(RAFT, "TestBasicAgree2B", keep_journal=True))
+    assert result.journal is not None
+    watch = result.checked_rules
     assert (watch.broken, watch.monitor.unchecked) == ([], [])
 
 
 @pytest.mark.parametrize("paper", ["off", "fail"])
 def test_repetition_of_a_failure_gives_the_same_journal(paper: str) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
-    first, kept = virtual(raft, paper=paper), virtual(raft, keep_journal=True)
-    with pytest.raises(Exception, match="claims to be leader") as failed:
-        first.execute(LabTest())
-    with pytest.raises(Exception, match="claims to be leader"):
-        kept.execute(LabTest())
+    first = run_failing(virtual(raft, paper=paper), Exception, match="claims to be leader")
+    kept = run_failing(virtual(raft, keep_journal=True), Exception, match="claims to be leader")
     assert first.journal is None
-    first.record_journal(LabTest(), failed.value)
-    assert not first.journal_error
-    assert lines(first.journal) == lines(kept.journal)
+    repeated = repeat(first, LabTest())
+    assert not repeated.journal_error
+    assert lines(repeated.journal) == lines(kept.journal)
 
 
 @pytest.mark.parametrize("address", ["0x7f03c{n}d0", "@7f03c{n}d0", "13965{n}"])
@@ -164,11 +159,9 @@ def test_address_in_a_message_is_no_difference(tmp_path: Path, address: str) -> 
         f"import os\nn = len(os.listdir({str(tmp_path)!r}))\nopen({str(tmp_path)!r} + f'/{{n}}', 'w')\n"
         f"def Make(*args):\n    raise ValueError(f'wrong: Log {address}')\n"
     )
-    trial = virtual(raft)
-    with pytest.raises(Exception, match="wrong: ") as failed:
-        trial.execute(LabTest())
-    trial.record_journal(LabTest(), failed.value)
-    assert not trial.journal_error
+    result = run_failing(virtual(raft), Exception, match="wrong: ")
+    result = repeat(result, LabTest())
+    assert not result.journal_error
 
 
 def test_failures_that_differ_in_addresses_are_of_one_kind() -> None:
@@ -184,14 +177,12 @@ def test_differing_repetition_gives_no_journal(tmp_path: Path) -> None:
         f"open({str(tmp_path)!r} + f'/{{n}}', 'w')\n"
         "def Make(*args, make=Make):\n    raise ValueError(f'time {n}')\n"
     )
-    trial = virtual(raft)
-    with pytest.raises(Exception, match="time 1") as failed:
-        trial.execute(LabTest())
-    trial.record_journal(LabTest(), failed.value)
-    difference = trial.journal_error
+    result = run_failing(virtual(raft), Exception, match="time 1")
+    result = repeat(result, LabTest())
+    difference = result.journal_error
     assert "the first run ended with died: ValueError: time 1, after " in difference
     assert ", the second with died: ValueError: time 2, after " in difference
-    assert trial.journal is None
+    assert result.journal is None
 
 
 TALKS = """
@@ -324,13 +315,11 @@ def test_repetition_for_the_journal_skips_breakpoints(monkeypatch: pytest.Monkey
     raft.write_text(
         changed(INHERITED, methods="    def GetState(self):\n        breakpoint()\n        return 0, False\n")
     )
-    trial = virtual(raft)
-    with pytest.raises(Exception, match="expected one leader") as failed:
-        trial.execute(LabTest())
+    result = run_failing(virtual(raft), Exception, match="expected one leader")
     before = len(stops)
     assert before > 0
-    trial.record_journal(LabTest(), failed.value)
-    assert not trial.journal_error
+    result = repeat(result, LabTest())
+    assert not result.journal_error
     assert len(stops) == before
 
 

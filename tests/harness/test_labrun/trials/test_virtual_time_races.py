@@ -10,26 +10,21 @@ import pytest
 from conftest import REPOSITORY, Lab
 from labrun.command_line.options import RACE_SHARE
 from labrun.trials.simulated_world import Watched, server_of
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_result import RaceFound
+from labrun.trials.trial_run import run_trial
 from labsim.race.report import Place, Race, RacingAccess
 from support.changes import INHERITED, changed, write_raft
-from support.solutions import solutions
+from support.virtual_trials import trial_of
 
 SEEDS = 20
 
 
 def races(what: Path, test: str, seed: int, *, must_pass: bool = False) -> list[Race]:
     """Return the races in one trial of a lab test. The test itself may fail."""
-    part = test[-2:].lower()
-    file = REPOSITORY / f"tests/test_{part}.py"
-    trial = VirtualTimeRun(solutions(what), file, test, seed, lambda line: None, race_share=RACE_SHARE)
-    try:
-        trial.execute(LabTest())
-    except Exception:
-        if must_pass:
-            raise
-    return trial.findings.races
+    result = run_trial(trial_of(what, test, seed, race_share=RACE_SHARE))
+    if must_pass and result.error is not None and not isinstance(result.error, RaceFound):
+        raise result.error
+    return result.seen.races
 
 
 def ungrouped(races: list[Race]) -> list[Race]:

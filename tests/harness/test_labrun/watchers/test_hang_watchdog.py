@@ -14,11 +14,11 @@ from types import FrameType
 
 import pytest
 
-from labrun.trials.real_time import RealTimeRun
-from labrun.trials.trial_run import LabTest
+from labrun.trials.trial_settings import LabTest, TrialSettings
 from labrun.watchers import hang_watchdog
 from raft.config import Config, LabFailure
 from support.solutions import solutions
+from support.virtual_trials import run_or_raise
 
 pytestmark = pytest.mark.platform
 
@@ -167,9 +167,9 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     tests_file.write_text(LAB_TESTS)
 
     def run(test_name: str) -> None:
-        trial = RealTimeRun(solutions(tmp_path / raft), tests_file, "TestHang2A", 1, lambda line: None)
+        settings = TrialSettings(solutions(tmp_path / raft), tests_file, "TestHang2A", 1, sim=False)
         test: Callable[[Callable[..., Config]], object] = runpy.run_path(str(tests_file))[test_name]
-        trial.run(LabTest(test))
+        run_or_raise(settings, LabTest(test))
 
     return run
 

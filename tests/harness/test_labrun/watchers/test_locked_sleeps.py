@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from support.changes import INHERITED, changed, write_raft
-from support.virtual_trials import trial_of
+from support.virtual_trials import run_or_raise, trial_of
 
 SLEEPER = """
 def boot(self):
@@ -24,29 +24,25 @@ def doze(self):
 
 def run_with_sleep_under(lock, folder):
     source = changed(INHERITED, methods=SLEEPER.format(lock))
-    trial = trial_of(write_raft(folder, source), "TestInitialElection2A")
-    trial.run()
-    return trial, source.splitlines()
+    result = run_or_raise(trial_of(write_raft(folder, source), "TestInitialElection2A"))
+    return result, source.splitlines()
 
 
 def test_sleep_that_keeps_handlers_waiting_is_named(tmp_path):
-    trial, lines = run_with_sleep_under("mu", tmp_path)
+    result, lines = run_with_sleep_under("mu", tmp_path)
     line = lines.index("                time.sleep(0.05)") + 1
-    assert f"doze sleeps at myraft.py:{line} while it holds Raft.mu" in trial.findings.locked_sleep.message(
-        trial.source()
-    )
+    assert f"doze sleeps at myraft.py:{line} while it holds Raft.mu" in result.seen.locked_sleep.message(result.source)
 
 
 def test_pause_of_the_starter_code_counts_as_a_sleep(tmp_path):
     source = changed(INHERITED, methods=SLEEPER.format("mu").replace("time.sleep", "threading.Event().wait", 1))
-    trial = trial_of(write_raft(tmp_path, source), "TestInitialElection2A")
-    trial.run()
-    assert trial.findings.locked_sleep.function == "doze"
+    result = run_or_raise(trial_of(write_raft(tmp_path, source), "TestInitialElection2A"))
+    assert result.seen.locked_sleep.function == "doze"
 
 
 def test_lock_that_only_the_solutions_own_threads_need_may_be_held(tmp_path):
-    trial, _ = run_with_sleep_under("own_lock", tmp_path)
-    assert trial.findings.locked_sleep is None
+    result, _ = run_with_sleep_under("own_lock", tmp_path)
+    assert result.seen.locked_sleep is None
 
 
 def test_warning_costs_no_points(lab):

@@ -4,23 +4,20 @@ from __future__ import annotations
 
 import re
 import textwrap
-from types import SimpleNamespace
 
 import pytest
 
 from labrun.catalog.own import own_lab_in
+from labrun.explain import explain
+from labrun.explain.inspection import Inspection
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
-from labrun.trials.evidence import gather_evidence
-from labrun.trials.examination import Examination
-from labrun.trials.inspection import Inspection, inspect_trial
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_settings import LabTest, TrialSettings
 from labwatch.detectors.locks import lock_taken_twice
 from support.changes import REFERENCE, changed, write_raft
-from support.diagnosis import diagnose
+from support.diagnosis import diagnose, kinds_of, texts_of
 from support.paths import SOLUTIONS
-from support.virtual_trials import inspected
+from support.virtual_trials import inspected, run_and_inspect, run_failing
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -131,22 +128,16 @@ class Jobs:
         self.solutions, self.file = Solutions(lab, (find("jobs.py", folder, lab.pieces[0]),)), folder / "test_jobs.py"
 
     def trial(self, test, **options):
-        return VirtualTimeRun(self.solutions, self.file, test, 1, lambda line: None, part="A", **options)
+        return TrialSettings(self.solutions, self.file, test, 1, part="A", **options)
 
     def explanation(self, test="test_checks", recorded=True, **options):
-        trial = self.trial(test, keep_journal=True, **options)
-        with pytest.raises(AssertionError) as failed:
-            trial.run()
-        if recorded:
-            trial.record_changes(LabTest(), failed.value)
-        assert trial.is_repeatable
-        return Examination(trial, failed.value).explain()
+        result = run_failing(self.trial(test, keep_journal=True, **options))
+        found = explain(result, LabTest() if recorded else None)
+        assert found.result.is_repeatable
+        return found
 
     def inspection(self, test="test_checks_nothing"):
-        trial = self.trial(test)
-        trial.run()
-        trial.record_changes(LabTest(), None)
-        return inspect_trial(Examination(trial))
+        return run_and_inspect(self.trial(test))
 
     def place(self, word):
         (number,) = (n for n, line in enumerate(self.source.splitlines(), 1) if line.endswith(f"# {word}"))
@@ -178,11 +169,8 @@ def test_lock_taken_twice_shows_the_calls_of_its_holder_among_threads_of_one_nam
                 self.calls += 1
         """,
     )
-    trial = jobs.trial("test_checks", keep_journal=True)
-    with pytest.raises(AssertionError) as failed:
-        trial.run()
-    model = SimpleNamespace(evidence=gather_evidence(trial, failed.value, []))
-    (finding,) = lock_taken_twice(model)
+    result = run_failing(jobs.trial("test_checks", keep_journal=True))
+    (finding,) = lock_taken_twice(result.model)
     assert str(finding.quoted) == jobs.place("between")
 
 
@@ -255,7 +243,7 @@ def test_waiting_thread_gets_its_line_and_the_time_of_its_last_signal(tmp_path, 
     jobs = Jobs(tmp_path, text, signal if is_woken else "")
     found = jobs.explanation("test_fails_anyway")
     said = rf"^0\.{6 if is_woken else 0}0\d s  server \d  began to wait, and no {name} woke it  in \w+ \(@waits\)"
-    assert any(jobs.matches(said, fact) for fact in found.facts), found
+    assert any(jobs.matches(said, fact) for fact in found.failure.facts), found
     assert not found.causes
 
 
@@ -319,11 +307,11 @@ HOLDER = """
 def test_holder_of_a_lock_is_named_with_its_wait(tmp_path, statement, call, is_endless):
     jobs = Jobs(tmp_path, HOLDER.format(statement))
     found = jobs.explanation()
-    (cause,) = found.causes
+    (cause,) = texts_of(found)
     said = r"^server \d work waits at @waits while it holds Server.other of server \d"
     assert jobs.matches(rf"{said}, which blocks 1 other thread since 0\.[35]\d\d s", cause)
-    assert any(jobs.matches(rf"began to wait in {call} with", fact) for fact in found.facts)
-    assert any(jobs.matches(r"began to wait for that lock  in take \(@needs\)", fact) for fact in found.facts)
+    assert any(jobs.matches(rf"began to wait in {call} with", fact) for fact in found.failure.facts)
+    assert any(jobs.matches(r"began to wait for that lock  in take \(@needs\)", fact) for fact in found.failure.facts)
     assert [warning.place for warning in jobs.inspection().findings] == [jobs.place("waits")] * is_endless
 
 
@@ -353,21 +341,21 @@ LOCKS_IN_TURN = """
 def test_two_locks_in_different_orders_are_named(tmp_path):
     jobs = Jobs(tmp_path, LOCKS_IN_TURN.format("with self.mu: pass"))
     found = jobs.explanation()
-    assert found.causes[0].endswith("do all threads take the two locks in the same order?")
-    assert all(jobs.matches(line, found.causes[0]) for line in ("@first", "@second"))
-    assert found.mistake.kind == "lock cycle"
+    assert texts_of(found)[0].endswith("do all threads take the two locks in the same order?")
+    assert all(jobs.matches(line, texts_of(found)[0]) for line in ("@first", "@second"))
+    assert found.failure.kind == "lock cycle"
 
 
 def test_chain_of_locks_leads_to_the_thread_that_waits_for_something_else(tmp_path):
     jobs = Jobs(tmp_path, LOCKS_IN_TURN.format("self.box.get()"))
     assert jobs.matches(
-        r"^server \d work_too waits at @second while it holds Server.other", jobs.explanation().causes[0]
+        r"^server \d work_too waits at @second while it holds Server.other", texts_of(jobs.explanation())[0]
     )
 
 
 def test_holder_of_a_lock_is_named_without_a_recording(tmp_path):
     jobs = Jobs(tmp_path, LOCKS_IN_TURN.format("self.box.get()"))
-    (cause,) = jobs.explanation(recorded=False).causes
+    (cause,) = texts_of(jobs.explanation(recorded=False))
     assert jobs.matches(
         r"^server \d work_too waits at @second while it holds Server.other .* needs that lock at @first", cause
     )
@@ -376,16 +364,16 @@ def test_holder_of_a_lock_is_named_without_a_recording(tmp_path):
 @pytest.mark.parametrize("recorded", [True, False])
 def test_lock_for_which_nobody_waits_is_no_cause(tmp_path, recorded):
     jobs = Jobs(tmp_path, "def work(self):\n    with self.other:\n        self.box.get()\n")
-    assert not [cause for cause in jobs.explanation(recorded=recorded).causes if "holds Server.other" in cause]
+    assert not [cause for cause in texts_of(jobs.explanation(recorded=recorded)) if "holds Server.other" in cause]
 
 
 def test_call_with_a_lock_held_has_the_waiting_threads_as_facts(tmp_path):
     handler = "def Ping(self, args, reply):\n    time.sleep(2)\n"
     jobs = Jobs(tmp_path, HOLDER.format("self.ping()"), handler)
     found = jobs.explanation()
-    assert found.kinds == ("Call with a lock held",)
+    assert kinds_of(found) == ("Call with a lock held",)
     for said in (r"with Server.other of server \d held  in ping \(@calls\)", r"for that lock  in take \(@needs\)"):
-        assert any(jobs.matches(said, fact) for fact in found.facts)
+        assert any(jobs.matches(said, fact) for fact in found.failure.facts)
 
 
 # --- loops that wait for a Call ---
@@ -418,7 +406,7 @@ SENDERS = """
 def test_loop_that_waits_for_a_call_is_named_if_the_server_sends_too_little(tmp_path, first, second, said):
     jobs = Jobs(tmp_path, SENDERS.format(first, second))
     found = jobs.explanation("test_cuts_off")
-    assert [bool(jobs.matches(said, cause)) for cause in found.causes] == [True] if said else not found.causes
+    assert [bool(jobs.matches(said, cause)) for cause in texts_of(found)] == [True] if said else not found.causes
 
 
 # --- in a Raft ---

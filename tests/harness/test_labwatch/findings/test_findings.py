@@ -31,11 +31,11 @@ from labwatch.findings.finding import (
     asking,
     earliest,
 )
-from labwatch.findings.present import present
+from labwatch.findings.locate import facts_of_report
 from labwatch.source import Line, Raised, Source
 from raft.raft import RequestVoteArgs, RequestVoteReply
 from support.changes import changed
-from support.diagnosis import diagnose, read
+from support.diagnosis import diagnose, explain_model, kinds_of, read, texts_of
 from support.fake_raft_trial import FakeTrial, PlainReply, appending
 from support.paths import SOLUTIONS
 
@@ -47,11 +47,11 @@ def finds(kind, family, explains=(), **fields):
 
 
 def explain(*found_by, source=None):
-    return present(PlainModel(Evidence(FakeTrial().journal, source or Source([]))), found_by)
+    return explain_model(PlainModel(Evidence(FakeTrial().journal, source or Source([]))), found_by)
 
 
 def explain_raft(trial):
-    return present(RaftModel(Evidence(trial.journal, Source([]), of_rules=trial.monitor.findings)), DETECTORS)
+    return explain_model(RaftModel(Evidence(trial.journal, Source([]), of_rules=trial.monitor.findings)), DETECTORS)
 
 
 # --- consequences ---
@@ -71,31 +71,31 @@ def explain_raft(trial):
     ids=["independent", "by kind", "same kind", "by family", "pitfall", "a consequence explains nothing", "at most 3"],
 )
 def test_finding_that_follows_from_an_earlier_one_is_left_out(found_by, kinds):
-    assert explain(*found_by).kinds == tuple(kinds)
+    assert kinds_of(explain(*found_by)) == tuple(kinds)
 
 
 def test_finding_without_a_link_follows_as_a_remark_and_explains_nothing():
     explanation = explain(finds("a", PITFALL, link=Link.NONE), finds("b", SYMPTOM))
-    assert explanation.causes == ("saw b", "remark: saw a")
-    assert explanation.mistake.kind == "b"
+    assert texts_of(explanation) == ("saw b", "remark: saw a")
+    assert explanation.mistake_kind == "b"
 
 
 def explain_wrong_result(*found_by):
     trial = PlainModel(Evidence(FakeTrial().journal, Source([])))
     trial.scene = Scene(time=2.0, is_wrong_result=True, bystanders=frozenset([2]))
-    return present(trial, found_by)
+    return explain_model(trial, found_by)
 
 
 @pytest.mark.parametrize("fields", [{"times": [2.5]}, {"servers": [2]}, {"only_delays": True}], ids=str)
 def test_finding_outside_the_scene_is_never_first(fields):
     outside, inside = finds("a", PITFALL, **fields), finds("b", SYMPTOM, times=[1.5, 2.5], servers=[1, 2])
-    assert explain_wrong_result(outside, inside).causes == ("saw b", "remark: saw a")
+    assert texts_of(explain_wrong_result(outside, inside)) == ("saw b", "remark: saw a")
     alone = explain_wrong_result(outside)
-    assert ([cause.finding.family for cause in alone.found], alone.mistake.kind) == ([SLIP], "")
+    assert ([cause.is_slip for cause in alone.causes], alone.mistake_kind) == ([True], "")
 
 
 def test_proved_link_comes_before_a_possible_one():
-    assert explain(finds("a", DEFECT), finds("b", SYMPTOM, link=Link.PROVED)).kinds == ("b", "a")
+    assert kinds_of(explain(finds("a", DEFECT), finds("b", SYMPTOM, link=Link.PROVED))) == ("b", "a")
 
 
 @pytest.mark.parametrize(
@@ -103,15 +103,15 @@ def test_proved_link_comes_before_a_possible_one():
     [(Link.POSSIBLE, Link.PROVED, "ba"), (Link.POSSIBLE, Link.POSSIBLE, "a"), (Link.PROVED, Link.PROVED, "a")],
 )
 def test_finding_hides_only_consequences_whose_link_is_no_stronger(first, second, kinds):
-    assert explain(finds("a", WRONG_STEP, link=first), finds("b", SYMPTOM, link=second)).kinds == tuple(kinds)
+    assert kinds_of(explain(finds("a", WRONG_STEP, link=first), finds("b", SYMPTOM, link=second))) == tuple(kinds)
 
 
 def test_finding_about_the_failed_operation_is_linked_by_construction():
     trial = PlainModel(Evidence(FakeTrial().journal, Source([])))
     found_by = [finds("a", DEFECT, (SYMPTOM,)), *about_operation(finds("b", SYMPTOM))]
-    assert present(trial, found_by).kinds == ("a",)
+    assert kinds_of(explain_model(trial, found_by)) == ("a",)
     trial.scene = Scene(operation=Footprint(frozenset(), ()))
-    assert present(trial, found_by).kinds == ("b", "a")
+    assert kinds_of(explain_model(trial, found_by)) == ("b", "a")
 
 
 @pytest.mark.parametrize(("restarts", "kinds"), [(True, ("a",)), (False, ("b",))])
@@ -121,7 +121,7 @@ def test_finding_that_needs_a_restart_is_linked_only_after_one(restarts, kinds):
         trial.restart(1)
     evidence = Evidence(trial.journal, Source([]), error=Raised("LabFailure", None))
     found_by = [finds("a", WRONG_STEP, needs_restart=True, times=[0.0]), finds("b", SYMPTOM)]
-    assert present(PlainModel(evidence), found_by).kinds == kinds
+    assert kinds_of(explain_model(PlainModel(evidence), found_by)) == kinds
 
 
 @pytest.mark.parametrize(("idle_time", "kinds"), [(1.0, ()), (20.0, ("a",))], ids=["advancing", "stuck"])
@@ -129,9 +129,10 @@ def test_time_limit_gets_a_cause_only_if_the_test_has_stopped_advancing(idle_tim
     trial = FakeTrial()
     trial.now += idle_time
     trial.vote(0, 1, 1)
-    explanation = present(PlainModel(Evidence(trial.journal, Source([]), has_timed_out=True)), [finds("a", SYMPTOM)])
-    assert explanation.kinds == kinds
-    assert any("still advancing" in fact for fact in explanation.facts) == (not kinds)
+    model = PlainModel(Evidence(trial.journal, Source([]), has_timed_out=True))
+    explanation = explain_model(model, [finds("a", SYMPTOM)])
+    assert kinds_of(explanation) == kinds
+    assert any("still advancing" in str(fact) for fact in facts_of_report(explanation.findings, model)) == (not kinds)
 
 
 def test_answered_question_is_left_out_with_its_functions():
@@ -144,29 +145,29 @@ def test_answered_question_is_left_out_with_its_functions():
 
 def test_linked_finding_of_a_detector_displaces_its_unlinked_one():
     findings = [Finding("elsewhere", servers=[2]), Finding("here", servers=[1])]
-    assert explain_wrong_result(Detector(lambda trial: findings, "a", DEFECT)).causes == ("here",)
+    assert texts_of(explain_wrong_result(Detector(lambda trial: findings, "a", DEFECT))) == ("here",)
 
 
 def test_slip_is_a_remark_that_hides_nothing_and_names_no_mistake():
     slip = finds("a", SLIP, ("b",), fields=["log"])
     explanation = explain(slip, finds("b", SYMPTOM, fields=["log"]))
-    assert (explanation.causes, explanation.mistake.kind) == (("saw b", "remark: saw a"), "b")
-    assert explain(slip).mistake.kind == ""
+    assert (texts_of(explanation), explanation.mistake_kind) == (("saw b", "remark: saw a"), "b")
+    assert explain(slip).mistake_kind == ""
 
 
 def test_slip_is_shown_beside_any_number_of_causes():
     others = [finds(kind, DEFECT, fields=[kind]) for kind in "bcde"]
-    assert explain(finds("a", SLIP), *others).kinds == tuple("bcda")
+    assert kinds_of(explain(finds("a", SLIP), *others)) == tuple("bcda")
 
 
 def test_internal_error_in_the_detector_of_a_consequence_is_left_out():
     faulty = Detector(lambda trial: 1 / 0, "b", SYMPTOM)
-    assert explain(finds("a", SYMPTOM), faulty).kinds == ("a",)
-    assert explain(faulty, finds("a", SYMPTOM)).kinds == ("internal error", "a")
+    assert kinds_of(explain(finds("a", SYMPTOM), faulty)) == ("a",)
+    assert kinds_of(explain(faulty, finds("a", SYMPTOM))) == ("internal error", "a")
 
 
 def test_internal_error_in_the_places_of_a_cause_costs_only_that_cause():
-    faulty, sound = explain(finds("a", DEFECT, places=["no line"]), finds("b", DEFECT)).causes
+    faulty, sound = texts_of(explain(finds("a", DEFECT, places=["no line"]), finds("b", DEFECT)))
     assert "internal error" in faulty
     assert sound == "saw b"
 
@@ -174,7 +175,7 @@ def test_internal_error_in_the_places_of_a_cause_costs_only_that_cause():
 def test_earliest_wrong_step_is_shown():
     first, second = FakeTrial().journal.events[:2]
     steps = earliest(finds("late", WRONG_STEP, events=[first, second]), finds("early", WRONG_STEP, events=[first]))
-    assert explain(steps).kinds == ("early",)
+    assert kinds_of(explain(steps)) == ("early",)
 
 
 @pytest.mark.parametrize(
@@ -185,7 +186,7 @@ def test_line_explains_nothing_unless_it_has_run(tmp_path, seen, causes):
     file.write_text("sleep(300)\n")
     source = Source([file], seen=[(str(file), number) for number in seen])
     pitfall = finds("a", PITFALL, blamed=source.line(str(file), 1))
-    assert explain(pitfall, finds("b", SYMPTOM), source=source).causes == causes
+    assert texts_of(explain(pitfall, finds("b", SYMPTOM), source=source)) == causes
 
 
 @pytest.mark.release
@@ -212,7 +213,7 @@ def test_detectors_for_any_lab_say_nothing_about_raft():
     docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
     texts = [node.value for node in nodes if isinstance(node, ast.Constant) and node not in docstrings]
     assert not [text for text in texts if re.search(r"(?i)raft|paper|leader|\bterm\b|applyCh", str(text))]
-    assert present(PlainModel(Evidence(FakeTrial().journal, Source([]))), detectors.DETECTORS).causes == ()
+    assert texts_of(explain_model(PlainModel(Evidence(FakeTrial().journal, Source([]))), detectors.DETECTORS)) == ()
 
 
 # --- suspicions of the rules ---
@@ -235,7 +236,7 @@ def test_log_that_shrinks_for_an_overtaken_request_is_suspected(last, kinds):
     trial.arrive(request)
     trial.journal.saved(1, 1, bytes(40), b"")
     trial.answer(request, PlainReply(1, True))
-    assert explain_raft(trial).kinds == kinds
+    assert kinds_of(explain_raft(trial)) == kinds
     assert not effects_on_the_verdict(trial)
 
 
@@ -244,7 +245,7 @@ def test_claim_in_getstate_without_a_majority_is_suspected():
     for voter in (1, 2):
         trial.call(0, voter, RequestVoteArgs(1, 0), RequestVoteReply(1, False))
     trial.state(0, 1, True)
-    (cause,) = explain_raft(trial).causes
+    (cause,) = texts_of(explain_raft(trial))
     assert cause.startswith("server 0 said in GetState that it leads term 1")
     assert not effects_on_the_verdict(trial)
 
@@ -257,7 +258,7 @@ def test_leader_without_a_majority_is_asked_about_a_late_vote():
         trial.send(0, voter, RequestVoteArgs(2, 0), RequestVoteReply)
     trial.answer(late, RequestVoteReply(1, True))
     trial.append(0, 1, 2)
-    (cause,) = explain_raft(trial).causes
+    (cause,) = texts_of(explain_raft(trial))
     assert re.fullmatch(r"the paper forbids this: .*: did it count the vote for term 1 that arrived at \S+ s\?", cause)
 
 
@@ -268,7 +269,7 @@ def test_follower_whose_start_returns_a_wrong_term_is_not_said_to_lead():
     trial = FakeTrial()
     trial.state(1, 1, False)
     trial.offer(1, "x", 1, 0)
-    (cause,) = explain_raft(trial).causes
+    (cause,) = texts_of(explain_raft(trial))
     assert cause.endswith("but the server was in term 1")
 
 
@@ -285,7 +286,7 @@ def test_leader_that_a_reply_has_deposed_may_ask_for_votes(is_deposed, virtual):
         trial.call(0, 2, appending(0, 1), PlainReply(2, False), saves=False)
     trial.now += 0.2
     trial.send(0, 1, RequestVoteArgs(3 if is_deposed else 2, 0), RequestVoteReply)
-    assert explain_raft(trial).kinds == (() if is_deposed else ("needless election",))
+    assert kinds_of(explain_raft(trial)) == (() if is_deposed else ("needless election",))
     assert bool(effects_on_the_verdict(trial)) == (virtual and not is_deposed)
 
 

@@ -13,14 +13,15 @@ import pytest
 
 from conftest import REPOSITORY
 from labrpc.harness.stacks.frames import paused_garbage_collector
-from labrun.trials.examination import Examination
-from labrun.trials.trial_run import LabTest
-from labrun.trials.world_run import no_output
+from labrun.explain import explain
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import LabTest, TrialSettings
 from support.changes import REFERENCE, changed
 from support.decoys import write_with_decoys
+from support.diagnosis import texts_of
 from support.paths import BROKEN, SOLUTIONS, copy_sources
 from support.solutions import solutions
-from support.virtual_trials import trial_of
+from support.virtual_trials import run_failing, trial_of
 
 
 @pytest.fixture(autouse=True)
@@ -31,19 +32,16 @@ def _quiet(monkeypatch):
 @paused_garbage_collector()
 def explanation(raft, test, seed, *, recorded=True):
     """Return the lines that explain a failure, with each line's text in place of its number; None after a pass."""
-    trial = trial_of(raft, test, paper="fail", keep_journal=True)
-    trial.seed = seed
-    with chdir(raft.parent), no_output():
-        try:
-            trial.run()
+    settings = trial_of(raft, test, seed, paper="fail", keep_journal=True, is_hidden=True)
+    with chdir(raft.parent):
+        result = run_trial(settings)
+        if result.error is None:
             return None
-        except Exception as e:
-            if recorded:
-                trial.record_changes(LabTest(), e)
-            found = Examination(trial, e).explain()
+        found = explain(result, LabTest() if recorded else None)
     lines = [line.partition("  #")[0].strip() for line in raft.read_text().splitlines()]
     place = re.compile(rf"(?:\S*[/\\]with(?:out)?[/\\])?{raft.name}:(\d+)")
-    return [place.sub(lambda at: f"<{lines[int(at[1]) - 1]}>", text) for text in (*found.facts, *found.causes)]
+    texts = *found.failure.facts, *texts_of(found)
+    return [place.sub(lambda at: f"<{lines[int(at[1]) - 1]}>", text) for text in texts]
 
 
 def check_decoys(folder, text, test, decoy_seeds):
@@ -115,11 +113,9 @@ def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
     future = "from __future__ import annotations\n"
     conditions = "def unused(self):\n" + "    if self.ofTheRaft: pass\n" * 200
     raft.write_text(changed(REFERENCE, {future: future + conditions}))
-    trial = trial_of(raft, "TestBasic3A")
-    trial.solutions = solutions(raft, service)
-    with no_output(), pytest.raises(AssertionError) as failed:
-        trial.run()
-    trial.record_changes(LabTest(), failed.value)
-    facts = "\n".join(Examination(trial, failed.value).explain().facts)
+    settings = TrialSettings(
+        solutions(raft, service), REPOSITORY / "tests/test_3a.py", "TestBasic3A", 1, is_hidden=True
+    )
+    facts = "\n".join(explain(run_failing(settings), LabTest()).failure.facts)
     assert re.search(r"server \d's service  `not leads or killed\(\)` was .*\(kv.server\.py:\d+\)", facts)
     assert "ofTheRaft" not in facts

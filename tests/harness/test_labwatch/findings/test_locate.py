@@ -14,13 +14,12 @@ from conftest import REPOSITORY, Lab
 from labgrade.results import grades
 from labgrade.results.texts import describe_test, repeat_on_windows
 from labrpc.harness.stacks.frames import paused_garbage_collector
+from labrun.explain import Explanation, explain
 from labrun.record import Cause
-from labrun.trials.examination import Examination
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
-from labrun.trials.world_run import no_output
-from labwatch.findings.explanation import Explanation
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import LabTest, TrialSettings
 from support.changes import INHERITED, MARK, changed, edit, marked_line
+from support.diagnosis import texts_of
 from support.paths import SOLUTIONS
 from support.solutions import solutions
 
@@ -34,14 +33,10 @@ OTHER_NAMES = {
 def explain_first_failure(raft: Path, test: str, service: Path | None = None) -> Explanation:
     for seed in range(1, 9):
         file = REPOSITORY / f"tests/test_{test[-2:].lower()}.py"
-        trial = VirtualTimeRun(solutions(raft, service), file, test, seed, lambda line: None, paper="fail")
-        try:
-            with no_output():
-                trial.run()
-        except Exception as e:
-            trial.record_changes(LabTest(), e)
-            found = Examination(trial, e).explain()
-            assert len(found.facts) <= 6
+        result = run_trial(TrialSettings(solutions(raft, service), file, test, seed, paper="fail", is_hidden=True))
+        if result.error is not None:
+            found = explain(result, LabTest())
+            assert len(found.failure.facts) <= 6
             return found
     pytest.fail("no trial fails")
 
@@ -273,7 +268,7 @@ def test_facts_name_the_line_whatever_the_fields_are_called(raft: Path, mistake:
     edit(raft, old, new)
     number = marked_line(raft)
     raft.write_text(re.sub(r"self\.(\w+)", lambda m: f"self.{OTHER_NAMES.get(m[1], m[1])}", raft.read_text()))
-    facts = explain_first_failure(raft, test).facts
+    facts = explain_first_failure(raft, test).failure.facts
     assert re.search(fact.replace("@", rf"myraft\.py:{number}"), "\n".join(facts)), "\n".join(facts)
 
 
@@ -316,14 +311,14 @@ def test_facts_name_the_line_in_other_styles(tmp_path: Path, mistake: str) -> No
     raft = Path(shutil.copy(SOLUTIONS / "styles" / style, tmp_path / "myraft.py"))
     edit(raft, old, new)
     number = marked_line(raft)
-    facts = "\n".join(explain_first_failure(raft, test).facts)
+    facts = "\n".join(explain_first_failure(raft, test).failure.facts)
     assert re.search(fact.replace("@", rf"myraft\.py:{number}"), facts), facts
 
 
 def test_facts_are_about_the_server_that_the_cause_names(raft: Path) -> None:
     edit(raft, "if self.votes > len(self.peers) // 2:", "if self.votes > len(self.peers):")
     found = explain_first_failure(raft, "TestInitialElection2A")
-    assert {fact.split("  ")[1] for fact in found.facts} == {re.match(r"server \d", found.causes[0])[0]}
+    assert {fact.split("  ")[1] for fact in found.failure.facts} == {re.match(r"server \d", texts_of(found)[0])[0]}
 
 
 def test_exception_in_a_helper_names_the_handler(raft: Path) -> None:
@@ -331,7 +326,7 @@ def test_exception_in_a_helper_names_the_handler(raft: Path) -> None:
     edit(raft, "    def ticker(", helpers)
     edit(raft, "if i > self.lastIndex() or self.term(i) != entry.Term:", f"if self.has(i) != entry.Term:{MARK}")
     number = marked_line(raft)
-    facts = "\n".join(explain_first_failure(raft, "TestBasicAgree2B").facts)
+    facts = "\n".join(explain_first_failure(raft, "TestBasicAgree2B").failure.facts)
     assert re.search(rf"raised the exception.* in term .* from has .* from AppendEntries \(myraft.py:{number}\)", facts)
 
 
@@ -374,7 +369,7 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
 def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str, cause: str) -> None:
     edit(raft, old, new)
     edit(raft, "e.Encode(self.votedFor)", "e.Encode(None)" if "None" in old else "e.Encode(self.votedFor)")
-    first, *others = explain_first_failure(raft, test).causes
+    first, *others = texts_of(explain_first_failure(raft, test))
     remarks = [other for other in others if other.startswith("remark: ")]
     assert any(re.search(cause, found) for found in (first, *remarks))
 
@@ -423,7 +418,7 @@ def test_facts_follow_the_operation_of_a_service(tmp_path: Path, old: str, new: 
     edit(tmp_path / "server.py", old, new)
     number = marked_line(tmp_path / "server.py")
     found = explain_first_failure(REPOSITORY / "raft/raft.py", test, tmp_path)
-    output = "\n".join([*found.facts, *found.causes])
+    output = "\n".join([*found.failure.facts, *texts_of(found)])
     assert re.search(said.replace("@", rf"server\.py:{number}"), output), output
     assert "without passing it to Start" not in output
 

@@ -7,11 +7,11 @@ import pytest
 from labrun import HOME
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
-from labrun.trials.examination import Examination
-from labrun.trials.virtual_time import VirtualTimeRun, Window
+from labrun.trials.trial_settings import TrialSettings, Window
 from labwatch.findings.origins.trail import message_behind
 from support.diagnosis import is_service, lab_and_file_of
 from support.paths import SOLUTIONS
+from support.virtual_trials import run_or_raise
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -20,9 +20,7 @@ def recorded_model(path, test):
     lab, file = lab_and_file_of(test)
     own = lab.subject if is_service(path / "server.py" if path.is_dir() else path) else lab.pieces[0]
     found = Solutions.of(*(locate.find(str(path) if p == own else p.default, HOME, p) for p in lab.pieces))
-    trial = VirtualTimeRun(found, file, test, 1, lambda line: None, window=Window())
-    trial.run()
-    return Examination(trial).model
+    return run_or_raise(TrialSettings(found, file, test, 1, window=Window())).model
 
 
 def test_number_that_a_field_has_from_a_message_leads_to_its_sender():

@@ -14,7 +14,7 @@ import pytest
 from kvraft._harness.history import Operation, describe
 from labrun import HOME
 from labrun.labs.lab2.variables.log_layout import find_log
-from labrun.trials.virtual_time import VirtualTimeRun, Window
+from labrun.trials.trial_settings import TrialSettings, Window
 from labwatch import picture
 from labwatch.journal import Took
 from labwatch.picture import page, write
@@ -26,6 +26,7 @@ from support.fake_recording import change, entry
 from support.paths import STYLES
 from support.pictures import HOSTILE, PictureTrial, evaluate, panel
 from support.solutions import solutions
+from support.virtual_trials import run_or_raise
 
 REFERENCE = HOME / "raft/raft.py"
 
@@ -63,10 +64,9 @@ def open_trial(chromium: Browser, folder: Path, raft: Path, test: str) -> Page:
     """Record one of the SCENARIOS, and open its picture."""
     (folder / "scenarios.py").write_text(SCENARIOS)
     service = "kvraft" if test.endswith("3A") else None
-    trial = VirtualTimeRun(solutions(raft, service), folder / "scenarios.py", test, 1, print, window=Window())
-    trial.run()
-    assert trial.journal
-    write(folder / "page.html", page(trial.journal.lines(test=test), trial.recording))
+    result = run_or_raise(TrialSettings(solutions(raft, service), folder / "scenarios.py", test, 1, window=Window()))
+    assert result.journal
+    write(folder / "page.html", page(result.journal.lines(test=test), result.recording))
     return chromium.open(folder / "page.html")
 
 

@@ -7,8 +7,6 @@ import marshal
 import pytest
 
 from labrun.labs.lab3.stand_in.probe import FoundExtras
-from labrun.trials.trial_run import LabTest
-from labrun.trials.world_run import failure_of
 from labwatch import journal as j
 from labwatch.picture import page, stand_in_logs, write
 from labwatch.picture.stand_in_logs import StandInLogs
@@ -18,6 +16,7 @@ from support import browser
 from support.browser import Browser
 from support.paths import SOLUTIONS
 from support.pictures import PictureTrial, evaluate, page_data, panel, three_groups
+from support.virtual_trials import run_or_raise
 from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, walk_of
 from tools.traps.finding import target_for
 
@@ -26,11 +25,10 @@ CONTROLLER = SOLUTIONS / "plain_shards/shardctrler"
 
 
 def run_on_stand_in(target, scenario, *, keep_journal=True):
-    run = target.new_run(scenario, 1, keep_journal=keep_journal)
-    run.extras = FoundExtras()
-    assert failure_of(run, LabTest()) is None
-    assert run.uses_stand_in
-    return run
+    settings = target.settings_for(scenario, 1, keep_journal=keep_journal, is_hidden=True, extras=FoundExtras())
+    result = run_or_raise(settings)
+    assert result.uses_stand_in
+    return result
 
 
 def log_of(terms, base=0):
@@ -44,8 +42,8 @@ def terms_after(changes):
 
 
 def test_walk_of_a_controller_has_the_clerks_calls_and_the_logs():
-    run = run_on_stand_in(target_for("4A", CONTROLLER), walk_of('cfg.walk.begin(1, "Leave", [1])'))
-    data = page_data(page(run.journal.lines(**run.trial.evidence())))
+    result = run_on_stand_in(target_for("4A", CONTROLLER), walk_of('cfg.walk.begin(1, "Leave", [1])'))
+    data = page_data(page(result.journal.lines(**result.trial.evidence())))
     calls = zip(data["messages"]["sender"], data["messages"]["method"], strict=True)
     assert ("client 1", "ShardCtrler.Leave") in {(data["texts"][who], data["texts"][method]) for who, method in calls}
     assert [owner["server"] for owner in data["fields"]["owners"]] == [0, 1, 2]
@@ -83,7 +81,7 @@ def test_walk_takes_the_same_course_with_a_journal():
     target = target_for("3B", PLAIN_SERVICE)
     walk = target.walk(2)
     plain, recorded = (run_on_stand_in(target, walk, keep_journal=keep) for keep in (False, True))
-    assert plain.work == recorded.work
+    assert plain.length.events == recorded.length.events
     assert list(map(str, plain.trial.events)) == list(map(str, recorded.trial.events))
 
 

@@ -15,10 +15,12 @@ from typing import Any
 import pytest
 
 from conftest import REPOSITORY
-from labrun.trials import virtual_time
+from labrun.explain import reruns
+from labrun.explain.reruns import rerun
 from labrun.trials.trial_recorder import TrialRecorder
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun, Window
+from labrun.trials.trial_result import TrialResult
+from labrun.trials.trial_run import new_run
+from labrun.trials.trial_settings import LabTest, Window
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.source import Source
@@ -26,7 +28,7 @@ from labwatch.state.inspection import MAX_KEYS, Inspector
 from labwatch.state.recording import Owner, Recording, fields_after
 from labwatch.state.values import PRESENT, Opaque, path_text
 from support.paths import SOLUTIONS
-from support.virtual_trials import trial_of
+from support.virtual_trials import run_failing, run_or_raise, trial_of
 
 SERVER = Owner("server", 0, 1)
 
@@ -326,13 +328,10 @@ def test_exception_has_the_state_from_before_the_release_of_its_lock(tmp_path: P
 # --- in trials ---
 
 
-def failed_and_repeated(raft: Path, test: str) -> VirtualTimeRun:
-    trial = trial_of(raft, test)
-    with pytest.raises(AssertionError) as failed:
-        trial.run()
-    assert trial.recording is None
-    trial.record_changes(LabTest(), failed.value)
-    return trial
+def failed_and_repeated(raft: Path, test: str) -> TrialResult:
+    result = run_failing(trial_of(raft, test))
+    assert result.recording is None
+    return rerun(result, LabTest())
 
 
 @pytest.mark.parametrize(
@@ -350,12 +349,13 @@ def failed_and_repeated(raft: Path, test: str) -> VirtualTimeRun:
 def test_recorded_run_has_the_same_events(raft: Path | str, test: str, race_share: float | None) -> None:
     traces = []
     for window in (None, Window()):
-        trial = trial_of(raft, test, race_share=race_share, window=window)
-        with suppress(AssertionError), trial._recorded():
-            trial.simulate(LabTest(), trace=True)
-        traces.append(trial.events)
-    assert trial.recording.error is None
-    assert len(trial.recording.changes) > 100
+        run = new_run(trial_of(raft, test, race_share=race_share, window=window))
+        with suppress(AssertionError), run._recorded():
+            run.simulate(LabTest(), trace=True)
+        traces.append(run.events)
+    recording = run.result().recording
+    assert recording.error is None
+    assert len(recording.changes) > 100
     assert traces[0] == traces[1]
 
 
@@ -368,12 +368,11 @@ def test_voters_in_a_defaultdict_and_the_lines_that_ran_are_recorded(tmp_path, r
     )
     text = text.replace("self.votes += 1\n", "self.votes += 1; self.voters[args.Term].add(peer)\n")
     (raft := tmp_path / "myraft.py").write_text(text)
-    trial = trial_of(raft, "TestInitialElection2A", race_share=race_share, window=Window())
-    trial.run()
-    voted = [change for change in trial.recording.changes if change.field == "voters" and change.new is PRESENT]
+    result = run_or_raise(trial_of(raft, "TestInitialElection2A", race_share=race_share, window=Window()))
+    voted = [change for change in result.recording.changes if change.field == "voters" and change.new is PRESENT]
     assert {change.origin.line.function for change in voted} == {"askForVote"}
-    source = trial.source()
-    assert all(source.has_run(line) for change in trial.recording.changes for line in change.origin.stack)
+    source = result.source
+    assert all(source.has_run(line) for change in result.recording.changes for line in change.origin.stack)
     assert [source.has_run(source.head(name)) for name in ("RequestVote", "InstallSnapshot")] == [True, False]
 
 
@@ -381,7 +380,7 @@ def test_voters_in_a_defaultdict_and_the_lines_that_ran_are_recorded(tmp_path, r
 def test_long_trial_is_recorded_only_before_its_failure(monkeypatch: pytest.MonkeyPatch) -> None:
     raft = SOLUTIONS / "broken/half_the_votes_are_enough.py"
     whole: Recording = failed_and_repeated(raft, "TestReElection2A").recording
-    monkeypatch.setattr(virtual_time, "MAX_RECORDED_EVENTS", 500)
+    monkeypatch.setattr(reruns, "MAX_RECORDED_EVENTS", 500)
     part: Recording = failed_and_repeated(raft, "TestReElection2A").recording
     assert whole.since == 0 < part.since <= part.changes[0].time
     assert len(part.changes) < len(whole.changes)
@@ -399,11 +398,11 @@ def test_repetition_does_not_stop_in_a_debugger() -> None:
     before = sys.gettrace()
     sys.settrace(trace)
     try:
-        trial = failed_and_repeated(SOLUTIONS / "broken/half_the_votes_are_enough.py", "TestReElection2A")
+        result = failed_and_repeated(SOLUTIONS / "broken/half_the_votes_are_enough.py", "TestReElection2A")
         assert sys.gettrace() is trace
     finally:
         sys.settrace(before)
-    assert trial.recording.changes
+    assert result.recording.changes
     assert len(files) == 3
 
 

@@ -18,9 +18,10 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import TESTS
@@ -29,20 +30,16 @@ from labrun.command_line.options import RACE_SHARE, Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt
 from labrun.isolated.judge import run as isolated
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
-from labrun.trials.world_run import failure_of, no_output
+from labrun.trials.hiding import no_output
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import TrialSettings
 from labrun.trials_table import table
 
 from ..traps.finding import target_for, tests_of
 from . import mistakes
 from .mistakes import Mistake
 
-MODES = {
-    "tests": VirtualTimeRun,
-    "race": partial(VirtualTimeRun, race_share=RACE_SHARE),
-    "isolated": isolated.IsolatedRun,
-}
+MODES: dict[str, dict[str, Any]] = {"tests": {}, "race": {"race_share": RACE_SHARE}, "isolated": {"isolate": True}}
 SHORTEST_TESTS = {
     "2A": "TestInitialElection2A",
     "2B": "TestBasicAgree2B",
@@ -67,10 +64,10 @@ def _trials(target: Target, mode: str, first_seed: int) -> Iterator[bool]:
     for seed in itertools.count(first_seed):
         for test in tests:
             file = TESTS / PARTS[target.part].file
-            trial = MODES[mode](target.solutions, file, test, seed, lambda line: None, paper="fail", part=target.part)
+            settings = TrialSettings(target.solutions, file, test, seed, paper="fail", part=target.part, is_hidden=True)
             with paused_garbage_collector():
-                has_failed = failure_of(trial, LabTest()) is not None
-            yield has_failed or bool(trial.rules and trial.rules.warnings)
+                result = run_trial(replace(settings, **MODES[mode]))
+            yield result.error is not None or bool(result.rules and result.rules.warnings)
 
 
 def _scenarios(target: Target, source: str, seed: int) -> Iterator[bool]:

@@ -15,36 +15,45 @@ from screens import Failure
 STAGES = ("trial", "hidden runs", "examining", "rest")
 
 TIME_STAGES = """
-import collections, functools, pkgutil, time
+import collections, contextlib, functools, pkgutil, time
 
 SECONDS = collections.Counter()
-METHODS = [
+FUNCTIONS = [
     ("trial", "labrun.items.lifecycle.judging:Judging", "judge"),
+    ("hidden runs", "labrun.explain", "rerun"),
+    ("hidden runs", "labrun.items.lifecycle.explaining", "rerun"),
+    ("examining", "labrun.items.lifecycle.explaining", "explain"),
+    ("examining", "labrun.explain.reruns", "_points_to_base"),
+    # release 1.12
     ("hidden runs", "labrun.trials.virtual_time:VirtualTimeRun", "record_changes"),
     ("hidden runs", "labrun.trials.virtual_time:VirtualTimeRun", "record_above_base"),
     ("examining", "labrun.trials.examination:Examination", "explain"),
     ("examining", "labrun.trials.examination:Examination", "points_to_base"),
 ]
 
-def timed(stage, method):
-    @functools.wraps(method)
+def timed(stage, function):
+    @functools.wraps(function)
     def call(*args, **kwargs):
         __tracebackhide__ = True
-        began = time.process_time()
+        began = uncounted()
         try:
-            return method(*args, **kwargs)
+            return function(*args, **kwargs)
         finally:
-            SECONDS[stage] += time.process_time() - began
+            seconds = uncounted() - began  # without the stages inside this one
+            SECONDS[stage] += seconds
     return call
 
+def uncounted():
+    return time.process_time() - SECONDS.total()
+
 def pytest_collection_finish():
-    for stage, path, name in METHODS:
-        owner = pkgutil.resolve_name(path)
-        if hasattr(owner, name):  # not in every version
+    for stage, path, name in FUNCTIONS:
+        with contextlib.suppress(ImportError, AttributeError):  # not in every version
+            owner = pkgutil.resolve_name(path)
             setattr(owner, name, timed(stage, getattr(owner, name)))
 
 def pytest_unconfigure():
-    SECONDS["rest"] = time.process_time() - SECONDS.total()
+    SECONDS["rest"] = uncounted()
     pathlib.Path({file!r}).write_text(json.dumps(SECONDS))
 """
 """A plugin that writes the CPU time of each stage to a file. The rest includes the start of Python and pytest."""

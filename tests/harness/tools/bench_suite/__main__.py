@@ -46,8 +46,8 @@ from pathlib import Path
 home = Path(sys.argv[1])
 sys.path.insert(0, str(home))
 from labrun import HOME, solution
-from labrun.isolated.judge.run import IsolatedRun
-from labrun.trials.virtual_time import VirtualTimeRun
+if not hasattr(solution, "find"):  # up to release 1.12, the package has it
+    from labrun.solution import locate as solution
 assert home.resolve() == HOME.resolve(), HOME
 found = solution.find(sys.argv[2], Path())
 
@@ -60,6 +60,22 @@ def arguments(has_service):
     from labrun.catalog.lab3 import SERVICE
     from labrun.solution.solutions import Solutions
     return Solutions.of(found, solution.find("kvraft", home, SERVICE)) if has_service else Solutions.of(found), {}
+
+
+if (home / "labrun/trials/trial_settings.py").exists():
+    from labrun.trials.trial_run import run_trial
+    from labrun.trials.trial_settings import TrialSettings
+
+    def run(*args, **options):
+        result = run_trial(TrialSettings(*args, **options))
+        if result.error is not None:
+            raise result.error
+else:  # up to release 1.12
+    from labrun.isolated.judge.run import IsolatedRun
+    from labrun.trials.virtual_time import VirtualTimeRun
+
+    def run(*args, isolate, **options):
+        (IsolatedRun if isolate else VirtualTimeRun)(*args, lambda line: None, **options).run()
 
 
 def used():
@@ -76,12 +92,10 @@ for line in sys.stdin:
     file, tests, seed, isolate, race, paper = json.loads(line)
     solutions, more = arguments(Path(file).name.startswith("test_3"))
     share = 0.0 if race else None
-    kind = IsolatedRun if isolate else VirtualTimeRun
     began = used()
     for test in tests:
         gc.disable()  # as the plugin does: a world is collected after its trial
-        trial = kind(solutions, Path(file), test, seed, lambda line: None, race_share=share, paper="fail" if paper else "off", **more)
-        trial.run()
+        run(solutions, Path(file), test, seed, isolate=isolate, race_share=share, paper="fail" if paper else "off", **more)
         gc.enable()
     print(used() - began, flush=True)
 """

@@ -15,7 +15,6 @@ import pickle
 import signal
 import time
 import traceback
-import warnings
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -23,12 +22,12 @@ from typing import Literal, TypeVar, get_args
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.command_line.options import Amount
+from labrun.explain import explain
 from labrun.record import COSTLY, cause_of, message_of
-from labrun.trials.examination import Examination
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
-from labrun.trials.world_run import no_output
 from labrun.stored_finding import LAB_WARNING
+from labrun.trials.trial_result import TrialResult
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import LabTest, TrialSettings
 
 from .changes import add_probes
 from .hunting import hunt
@@ -149,35 +148,31 @@ def _reaching(mutant: Mutant, baselines: Iterable[Baseline]) -> Iterator[Baselin
 
 def _run_test(copy: Copy, test: str, seed: int, *, explain: bool = False) -> Finding:
     lines: list[str] = []
-    trial = VirtualTimeRun(copy.solutions_for(test), test_file(test), test, seed, lines.append, paper="fail")
-    with paused_garbage_collector(), no_output(), warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        try:
-            trial.run()
-        except Exception as e:
-            cause = cause_of(e)
-            step = "crash" if cause in CRASHES else "paper" if cause == "paper" else "lab"
-            if not explain:
-                return Finding(step, test, message_of(e), is_failure=True)
-            if cause not in COSTLY:
-                trial.record_changes(LabTest(), e)
-            return _failure(step, trial, caught, e)
+    settings = TrialSettings(copy.solutions_for(test), test_file(test), test, seed, paper="fail", is_hidden=True)
+    with paused_garbage_collector():
+        result = run_trial(settings, out=lines.append)
+        if result.error is not None:
+            return _failure(result, is_explained=explain)
     warned = [
-        *trial.rules.warnings.values(),
-        *trial.rules.hints,
-        *([trial.findings.busy_loop.message(trial.source())] if trial.findings.busy_loop else []),
+        *result.rules.warnings.values(),
+        *result.rules.hints,
+        *([result.seen.busy_loop.message(result.source)] if result.seen.busy_loop else []),
         *(line.strip() for line in lines if LAB_WARNING in line),
-        *(f"{warning.category.__name__}: {warning.message}" for warning in caught),
+        *(f"{warning.category.__name__}: {warning.message}" for warning in result.warnings),
     ]
     return Finding("warning", test, warned[0]) if warned else Finding("none")
 
 
-def _failure(step: Step, trial: VirtualTimeRun, caught: list[warnings.WarningMessage], error: Exception) -> Finding:
-    loop = [trial.findings.busy_loop.message(trial.source())] if trial.findings.busy_loop else []
-    found = Examination(trial, error, caught).explain()
-    output = str(error), *found.facts, *loop, *found.causes
-    causes = *loop, *found.causes
-    return Finding(step, trial.test, message_of(error), causes, is_failure=True, output=output)
+def _failure(result: TrialResult, *, is_explained: bool) -> Finding:
+    error, test = result.error, result.settings.test
+    cause = cause_of(error)
+    step: Step = "crash" if cause in CRASHES else "paper" if cause == "paper" else "lab"
+    if not is_explained:
+        return Finding(step, test, message_of(error), is_failure=True)
+    found = explain(result, None if cause in COSTLY else LabTest())
+    causes = tuple(finding.text for finding in found.causes)
+    output = str(error), *found.failure.facts, *causes
+    return Finding(step, test, message_of(error), causes, is_failure=True, output=output)
 
 
 def in_fork(items: Iterator[T]) -> list[T]:

@@ -16,9 +16,9 @@ from labrun.record import message_of
 from labrun.scenario import Scenario
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
-from labrun.trials.world_run import failure_of, no_output
+from labrun.trials.hiding import no_output
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import TrialSettings
 
 
 class Result(NamedTuple):
@@ -63,13 +63,11 @@ def look(target: Target, name: str, seed: int) -> Sighting:
 
 @paused_garbage_collector()
 def _run_test(target: Target, test: str, seed: int) -> Sighting:
-    trial = VirtualTimeRun(
-        target.solutions, TESTS / PARTS[target.part].file, test, seed, lambda line: None, paper="fail"
-    )
-    failure = failure_of(trial, LabTest())
-    if failure is not None:
-        return Sighting(Result(message_of(failure)), seed, has_failed=True)
-    return Sighting(Result(next((f"warning: {kind}" for kind in trial.rules.warnings), "")), seed, has_failed=False)
+    file = TESTS / PARTS[target.part].file
+    result = run_trial(TrialSettings(target.solutions, file, test, seed, paper="fail", is_hidden=True))
+    if result.error is not None:
+        return Sighting(Result(message_of(result.error)), seed, has_failed=True)
+    return Sighting(Result(next((f"warning: {kind}" for kind in result.rules.warnings), "")), seed, has_failed=False)
 
 
 def _run_scenario(target: Target, name: str, seed: int) -> Sighting:

@@ -17,13 +17,12 @@ from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.watchers.standstills import is_standstill
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.finding import WRONG_STEP, Finding
-from labwatch.findings.present import present
 from labwatch.source import Source
 from labwatch.source.lines import Complaint, Line
 from raft.api import ApplyMsg
 from raft.raft import LogEntry
 from support.changes import INHERITED, PLAIN, changed, write_raft
-from support.diagnosis import Diagnosed, diagnose, read, verdict
+from support.diagnosis import Diagnosed, diagnose, explain_model, read, texts_of, verdict
 from support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending
 from support.observed_trial import observe_trial
 from support.paths import SOLUTIONS
@@ -36,7 +35,7 @@ def diagnose_first_failure(raft: Path, test: str, seeds: int = 6) -> Diagnosed:
 
 
 def likely(evidence: Evidence) -> tuple[str, ...]:
-    return present(RaftModel(evidence), DETECTORS).causes
+    return texts_of(explain_model(RaftModel(evidence), DETECTORS))
 
 
 STYLES = SOLUTIONS / "styles"

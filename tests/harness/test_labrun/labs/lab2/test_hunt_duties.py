@@ -8,17 +8,19 @@ import pytest
 
 from conftest import Lab
 from labrun.command_line.options import Amount
+from labrun.explain import explain
 from labrun.hunt import search
 from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.printing import as_test
 from labrun.hunt.search import Hunt
 from labrun.scenario import Scenario
-from labrun.trials.examination import Examination
-from labrun.trials.virtual_time import Window
+from labrun.trials.trial_settings import Window
 from support.changes import INHERITED, changed, write_raft
+from support.diagnosis import kinds_of, texts_of
 from support.paths import SOLUTIONS
 from support.raft_hunts import outcomes_of, run_function, walk
 from support.solutions import solutions
+from support.virtual_trials import run_failing
 
 BEGINNING = "walk.elect(0)", "sleep(0.3)"
 DEPOSED = walk(
@@ -74,13 +76,9 @@ def test_only_a_duty_shows_the_mistake(name: str) -> None:
 )
 def test_explanation_of_a_neglected_duty_names_the_line(name: str, cause: str, word: str) -> None:
     target, failed = first_failure(name)
-    trial = target.new_run(failed.scenario, failed.seed)
-    trial.window = Window()
-    with pytest.raises(AssertionError) as raised:
-        trial.run()
-    explanation = Examination(trial, raised.value).explain()
-    assert explanation.kinds[0] == cause
-    assert any(word in fact and f"({name}.py:" in fact for fact in explanation.facts)
+    explanation = explain(run_failing(target.settings_for(failed.scenario, failed.seed, window=Window())))
+    assert kinds_of(explanation)[0] == cause
+    assert any(word in fact and f"({name}.py:" in fact for fact in explanation.failure.facts)
 
 
 def test_hunt_shrinks_a_neglected_duty_and_writes_a_test_for_it(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -206,10 +204,7 @@ def test_entries_of_older_terms_need_not_be_applied_without_a_command() -> None:
 def test_operation_that_stays_with_a_cut_off_leader_is_explained(name: str, kind: str, place: str) -> None:
     target = Target(solutions(service=SOLUTIONS / f"broken_services/{name}.py"), "3A")
     failed = next(outcome for outcome in outcomes_of(target, "leaves_a_leader_that_is_cut_off") if outcome.kind)
-    trial = target.new_run(failed.scenario, failed.seed)
-    trial.window = Window()
-    with pytest.raises(AssertionError, match="has not returned") as raised:
-        trial.run()
-    explanation = Examination(trial, raised.value).explain()
-    assert explanation.kinds[0] == kind
-    assert any(f"{place}{name}.py:" in text for text in (*explanation.facts, *explanation.causes))
+    settings = target.settings_for(failed.scenario, failed.seed, window=Window())
+    explanation = explain(run_failing(settings, match="has not returned"))
+    assert kinds_of(explanation)[0] == kind
+    assert any(f"{place}{name}.py:" in text for text in (*explanation.failure.facts, *texts_of(explanation)))

@@ -17,6 +17,7 @@ from support.changes import PLAIN, REFERENCE, changed, write_raft
 from support.paths import SOLUTIONS
 from support.raft_hunts import walk
 from support.solutions import solutions
+from support.virtual_trials import run_or_raise
 from tools.traps.finding import target_for
 
 CORRECT = [*sorted(SOLUTIONS.glob("styles/*.py")), *sorted(SOLUTIONS.glob("right/[!_]*.py"))]
@@ -83,9 +84,8 @@ def test_steps_are_legal_for_a_server_that_is_down_or_missing():
 
 def test_commands_flow_to_a_leader_that_is_cut_off_and_to_its_successor():
     lines = "walk.elect(0)", "random_commands.start(0.05)", "walk.cut_off(0)", "walk.wait_for_leader()", "sleep(0.8)"
-    trial = Target(solutions(), "2B").new_run(walk(*lines), 1, keep_journal=True)
-    trial.run()
-    accepted = [e for e in trial.journal.events if getattr(e, "leads", False) and getattr(e, "command", 0) >= 1000]
+    result = run_or_raise(Target(solutions(), "2B").settings_for(walk(*lines), 1, keep_journal=True))
+    accepted = [e for e in result.journal.events if getattr(e, "leads", False) and getattr(e, "command", 0) >= 1000]
     terms = [e.term for e in accepted]
     assert terms != sorted(terms), "the old leader gets commands after the new one"
     assert len({e.command for e in accepted}) == len(accepted) > 20

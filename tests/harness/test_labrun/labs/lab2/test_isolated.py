@@ -10,10 +10,11 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labrun.isolated.judge import run as isolated_run
-from labrun.isolated.judge.run import IsolatedRun
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
+from labrun.trials.trial_settings import TrialSettings
 from support.paths import SOLUTIONS
+from support.virtual_trials import run_failing
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="servers are started as POSIX has it")
 
@@ -56,8 +57,6 @@ def test_lock_taken_twice_is_found_with_isolated_servers(seed: int) -> None:
     """The tickers of all servers wait for a lock that they hold. Some servers are asked for it again after their Kill."""
     found = locate.find(SOLUTIONS / "broken/getstate_deadlocks.py", Path())
     test = REPOSITORY / "tests/test_2a.py", "TestInitialElection2A"
-    trial = IsolatedRun(Solutions.of(found), *test, seed, out=lambda line: None)
-    with pytest.raises(AssertionError, match="has not returned"):
-        trial.run()
-    places = {(waits[2], holds[2]) for _, _, waits, holds in trial.findings.self_deadlocks}
+    result = run_failing(TrialSettings(Solutions.of(found), *test, seed, isolate=True), match="has not returned")
+    places = {(waits[2], holds[2]) for _, _, waits, holds in result.seen.self_deadlocks}
     assert places == {("Raft.GetState", "Raft.ticker")}

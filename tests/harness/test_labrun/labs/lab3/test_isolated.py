@@ -12,8 +12,10 @@ from conftest import REPOSITORY
 from labrun.isolated.judge import run
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
+from labrun.trials.trial_settings import TrialSettings
 from labwatch import journal
 from support.solutions import find_service, solutions
+from support.virtual_trials import run_or_raise
 
 SHORT_TEST = """
 def TestShort3B(make_config):
@@ -50,23 +52,25 @@ def TestDelete3A(make_config):
 """
 
 
-@pytest.mark.parametrize("kind", [run.IsolatedRun, run.RealTimeIsolatedRun])
-def test_deleted_client_frees_its_process(tmp_path: Path, kind: type[run.IsolatedRun]) -> None:
+@pytest.mark.parametrize("sim", [True, False])
+def test_deleted_client_frees_its_process(tmp_path: Path, sim: bool) -> None:
     (tmp_path / "test_delete.py").write_text(DELETING_TEST)
-    kind(solutions(service="kvraft"), tmp_path / "test_delete.py", "TestDelete3A", 1, print).run()
+    file = tmp_path / "test_delete.py"
+    run_or_raise(TrialSettings(solutions(service="kvraft"), file, "TestDelete3A", 1, sim=sim, isolate=True))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", [run.IsolatedRun, run.RealTimeIsolatedRun])
-def test_service_runs_on_a_raft_without_kill_and_is_observed(tmp_path: Path, kind: type[run.IsolatedRun]) -> None:
+@pytest.mark.parametrize("sim", [True, False])
+def test_service_runs_on_a_raft_without_kill_and_is_observed(tmp_path: Path, sim: bool) -> None:
     (tmp_path / "test_short.py").write_text(SHORT_TEST)
     raft = locate.find("tests/harness/staff/solutions/styles/without_kill.py", REPOSITORY)
     service = find_service("kvraft", REPOSITORY)
-    trial = kind(Solutions.of(raft, service), tmp_path / "test_short.py", "TestShort3B", 1, print, keep_journal=True)
+    test = tmp_path / "test_short.py", "TestShort3B"
+    settings = TrialSettings(Solutions.of(raft, service), *test, 1, sim=sim, isolate=True, keep_journal=True)
     with warnings.catch_warnings(action="error"):  # the Raft's threads are no leaks
-        trial.run()
-    assert trial.journal is not None
-    events = list(trial.journal.events)
+        result = run_or_raise(settings)
+    assert result.journal is not None
+    events = list(result.journal.events)
     started = {event.index: event.command for event in events if isinstance(event, journal.Took)}
     applied = [event for event in events if isinstance(event, journal.Applied)]
     assert {event.index for event in applied} == set(started)

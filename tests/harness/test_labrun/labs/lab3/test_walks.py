@@ -19,11 +19,11 @@ from labrun.hunt.search import Hunt
 from labrun.hunt.shrink import smaller
 from labrun.labs.lab3.stand_in.probe import FoundExtras
 from labrun.scenario import Scenario
-from labrun.trials.trial_run import LabTest
-from labrun.trials.world_run import failure_of, no_output
+from labrun.trials.hiding import no_output
 from labwatch import journal as j
 from support.changes import PLAIN, changed
 from support.paths import SOLUTIONS, STYLES
+from support.virtual_trials import run_or_raise
 from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, edited, reason_for_own_raft, run_walk, walk_of
 from tools.traps import finding
 from tools.traps.finding import target_for
@@ -111,9 +111,8 @@ def test_changed_command_has_its_effect_on_the_stand_in(before, after, tmp_path)
 
 def test_server_restarts_inside_a_save():
     lines = "cfg.sleep(0.2)", APPEND[0], "cfg.walk.restart_in_save(0, 1, 2)"
-    run = target_for("3B", PLAIN_SERVICE).new_run(walk_of(*lines), 1)
-    assert failure_of(run, LabTest()) is None
-    assert any("crashes inside a Save" in line for line in run.trial.events)
+    result = run_or_raise(target_for("3B", PLAIN_SERVICE).settings_for(walk_of(*lines), 1, is_hidden=True))
+    assert any("crashes inside a Save" in line for line in result.trial.events)
 
 
 @pytest.mark.parametrize(("factor", "message"), [(1, ""), (20, "logs were not trimmed")])
@@ -213,11 +212,10 @@ def election_time(raft: str, tmp_path: Path) -> float:
     lines = [
         f"cfg.walk.elect({server}) or cfg.sleep(0.01) or 1 / (cfg.Leader() == {server})" for server in (0, 1, 2, 0)
     ]
-    run = target.new_run(walk_of(*lines), 1, keep_journal=True)
-    run.extras = FoundExtras("the test says so")
-    assert failure_of(run, LabTest()) is None
-    assert not run.rules.findings
-    notes = [e for e in run.journal.events if isinstance(e, j.Noted)]
+    extras = FoundExtras("the test says so")
+    result = run_or_raise(target.settings_for(walk_of(*lines), 1, keep_journal=True, extras=extras, is_hidden=True))
+    assert not result.rules.findings
+    notes = [e for e in result.journal.events if isinstance(e, j.Noted)]
     first = next(e.time for e in notes if e.text.startswith("elect "))
     return max(e.time for e in notes if e.text.startswith("elect ")) - first
 
@@ -274,9 +272,8 @@ def test_history_that_is_too_hard_to_decide_is_no_failure(monkeypatch):
     file = HOME / "kvraft/_harness/scenarios/walk.py"
     impatient = changed(file.read_text(), {"MAX_SEARCH = 300_000": "MAX_SEARCH = 1"})
     monkeypatch.setitem(pinned_files.PINNED, str(file), impatient.encode())
-    run = target_for("3A", PLAIN_SERVICE).new_run(walk_of(*APPEND, *APPEND), 1)
-    assert failure_of(run, LabTest()) is None
-    assert run.trial.judgement.verdict == "unknown"
+    result = run_or_raise(target_for("3A", PLAIN_SERVICE).settings_for(walk_of(*APPEND, *APPEND), 1, is_hidden=True))
+    assert result.trial.judgement.verdict == "unknown"
 
 
 # --- hunts ---

@@ -13,17 +13,18 @@ from conftest import REPOSITORY
 from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.stacks.threads import AwaitedLock, Place, ThreadFacts, number_of
 from labrun.catalog.lab4 import CONTROLLER_LAB, SHARDED_LAB
+from labrun.explain import explain, reruns
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
-from labrun.trials import virtual_time
-from labrun.trials.examination import Examination
-from labrun.trials.inspection import inspect_trial
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_result import TrialResult
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import LabTest, TrialSettings
 from raft.persister import Persister
 from shardkv._harness.hangs import Hang, describe_threads
 from support.changes import write_service
+from support.diagnosis import kinds_of, texts_of
 from support.paths import SOLUTIONS
+from support.virtual_trials import run_and_inspect, run_failing
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -157,15 +158,15 @@ def _quiet(monkeypatch):
     monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
 
 
-def trial_of(tmp_path: Path, test: str, seed: int = 1, **pieces: Path) -> VirtualTimeRun:
-    """Make a trial of the lab or of TESTS. `pieces` are named as their options; the others are the references."""
+def trial_of(tmp_path: Path, test: str, seed: int = 1, **pieces: Path) -> TrialSettings:
+    """Return a trial of the lab or of TESTS. `pieces` are named as their options; the others are the references."""
     lab = CONTROLLER_LAB if test == "TestBasic" else SHARDED_LAB
     file = lab.tests / lab.parts[0].file
     if f"def {test}(" in TESTS:
         file = tmp_path / "test_own.py"
         file.write_text(TESTS)
     found = (locate.find(str(pieces.get(piece.key, piece.default)), REPOSITORY, piece) for piece in lab.pieces)
-    return VirtualTimeRun(Solutions.of(*found), file, test, seed, lambda line: None, part=lab.parts[0].name)
+    return TrialSettings(Solutions.of(*found), file, test, seed, part=lab.parts[0].name)
 
 
 def service(tmp_path: Path, methods: str) -> Path:
@@ -177,10 +178,8 @@ def line_with(text: str, file: Path) -> str:
     return f"{file.name}:{next(n for n, line in enumerate(file.read_text().splitlines(), 1) if text in line)}"
 
 
-def findings_of(trial: VirtualTimeRun):
-    trial.run()
-    trial.record_changes(LabTest(), None)
-    inspection = inspect_trial(Examination(trial))
+def findings_of(settings: TrialSettings):
+    inspection = run_and_inspect(settings)
     assert inspection.unchecked == ()
     return inspection.findings
 
@@ -191,15 +190,14 @@ class Failure(NamedTuple):
     causes: tuple[str, ...]
     kinds: tuple[str, ...]
     threads: str
+    result: TrialResult  # with its recording
 
 
-def failure_of(trial: VirtualTimeRun) -> Failure:
-    with pytest.raises(AssertionError) as raised:
-        trial.run()
-    trial.record_changes(LabTest(), raised.value)
-    found = Examination(trial, raised.value).explain()
-    threads = "\n".join(step for step in trial.trial.events if step.kind == "thread")
-    return Failure(str(raised.value), "\n".join(found.facts), found.causes, found.kinds, threads)
+def failure_of(settings: TrialSettings) -> Failure:
+    found = explain(run_failing(settings), LabTest())
+    result, facts = found.result, "\n".join(found.failure.facts)
+    threads = "\n".join(step for step in result.trial.events if step.kind == "thread")
+    return Failure(str(result.error), facts, texts_of(found), kinds_of(found), threads, result)
 
 
 # --- hangs ---
@@ -246,11 +244,10 @@ def test_wait_inside_the_reference_clerk_is_shown_at_the_line_that_calls_it(tmp_
 
 @pytest.mark.release
 def test_long_hang_is_recorded_from_before_its_operation_began(tmp_path, monkeypatch):
-    monkeypatch.setattr(virtual_time, "MAX_RECORDED_EVENTS", 20_000)
-    trial = trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, REFUSING))
-    failure = failure_of(trial)
-    recording = trial.recording
-    assert recording.since < trial.trial.hanging.called < recording.until < trial.journal.events[-1].time
+    monkeypatch.setattr(reruns, "MAX_RECORDED_EVENTS", 20_000)
+    failure = failure_of(trial_of(tmp_path, "TestMove", shardkv=service(tmp_path, REFUSING)))
+    result, recording = failure.result, failure.result.recording
+    assert recording.since < result.trial.hanging.called < recording.until < result.journal.events[-1].time
     assert "`gid == 101` was true" in failure.facts
 
 
@@ -300,20 +297,12 @@ def test_exception_names_its_server_and_blames_no_raft_for_what_follows(tmp_path
 def test_value_that_is_executed_twice_is_followed_through_both_groups(tmp_path):
     broken = BROKEN / "shard_travels_without_its_table.py"
     trials = (trial_of(tmp_path, "TestUnreliable2", seed, shardkv=broken) for seed in range(1, 10))
-    failure = failure_of(next(trial for trial in trials if fails(trial)))
+    failure = failure_of(next(trial for trial in trials if run_trial(trial).error is not None))
     assert failure.kinds == ("executed twice",)
     assert "made the request of InstallShards  in send_shards (shard_travels_without_its_table.py:" in failure.facts
     assert re.search(
         r"server \d+'s service  state.Shards\[\d\].Data\['\d'\] now contains '.{5}' 2 times", failure.facts
     )
-
-
-def fails(trial: VirtualTimeRun) -> bool:
-    try:
-        trial.run()
-    except AssertionError:
-        return True
-    return False
 
 
 def test_changed_configuration_is_shown_with_the_line_that_changes_it(tmp_path):

@@ -9,7 +9,7 @@ from labrun.command_line.options import Amount
 from labrun.hunt.execute import execute
 from labrun.hunt.printing import as_test
 from labrun.hunt.search import Hunt
-from labrun.trials.world_run import no_output
+from labrun.trials.hiding import no_output
 from support.paths import SOLUTIONS
 from test_labrun.labs.lab3.written_walks import PLAIN_SHARDS, edited
 from tools.traps.finding import run, target_for

@@ -9,6 +9,7 @@ from labrun.hunt.execute import Outcome
 from labrun.hunt.printing import as_test
 from labrun.scenario import Scenario
 from support.paths import SOLUTIONS
+from support.virtual_trials import run_or_raise
 from test_labrun.labs.lab3.written_walks import PLAIN_SHARDS, edited, run_walk, walk_of
 from tools.traps.finding import target_for
 
@@ -120,9 +121,8 @@ def test_lines_of_a_walk_repeat_it_exactly(part):
     target = target_for(part, PLAIN_SHARDS if part == "4B" else PLAIN_SHARDS.with_name("shardctrler"))
 
     def run(scenario):
-        trial = target.new_run(scenario, 5)
-        trial.run()
-        return trial.body.executed, [str(line) for line in trial.trial.events]
+        result = run_or_raise(target.settings_for(scenario, 5))
+        return result.settings.body.executed, [str(line) for line in result.trial.events]
 
     walk = target.walk(3)
     lines, log = run(walk)
@@ -133,11 +133,10 @@ def test_lines_of_a_walk_repeat_it_exactly(part):
 def test_comment_of_a_printed_walk_agrees_with_the_trial():
     target = target_for("4B", PLAIN_SHARDS)
     walk = walk_of('cfg.walk.move("b", 2)')
-    run = target.new_run(walk, 1, keep_journal=True)
-    run.run()
-    test = as_test(target, Outcome(walk, 1, lines=run.body.executed))
+    result = run_or_raise(target.settings_for(walk, 1, keep_journal=True))
+    test = as_test(target, Outcome(walk, 1, lines=result.settings.body.executed))
     assert "#   group 2 is gid 102, with servers 9 to 11\n" in test
     assert '"b" in 8' in test
-    assert run.journal.groups[range(9, 12)] == "group 102"
-    assert any("Move(8, 102)" in line for line in run.trial.events)
+    assert result.journal.groups[range(9, 12)] == "group 102"
+    assert any("Move(8, 102)" in line for line in result.trial.events)
     assert max(map(len, test.splitlines())) <= 80

@@ -2,13 +2,11 @@
 
 import pytest
 
-from labrun.trials import virtual_time
-from labrun.trials.examination import Examination
-from labrun.trials.inspection import inspect_trial
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun, Window
-from labrun.trials.world_run import failure_of
+from labrun.explain import explain, reruns
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import LabTest, TrialSettings, Window
 from support.solutions import solutions
+from support.virtual_trials import run_and_inspect
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft
 
@@ -197,10 +195,7 @@ def inspect(tmp_path):
     def run(test, names="", *more, paper="fail"):
         (tmp_path / "test_it.py").write_text(SCENARIOS)
         raft = solutions(write_raft(tmp_path, [*more, *named(names.split())]))
-        trial = VirtualTimeRun(raft, tmp_path / "test_it.py", test, 1, print, paper=paper, window=Window())
-        trial.run()
-        trial.record_changes(LabTest(), None)
-        return inspect_trial(Examination(trial))
+        return run_and_inspect(TrialSettings(raft, tmp_path / "test_it.py", test, 1, paper=paper, window=Window()))
 
     return run
 
@@ -330,13 +325,11 @@ def test_leader_that_only_says_that_it_leads_on_is_found(inspect, function, term
 
 @pytest.mark.release
 def test_wrong_step_before_a_flood_is_recorded_in_a_long_trial(tmp_path, monkeypatch):
-    monkeypatch.setattr(virtual_time, "MAX_RECORDED_EVENTS", 2000)
+    monkeypatch.setattr(reruns, "MAX_RECORDED_EVENTS", 2000)
     wrong_success = (
         "if not args.Entries and args.PrevLogIndex > self.last_index():\n    reply.Success = True\n    return"
     )
     raft = solutions(write_raft(tmp_path, [Variation("accepts each heartbeat", first={"take_entries": wrong_success})]))
     (tmp_path / "test_it.py").write_text(SCENARIOS)
-    trial = VirtualTimeRun(raft, tmp_path / "test_it.py", "TestFloodAfterHeartbeat2B", 1, print, keep_journal=True)
-    failure = failure_of(trial, LabTest())
-    trial.record_changes(LabTest(), failure)
-    assert "accepted a heartbeat after entry 2" in Examination(trial, failure).explain().found[0][1]
+    result = run_trial(TrialSettings(raft, tmp_path / "test_it.py", "TestFloodAfterHeartbeat2B", 1, keep_journal=True))
+    assert "accepted a heartbeat after entry 2" in explain(result, LabTest()).causes[0].text

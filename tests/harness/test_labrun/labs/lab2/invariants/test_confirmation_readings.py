@@ -2,12 +2,10 @@
 
 import pytest
 
-from labrun.trials.examination import Examination
-from labrun.trials.inspection import inspect_trial
-from labrun.trials.trial_run import LabTest
-from labrun.trials.virtual_time import VirtualTimeRun
+from labrun.trials.trial_settings import TrialSettings
 from support.changes import PLAIN, changed, write_raft
 from support.solutions import solutions
+from support.virtual_trials import run_and_inspect
 
 SCENARIOS = """
 def first_leader(cfg):
@@ -90,10 +88,8 @@ SILENT_LEADER = {
 def findings(folder, test, *edits):
     (folder / "test_it.py").write_text(SCENARIOS)
     raft = solutions(write_raft(folder, changed(PLAIN, *edits)))
-    trial = VirtualTimeRun(raft, folder / "test_it.py", test, 1, print, paper="fail")
-    trial.run()
-    trial.record_changes(LabTest(), None)
-    return [finding.kind for finding in inspect_trial(Examination(trial))[0]]
+    inspection = run_and_inspect(TrialSettings(raft, folder / "test_it.py", test, 1, paper="fail"))
+    return [finding.kind for finding in inspection.findings]
 
 
 @pytest.mark.parametrize(

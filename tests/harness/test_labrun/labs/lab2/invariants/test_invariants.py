@@ -8,11 +8,13 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
+from labrun.explain import explain
 from labrun.labs.lab2.diagnoses.wrong_steps import every_wrong_step
-from labrun.trials.examination import Examination
-from labrun.trials.virtual_time import Window
-from labrun.trials.world_run import no_output
+from labrun.trials.trial_result import TrialResult
+from labrun.trials.trial_run import run_trial
+from labrun.trials.trial_settings import Window
 from support.changes import MARK, PLAIN, changed, marked_line, write_raft
+from support.diagnosis import kinds_of
 from support.paths import SOLUTIONS
 from support.virtual_trials import inspected, trial_of
 
@@ -22,20 +24,13 @@ REFERENCE = (REPOSITORY / "raft/raft.py").read_text()
 EVENT_LOOP = (SOLUTIONS / "styles/events.py").read_text()
 
 
-def record(raft: Path, test: str, seed: int = 1, **options):
-    """Run a test with a recording. Return the trial, and what the test raised."""
-    run = trial_of(raft, test, window=Window(), **options)
-    run.seed = seed
-    try:
-        with no_output():
-            run.run()
-    except Exception as e:
-        return run, e
-    return run, None
+def record(raft: Path, test: str, seed: int = 1, **options) -> TrialResult:
+    """Run a test with a recording."""
+    return run_trial(trial_of(raft, test, seed, window=Window(), is_hidden=True, **options))
 
 
-def wrong_steps(run, error=None) -> set[tuple[str, int, str]]:
-    found = every_wrong_step(Examination(run, error).model)
+def wrong_steps(result: TrialResult) -> set[tuple[str, int, str]]:
+    found = every_wrong_step(result.model)
     return {(finding.kind, finding.blamed.number, finding.certainty) for finding in found}
 
 
@@ -201,7 +196,7 @@ def test_invariant_blames_the_line_of_a_mistake(tmp_path, mistake):
     line = marked_line(raft)
     found = set()
     for seed in range(1, 5):
-        found |= wrong_steps(*record(raft, test, seed))
+        found |= wrong_steps(record(raft, test, seed))
         if (kind, line, "proved") in found:
             return
     pytest.fail(f"no {kind!r} at line {line}: {found}")
@@ -214,13 +209,13 @@ def test_new_leader_may_begin_anywhere_but_must_set_next_index(tmp_path, reset, 
         "self.matchIndex = [], []": "self.matchIndex = [1] * 3, []",
         "self.nextIndex = [len(self.log)] * len(self.peers)": reset,
     }
-    run, error = record(write_raft(tmp_path, changed(PLAIN, edits)), "TestRejoin2B")
-    assert {kind for kind, _, _ in wrong_steps(run, error)} == kinds
+    result = record(write_raft(tmp_path, changed(PLAIN, edits)), "TestRejoin2B")
+    assert {kind for kind, _, _ in wrong_steps(result)} == kinds
 
 
 def test_saving_is_not_required_before_part_2c(tmp_path):
     raft = write_raft(tmp_path, changed(PLAIN, UNSAVED_VOTE))
-    assert wrong_steps(*record(raft, "TestInitialElection2A")) == set()
+    assert wrong_steps(record(raft, "TestInitialElection2A")) == set()
 
 
 @pytest.mark.release
@@ -238,19 +233,21 @@ def test_raft_under_a_service_is_inspected(tmp_path):
 def test_first_wrong_step_stands_above_the_facts_of_its_effect(tmp_path):
     raft = write_raft(tmp_path, changed(*MISTAKES["a snapshot removes one entry too few"][:2]))
     line = marked_line(raft)
-    run, error = record(raft, "TestSnapshotBasic2D")
-    found = Examination(run, error).explain()
-    assert found.kinds == ("snapshot moves entries",)
-    assert re.fullmatch(rf"first wrong step: .* in discardUpTo \(myraft.py:{line}\) from Snapshot .*", found.facts[0])
-    assert any("discardUpTo" not in fact for fact in found.facts[1:])  # the step's own facts are all there
+    result = record(raft, "TestSnapshotBasic2D")
+    found = explain(result)
+    assert kinds_of(found) == ("snapshot moves entries",)
+    assert re.fullmatch(
+        rf"first wrong step: .* in discardUpTo \(myraft.py:{line}\) from Snapshot .*", found.failure.facts[0]
+    )
+    assert any("discardUpTo" not in fact for fact in found.failure.facts[1:])  # the step's own facts are all there
 
 
 def test_wrong_step_without_an_effect_explains_no_failure(tmp_path):
     raft = write_raft(tmp_path, changed(PLAIN, UNSAVED_VOTE | {"    rf.go(rf.applier)\n": ""}))
     line = marked_line(raft)
-    run, error = record(raft, "TestPersist12C")
-    assert wrong_steps(run, error) == {("vote not saved", line, "proved")}
-    assert "first wrong step" not in str(Examination(run, error).explain().facts)
+    result = record(raft, "TestPersist12C")
+    assert wrong_steps(result) == {("vote not saved", line, "proved")}
+    assert "first wrong step" not in str(explain(result).failure.facts)
 
 
 # --- correct Rafts ---
@@ -379,10 +376,10 @@ CORRECT = {  # edits of the plain Raft, and the variables that must be confirmed
 @pytest.mark.parametrize("style", CORRECT)
 def test_correct_raft_in_an_unusual_style_has_no_wrong_step(tmp_path, style, test):
     edits, confirmed = CORRECT[style]
-    run, error = record(write_raft(tmp_path, changed(PLAIN, edits)), test)
-    assert error is None
-    assert wrong_steps(run) == set()
-    instances = Examination(run).model.reading.instances
+    result = record(write_raft(tmp_path, changed(PLAIN, edits)), test)
+    assert result.error is None
+    assert wrong_steps(result) == set()
+    instances = result.model.reading.instances
     assert [name for name in confirmed.split() if not any(getattr(each, name).changes for each in instances)] == []
 
 
@@ -396,13 +393,13 @@ def test_event_loop_may_take_a_lock_for_each_access_to_its_log(tmp_path):
             self.state.Log += rest
 """
     edits = {take: cut_and_restore + take, "        self.calls = []": "        self.small = threading.Lock()\n        self.calls = []"}  # fmt: skip
-    run, error = record(write_raft(tmp_path, changed(EVENT_LOOP, edits)), "TestBasicAgree2B")
-    assert (error, wrong_steps(run)) == (None, set())
+    result = record(write_raft(tmp_path, changed(EVENT_LOOP, edits)), "TestBasicAgree2B")
+    assert (result.error, wrong_steps(result)) == (None, set())
 
 
 def test_race_detector_and_critical_sections_observe_the_same_trial(tmp_path):
     raft = write_raft(tmp_path, changed(PLAIN, {"        with self.mu:\n            return self.currentTerm,": "        if True:\n            return self.currentTerm,"}))  # fmt: skip
-    run, _ = record(raft, "TestInitialElection2A", race_share=0.1)
-    assert run.findings.races
-    terms = [change for change in run.recording.changes if change.field == "currentTerm" and not change.is_initial]
-    assert len({run.recording.sections[change] for change in terms}) == len(terms) >= 3
+    result = record(raft, "TestInitialElection2A", race_share=0.1)
+    assert result.seen.races
+    terms = [change for change in result.recording.changes if change.field == "currentTerm" and not change.is_initial]
+    assert len({result.recording.sections[change] for change in terms}) == len(terms) >= 3

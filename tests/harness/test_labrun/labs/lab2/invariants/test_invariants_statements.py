@@ -6,7 +6,7 @@ import pytest
 
 from labrun.hunt.execute import execute
 from labrun.scenario import Scenario
-from labrun.trials.world_run import no_output
+from labrun.trials.hiding import no_output
 from support.raft_hunts import with_scenario
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft

@@ -12,9 +12,9 @@ import pytest
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.diagnoses.rules import broken_rule
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.present import present
 from labwatch.source import Source
 from raft.raft import AppendEntriesArgs, InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
+from support.diagnosis import explain_model, texts_of
 from support.fake_raft_trial import FakeTrial, PlainReply, appending
 from support.observed_trial import observe_trial
 from support.paths import BROKEN
@@ -96,7 +96,7 @@ def test_likely_cause_names_the_snapshot_after_which_entries_were_lost(trial: Fa
     heartbeats(trial, 1, 1)
     (tmp_path / "a.py").write_text("def InstallSnapshot(self, args, reply):\n    pass\n")
     evidence = Evidence(trial.journal, Source([tmp_path / "a.py"]), of_rules=trial.monitor.findings)
-    (cause,) = present(RaftModel(evidence), [broken_rule]).causes
+    (cause,) = texts_of(explain_model(RaftModel(evidence), [broken_rule]))
     assert cause.endswith("; see InstallSnapshot (a.py:1)")
 
 

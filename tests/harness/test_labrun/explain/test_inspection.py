@@ -5,16 +5,17 @@ from __future__ import annotations
 import json
 import re
 import shlex
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from conftest import REPOSITORY, Lab
-from labrun.trials.examination import Examination
-from labrun.trials.inspection import inspect_trial
-from labrun.trials.trial_run import LabTest
+from labrun.explain.inspection import inspect_trial
+from labrun.explain.reruns import rerun
+from labrun.trials.trial_settings import LabTest
 from support.changes import INHERITED, changed
-from support.virtual_trials import trial_of
+from support.virtual_trials import run_or_raise, trial_of
 
 FORGETS_VOTE = """
     def AppendEntries(self, args, reply):
@@ -82,11 +83,9 @@ def test_trial_that_passes_is_repeated_only_for_an_inspection(lab: Lab, option: 
 
 
 def test_trial_that_cannot_be_repeated_says_that_it_was_not_inspected() -> None:
-    trial = trial_of(REPOSITORY / "raft/raft.py", "TestInitialElection2A")
-    trial.run()
-    trial.test = "TestReElection2A"  # as if the solution had another source of randomness
-    trial.record_changes(LabTest(), None)
-    (reason,) = inspect_trial(Examination(trial)).unchecked
+    result = run_or_raise(trial_of(REPOSITORY / "raft/raft.py", "TestInitialElection2A"))
+    other = replace(result.settings, test="TestReElection2A")  # as if the solution had another source of randomness
+    (reason,) = inspect_trial(rerun(replace(result, settings=other), LabTest())).unchecked
     assert reason.startswith("not checked: the servers' steps, because a repetition of the trial ended differently")
 
 
