@@ -39,6 +39,7 @@ QUICK_FILES = (
     "test_labsim/test_world.py",
     # the journal, and what it shows
     "test_labwatch/detectors/test_slips.py",
+    "test_labwatch/findings/test_finding_diagnoses.py",
     "test_labwatch/findings/test_findings.py",
     "test_labwatch/source",
     "test_labwatch/state",

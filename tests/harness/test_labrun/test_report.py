@@ -9,10 +9,11 @@ from typing import Any
 import pytest
 
 from conftest import Lab
-from labrun.record import Record
+from labrun.record import Record, converted, from_line, to_line
 from labrun.report import MOST_LOGS
 from labrun.stored_finding import StoredFinding, printed_warning, warning_of
 from support.changes import INHERITED, changed
+from support.released import RELEASED
 
 FAILS_SOMETIMES = """
     def GetState(self):
@@ -158,6 +159,28 @@ def test_record_of_an_earlier_release_gets_its_findings_from_the_public_fields()
     record = Record(nodeid="", test="TestA", trial=0, seed=1, mode="virtual", outcome="passed").with_findings(found)
     assert record.warnings == ("the paper forbids this: it voted twice", "LeakWarning: a thread")
     assert (record.broken_rules, record.remarks) == (("two votes",), ("needless election: too early",))
-    earlier = record.changed(all_findings=(), lines=tuple(f"  {line}" for line in record.printed_warnings))
+    earlier = converted(record.changed(all_findings=(), lines=tuple(f"  {line}" for line in record.printed_warnings)))
     assert earlier.printed_warnings == record.printed_warnings
     assert len(record.printed_warnings) == 3
+
+
+@pytest.mark.parametrize("has_findings", [True, False], ids=["as written", "without all_findings"])
+def test_record_of_release_1_12_keeps_its_failure_and_its_causes(has_findings: bool) -> None:
+    """In release 1.12, `all_findings` has the causes, and only the documented fields have the failure."""
+    fields = json.loads((RELEASED / "failure-1.12.json").read_bytes())
+    (cause,) = fields["all_findings"] if has_findings else fields.pop("all_findings")
+    record = from_line(json.dumps(fields).encode())
+
+    failure = record.failure
+    assert (failure.name, failure.kind, failure.place) == (fields["mistake"], cause["kind"], fields["mistake_place"])
+    assert failure.code == fields["code"]
+    for name in ("facts", "fact_ranks", "fact_code"):
+        assert list(getattr(failure, name)) == fields[name] != []
+    assert record.first_excerpt.title == fields["shown_code"]["excerpts"][0]["title"]
+    assert [(each.text, each.kind, each.brief) for each in record.found_by("diagnosis")] == [
+        (cause["text"], cause["kind"], cause["brief"]) if has_findings else (cause["text"], "", None)
+    ]
+
+    written = json.loads(to_line(record))
+    assert [name for name in fields if name != "all_findings" and written[name] != fields[name]] == []
+    assert from_line(to_line(record)) == record
