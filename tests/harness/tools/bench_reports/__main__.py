@@ -2,6 +2,7 @@
 
     python -m tests.harness.tools.bench_reports FOLDER
     python -m tests.harness.tools.bench_reports FOLDER --times [--only PATTERN]
+    python -m tests.harness.tools.bench_reports FOLDER --second
 
 The first run mutates random statements (mutation/changes.py) until enough mutants fail one of their lab's faster
 tests, and stores each failure in FOLDER. Later runs replay the stored failures, optionally with another version of
@@ -13,17 +14,21 @@ statement is replaced with `pass`.
 
 With --times, the tool instead divides the CPU time of each stored failure by that of the same test without the mistake.
 A service runs on the Raft that --raft names, as a student's service runs on her own. --python adds a second version.
+
+With --second, the tool plants a second mistake beside each stored one. It counts the pairs that lose their function:
+the screen names the first mistake's function when that mistake is alone, but not with both. The second mistake is
+quiet: alone, it passes the failure's command, although --inspect reports it in that run. It lies in another function
+of the plain Raft, on which a service then runs, too. With both mistakes, the test must fail with the same message,
+numbers aside. A failure for which no second mistake fits gets no pair. The first run draws the pairs with --seed and
+stores them in FOLDER/second; later runs replay them.
 """
 
 from __future__ import annotations
 
 import argparse
-import ast
-import difflib
 import multiprocessing
 import re
 import shlex
-import signal
 import sys
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -35,12 +40,12 @@ from random import Random
 from typing import NamedTuple
 
 from labrun.trials_table import table
-from screens import HARNESS, Failure, Hunk
+from screens import HARNESS, Failure
 
-from ..mutation.changes import find_changes, functions
+from ..mutation.changes import find_changes
+from .mutants import Score, hunk_of, repeat, run_briefly, score
+from .pairs import draw_pairs, print_losses
 from .times import print_times
-
-MAX_SECONDS = 25  # for one run. A few changes flood the network, and take minutes
 
 
 class Piece(NamedTuple):
@@ -65,11 +70,6 @@ PIECES = {
 }
 
 
-class Score(NamedTuple):
-    names_function: bool
-    shows_line: bool
-
-
 def draw_changes(option: str, solution: str, rng: Random) -> Iterator[Failure]:
     """Yield all changes of a solution in a random order, each with a command that ends at the first failure."""
     piece = PIECES[option]
@@ -80,33 +80,6 @@ def draw_changes(option: str, solution: str, rng: Random) -> Iterator[Failure]:
         yield replace(unchanged, hunks=(hunk_of(file, change.unchanged, change.edited),))
 
 
-def hunk_of(file: str, before: str, after: str) -> Hunk:
-    """Return a single change with as much context as it needs to be unique."""
-    context = 2
-    while True:
-        diff = difflib.unified_diff(before.splitlines(), after.splitlines(), n=context, lineterm="")
-        hunk = Hunk(file, tuple(diff)[3:])
-        if before.count(f"\n{hunk.without('+')}") == 1:
-            return hunk
-        context += 1
-
-
-def run_briefly(failure: Failure, python: str | None = None) -> Failure:
-    """Run a failure. After MAX_SECONDS, return it without a screen."""
-
-    def give_up(*_: object) -> None:
-        raise TimeoutError
-
-    signal.signal(signal.SIGALRM, give_up)
-    signal.alarm(MAX_SECONDS)
-    try:
-        return failure.run(python)
-    except TimeoutError:
-        return replace(failure, screen="")
-    finally:
-        signal.alarm(0)
-
-
 def first_failure(change: Failure) -> Failure | None:
     """Return a change with the command for its first failing test alone, or None if the tests pass."""
     command = re.search(r"^pytest .*", run_briefly(change).screen, re.MULTILINE)
@@ -115,7 +88,7 @@ def first_failure(change: Failure) -> Failure | None:
 
 def draw_failures(options: argparse.Namespace) -> None:
     options.folder.mkdir(parents=True)
-    with multiprocessing.Pool() as pool:
+    with multiprocessing.Pool(options.n) as pool:
         for option, piece in PIECES.items():
             changes = draw_changes(option, getattr(options, option), Random(options.seed))
             wanted = round(piece.share * options.failures)
@@ -124,27 +97,6 @@ def draw_failures(options: argparse.Namespace) -> None:
                 failures += filter(None, pool.imap(first_failure, batch))
             for number, failure in enumerate(failures):
                 failure.write(options.folder / f"{option}-{number:02}.txt")
-
-
-def score(failure: Failure) -> Score:
-    (hunk,) = failure.hunks
-    source = failure.changed_files()[hunk.file]
-    first = source[: source.index(f"\n{hunk.without('-')}")].count("\n") + 2
-    new_rows = (row for row in hunk.rows if not row.startswith("-"))
-    changed = {number: row[1:].strip() for number, row in enumerate(new_rows, first) if row.startswith("+")}
-    spans = (range(node.lineno, (node.end_lineno or 0) + 1) for _, node in functions(ast.parse(source)))
-    span = next(span for span in spans if min(changed) in span)
-    named = re.findall(rf"\b{re.escape(Path(hunk.file).name)}:(\d+)", failure.screen)
-    quoted = (rf"\b{number} \| +{re.escape(code[:12])}" for number, code in changed.items())
-    shows_line = any(re.search(row, failure.screen) for row in quoted)
-    return Score(shows_line or any(int(number) in span for number in named), shows_line)
-
-
-def repeat(file: Path, python: str | None) -> Failure:
-    failure = run_briefly(Failure.read(file), python)
-    if python is None and failure.screen:
-        failure.write(file)
-    return failure
 
 
 def row_of(title: str, scores: Sequence[Score]) -> list[str]:
@@ -166,7 +118,9 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=1, help="seed for choosing the mutations (default: 1)")
     parser.add_argument("--only", default="*", metavar="PATTERN", help="names of the stored failures (default: *)")
     parser.add_argument("--times", action="store_true", help="measure CPU times, and not where the screens lead")
+    parser.add_argument("--second", action="store_true", help="count how often a second mistake hides the first")
     parser.add_argument("--screens", type=Path, metavar="FOLDER", help="with --times: keep each last screen there")
+    parser.add_argument("-n", type=int, help="number of processes (default: one for each core)")
     for option, piece in PIECES.items():
         parser.add_argument(
             f"--{option}", default=piece.default, help=f"solution to mutate, relative to {HARNESS.name}/"
@@ -179,9 +133,16 @@ def main() -> None:
         failures = {file.stem: on_raft(Failure.read(file), options.raft) for file in files}
         print_times(failures, [sys.executable, *filter(None, [options.python])], options.screens)
         return
+    if options.second:
+        pairs = options.folder / "second"
+        with multiprocessing.Pool(options.n) as pool:
+            if not pairs.exists():
+                draw_pairs(sorted(options.folder.glob("*.txt")), pairs, options.seed, pool)
+            print_losses(sorted(pairs.glob(f"{options.only}.txt")), options.python, pool)
+        return
 
     by_piece, by_kind = defaultdict(list), defaultdict(list)
-    with multiprocessing.Pool() as pool:
+    with multiprocessing.Pool(options.n) as pool:
         for file, failure in zip(files, pool.imap(partial(repeat, python=options.python), files), strict=True):
             if failure.screen:
                 by_piece[file.stem.partition("-")[0]].append(score(failure))
