@@ -6,7 +6,7 @@ such as a missed agreement, joins the failures that have its diagnosis. A broken
 that has led to it, or the rule that has its diagnosis. A warning may join a finding of which it looks like an effect.
 A wrong result and a hang are different facts, so only a proof joins them.
 
-`likeness` makes this decision for two occurrences. The groups only choose what to show: verdicts and points count all trials.
+`likeness` decides this for two occurrences. The groups only choose what to show: verdicts and points count all trials.
 """
 
 from __future__ import annotations

@@ -178,7 +178,7 @@ class Record:
             mistake_place=failure.place,
             code=failure.code,
             shown_code=failure.shown_code,
-            groups=failure.table,
+            groups=() if failure.caption else failure.table,
             facts=with_facts.facts,
             fact_ranks=with_facts.fact_ranks,
             fact_code=with_facts.fact_code,
@@ -309,7 +309,8 @@ def facts_of(e: BaseException) -> str:
 def converted(record: Record) -> Record:
     """Complete the findings of a record from its documented fields. Earlier releases and the grader keep only those."""
     findings = record.all_findings or tuple(_findings_in_fields(record))
-    is_explained = record.mistake or record.code or record.facts or record.groups or record.shown_code
+    is_named = record.mistake or record.mistake_kind or record.mistake_place
+    is_explained = is_named or record.code or record.facts or record.groups or record.shown_code
     if is_explained and record.failure is NO_FAILURE:
         findings = (_failure_in_fields(record), *findings)
     if findings == record.all_findings and record.similar is None:

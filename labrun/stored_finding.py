@@ -84,6 +84,8 @@ class StoredFinding:
     fact_ranks: tuple[int, ...] = ()  # for each of the `facts`: 0 for the most telling one, and so on
     fact_code: tuple[str, ...] = ()  # for each of the `facts`: its line as "LINE | CODE", or ""
     table: tuple[str, ...] = ()  # rows about the state of the servers
+    caption: str = ""  # of the table, unless it is that of the groups
+    is_other_mistake: bool = False  # whether it is certainly wrong, but has no link to the failure
 
     def with_note(self, note: str) -> StoredFinding:
         """Return the finding with a sentence that says why it has no facts."""

@@ -65,6 +65,7 @@ class GroupedModel(PlainModel, Generic[OfGroup]):
         return replace(
             whole,
             group=servers,
+            whole=whole,
             events_of_group=GroupView(servers).of(whole.events),
             of_rules=[finding for finding in whole.of_rules if finding.group == servers],
             threads=[thread for thread in whole.threads if thread.server is None or thread.server in servers],

@@ -244,7 +244,7 @@ class Config(shared.Config, RaftGroup):
         self.fail(
             f"one({describe_command(cmd)}) failed to reach agreement",
             facts,
-            kind="no agreement" if retry else "",
+            kind="no agreement" if retry else "no progress",
             servers=[] if index == -1 else [leader],
         )
 

@@ -52,5 +52,6 @@ def stored(finding: Finding, text: str, found_by: FoundBy) -> StoredFinding:
         period=finding.period,
         advice=shown(finding.question) if found_by == "rules" else "",
         is_slip=finding.family is Family.SLIP,
+        is_other_mistake=finding.is_other_mistake,
         lines=tuple(dict.fromkeys(places)),
     )

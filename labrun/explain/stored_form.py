@@ -36,8 +36,9 @@ def store_failure(findings: Sequence[Finding], lines: Sequence[Highlight], resul
         kind = "exception" if place else ""
     elif main := main_finding(findings):
         kind, place = main.kind, most_telling_line(main, trial)
-    table = _aligned([row for finding in findings for row in finding.table])
-    failure = replace(failure, kind=shown(kind), place=shown(str(place or "")), table=table)
+    failure = replace(failure, kind=shown(kind), place=shown(str(place or "")))
+    if with_table := next((finding for finding in findings if finding.table), None):
+        failure = replace(failure, table=_aligned(with_table.table), caption=with_table.caption)
     reason = _why_facts_are_missing(result)
     return failure.with_note(reason) if reason else failure
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import copy
+from collections import UserString
 from collections.abc import Iterator
 from typing import Any
 
@@ -41,6 +42,20 @@ class FailureTexts:
         for n, (report, longrepr, sections) in enumerate(self._other_forms):
             self._other_forms[n] = report, report.longrepr, report.sections
             report.longrepr, report.sections = longrepr, sections
+
+
+def without_message(longrepr: Any, message: str) -> Any:
+    """Return a failure's text without the lines of its `message`, and with nothing for pytest's short summary."""
+    count = len(message.splitlines())
+    if isinstance(longrepr, str):
+        return UserString("\n".join(longrepr.split("\n")[count:]))  # pytest would put a str into the summary
+    shorter = copy.deepcopy(longrepr)
+    shorter.reprcrash = None
+    for traceback, *_ in getattr(shorter, "chain", ())[-1:]:
+        for entry in traceback.reprentries[-1:]:
+            errors = [number for number, line in enumerate(entry.lines) if line.startswith("E ")]
+            entry.lines = [line for number, line in enumerate(entry.lines) if number not in errors[:count]]
+    return shorter
 
 
 def _with_sections(longrepr: Any, sections: list[Section]) -> Any:

@@ -32,7 +32,7 @@ from labrun.command_line.settings import (
 )
 from labrun.items import WORKER
 from labrun.items.debugging.progress import progress_line
-from labrun.items.failure_text import FailureTexts
+from labrun.items.failure_text import FailureTexts, without_message
 from labrun.items.identities import Selection, open_channel
 from labrun.items.run_summary import (
     INSPECTION_TITLE,
@@ -399,7 +399,7 @@ class Terminal:
                 if first and screen:
                     rest = screen.rest(with_all_facts=is_verbose(self.config))
                     first.sections = [*filterfalse(is_explanation, first.sections), *rest]
-                self._format_reports(reporter, shown)
+                self._format_reports(reporter, shown, first)
             yield
         if warned:  # pytest shows only the output of failures
             self._write_sections(reporter, [section for section in warned.sections if self._is_shown(section)])
@@ -517,8 +517,14 @@ class Terminal:
         screen = fit_failure(record, whole_message or record.message, width, height)
         return screen if get_settings(self.config).picture else with_next_step(screen, record)
 
-    def _format_reports(self, reporter: pytest.TerminalReporter, shown: list[pytest.TestReport]) -> None:
-        """Wrap and colour the reports and warnings of lab tests that pytest is about to print."""
+    def _format_reports(
+        self, reporter: pytest.TerminalReporter, shown: list[pytest.TestReport], first: pytest.TestReport | None
+    ) -> None:
+        """Wrap and colour the reports and warnings of lab tests that pytest is about to print.
+
+        A terminal has shown each message when its test failed. The second time is in the failure's report, or for the
+        `first` failure on the last screen.
+        """
         from labrun.items.debugging.captured_output import without_shown_rows  # not above: it imports labwatch
 
         width = terminal_width(self.config)
@@ -526,7 +532,10 @@ class Terminal:
             if hasattr(report, "lab"):
                 sections = without_shown_rows(report.sections, self._shown_at_once.get(report.nodeid, []))
                 report.sections = self._formatted(sections)
-                report.longrepr = wrap_traceback(report.longrepr, width) if self._is_terminal else report.longrepr
+                if self._is_terminal and self._prints_sections:
+                    report.longrepr = without_message(report.longrepr, report.lab.message if report is first else "")
+                if self._is_terminal:
+                    report.longrepr = wrap_traceback(report.longrepr, width)
         for warning in reporter.stats.get("warnings", []):
             if self._is_terminal and warning.nodeid in self._selected.by_nodeid:
                 warning.message = "\n".join(wrap(warning.message, width - 2))  # pytest indents it

@@ -8,6 +8,7 @@ from __future__ import annotations
 import copy
 import re
 import textwrap
+from collections import UserString
 from collections.abc import Sequence
 from typing import Any
 
@@ -45,8 +46,8 @@ def count_rows(lines: Sequence[str], width: int) -> int:
 
 def wrap_traceback(longrepr: Any, width: int) -> Any:
     """Return a copy of a failure's text, which is a traceback or a string, with its messages wrapped."""
-    if isinstance(longrepr, str):
-        return "\n".join(wrap(longrepr, width))
+    if isinstance(longrepr, str | UserString):
+        return type(longrepr)("\n".join(wrap(str(longrepr), width)))
     wrapped = copy.deepcopy(longrepr)
     for traceback, *_ in getattr(wrapped, "chain", ()):
         for entry in traceback.reprentries:

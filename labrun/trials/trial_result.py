@@ -12,13 +12,15 @@ from warnings import WarningMessage
 
 from labrpc.harness.config import Trial
 from labrpc.harness.failures import kind_of
+from labrun.record import cause_of
 from labrun.solution.locate import Solution
-from labrun.trials.evidence import gather_evidence
+from labrun.trials.evidence import complaints_of_labgob, describe_error, has_facts, line_at
 from labrun.trials.trial_settings import TrialSettings
 from labrun.watchers.busy_loops import BusyLoop
 from labrun.watchers.rule_check import PaperBroken, RuleCheck
 from labwatch import Journal
-from labwatch.source import Source
+from labwatch.findings.evidence import Evidence
+from labwatch.source import SelfDeadlock, Source
 from labwatch.source.lines import CallSite
 
 if TYPE_CHECKING:
@@ -175,3 +177,62 @@ def new_rule_check(settings: TrialSettings, journal: Journal) -> RuleCheck | Non
     return RuleCheck(
         journal, rules, durable=settings.is_durable, virtual=settings.sim, reported=settings.reported_rules
     )
+
+
+def gather_evidence(result: TrialResult) -> Evidence:
+    """Return the evidence of a trial that has a journal."""
+    settings, error, journal, source = result.settings, result.error, result.journal, result.source
+    assert journal is not None
+    rules = result.checked_rules
+    references = settings.solutions.reference_files()
+    threads = result.trial.threads if result.trial else ()
+    return Evidence(
+        journal,
+        source,
+        recording=_usable_recording(result),
+        of_rules=rules.findings if rules else (),
+        error=None if error is None else describe_error(error, source),
+        failure=kind_of(error),
+        threads=[thread.outside(references) for thread in threads],
+        exits=list(result.trial.exits.values()) if result.trial else (),
+        locked_call=_locked_call(result, source),
+        self_deadlocks=_self_deadlocks(result, source),
+        complaints=complaints_of_labgob(result.warnings, source),
+        is_virtual=settings.sim,
+        durable=settings.is_durable,
+        has_busy_loop=result.seen.busy_loop is not None,
+        has_endless_loop=error is not None and cause_of(error) == "spin",
+        has_timed_out=error is not None and cause_of(error) == "timeout",
+        standstills=[(begin - journal.origin, end - journal.origin) for begin, end in result.seen.standstills],
+        has_stalls=result.has_stalls,
+        needs_stalls=result.needs_stalls,
+        needless_stalls=result.needless_stalls,
+        trusts_base=settings.solutions.trusts_base or result.uses_stand_in or result.omits_base,
+        references=references,
+        harness=result.trial,
+    )
+
+
+def _usable_recording(result: TrialResult) -> Recording | None:
+    """Return the trial's recording, unless it is incomplete, shows another run, or cannot explain the error."""
+    if result.recording is None or result.recording.error is not None:
+        return None
+    if not result.is_repeatable or not has_facts(result.error):
+        return None
+    return result.recording
+
+
+def _locked_call(result: TrialResult, source: Source) -> CallSite | None:
+    """Return the Call that a thread has made while it held a lock, if there was one."""
+    call = result.seen.locked_call
+    if call is None:
+        return None
+    return call._replace(line=source.line(call.line.file, call.line.number, call.line.function))
+
+
+def _self_deadlocks(result: TrialResult, source: Source) -> list[SelfDeadlock]:
+    """Return the threads that wait for a lock which they hold themselves."""
+    deadlocks = []
+    for thread, lock, waits_at, taken_at in result.seen.self_deadlocks:
+        deadlocks.append(SelfDeadlock(thread, lock, line_at(waits_at, source), line_at(taken_at, source)))
+    return deadlocks

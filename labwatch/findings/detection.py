@@ -8,6 +8,7 @@ A detector runs only when `link` reads its findings, so one whose findings would
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
@@ -16,7 +17,7 @@ from typing import Any, NamedTuple, TypeVar
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact, own_facts
 from labwatch.findings.finding import MAX_UNLINKED, ORIGIN, STALLED, Detector, Family, Finding, Link, no_cause
-from labwatch.findings.links import in_order_of_evidence, link_of, strength_of, was_cut_short
+from labwatch.findings.links import in_order_of_evidence, link_of, may_block, strength_of, was_cut_short
 from labwatch.findings.origins.choice import find_origin
 from labwatch.findings.stalls import list_stalled_lines
 from labwatch.findings.wording import has_happened
@@ -24,6 +25,7 @@ from labwatch.source import Line
 
 REMARK = "remark"  # the preamble of a finding without a link to the failure, such as a slip
 
+WAITS = ("no election", "no agreement", "no progress", "duty")  # kinds of failures
 MAX_CAUSES = 3  # the slips follow them
 
 Model = TypeVar("Model", bound=AnyModel)
@@ -51,8 +53,10 @@ def link(searches: Sequence[Search], trial: AnyModel) -> list[Finding]:
     )
     exceptions = [finding for finding in findings if finding.is_exception]
     others = [finding for finding in findings if not finding.is_exception]
-    linked = [*exceptions, *in_order_of_evidence(others)]
-    linked = _after_first_cause(_context_of(linked, trial), linked)
+    causes = in_order_of_evidence(others)
+    origins = _run(Detector(lambda trial: find_origin(trial, [*exceptions, *causes]), ORIGIN, Family.CONTEXT), trial)
+    stalls = _run(Detector(list_stalled_lines, STALLED, Family.CONTEXT), trial)
+    linked = _after_first_cause(list(stalls), [*exceptions, *origins, *causes])
 
     room = MAX_CAUSES
     for position, finding in enumerate(linked):
@@ -65,20 +69,31 @@ def link(searches: Sequence[Search], trial: AnyModel) -> list[Finding]:
     for finding in others:
         if finding.link is Link.NONE and finding.observation and not finding.needs_restart:
             remarks.append(replace(finding, question="", table=()).after(REMARK))
+    remarks.sort(key=lambda remark: not remark.is_other_mistake)
     slips = _first_slips(searches)
     if room == MAX_CAUSES:  # the report names no cause
         return [*linked, *slips, *(replace(finding, family=Family.SLIP) for finding in remarks[:room])]
     return [*linked, *remarks[:room], *slips]
 
 
-def _without_consequences(trial: AnyModel, searches: Iterable[Search]) -> Iterator[Finding]:
+def _without_consequences(trial: AnyModel, searches: Sequence[Search]) -> Iterator[Finding]:
     """Yield one finding of each detector, unless it follows from an earlier one whose link is at least as strong."""
     explained = _Explained()
     exception = None
+    missing_stage = functools.cache(lambda: _missing_stage(searches, trial))
+
+    def linked(finding: Finding) -> Finding:
+        link = link_of(finding, exception, trial)
+        stage = missing_stage() if link is Link.POSSIBLE and finding.recorded and not exception else None
+        return replace(finding, link=Link.NONE if stage and not may_block(finding, stage, trial) else link)
+
     for detector, findings in searches:
         if explained.hides(Link.PROVED, detector.kind, detector.family):
             continue
-        finding = _first_with_a_link(findings, explained, exception, trial)
+        unlinked, finding = _up_to_first_link(map(linked, findings), explained)
+        is_news = unlinked and (finding is None or (unlinked.is_other_mistake and unlinked.kind != finding.kind))
+        if unlinked and is_news and not explained.hides(Link.NONE, detector.kind, detector.family):
+            yield unlinked
         # A detector may rely on earlier ones, so a consequence also hides its internal error.
         if finding is None or explained.hides(finding.link, detector.kind, detector.family):
             continue
@@ -88,8 +103,6 @@ def _without_consequences(trial: AnyModel, searches: Iterable[Search]) -> Iterat
             finding = replace(finding, observation="")  # an earlier cause says more, but the stage's facts may help
         yield finding
 
-        if finding.link is Link.NONE:
-            continue
         if finding.observation:  # later facts should be about the servers that the user has just read about
             trial.named_servers += finding.servers
         # Without a recording, the blamed line may never have run, so it hides no other kind of finding.
@@ -110,21 +123,27 @@ class _Explained:
         return any(kind in self._links and self._links[kind] >= link for kind in kinds)
 
 
-def _first_with_a_link(
-    findings: Iterator[Finding], explained: _Explained, exception: Finding | None, trial: AnyModel
-) -> Finding | None:
-    """Return a detector's first finding that may explain the failure, or else its first one, with its `link`."""
-    unlinked: list[Finding] = []
-    for found in findings:
-        finding = replace(found, link=link_of(found, exception, trial))
+def _missing_stage(searches: Iterable[Search], trial: AnyModel) -> Finding | None:
+    """If the test has waited in vain, return the first stage that has not happened."""
+    error = trial.evidence.error
+    if error is None or error.is_broken_rule or trial.evidence.failure not in WAITS:
+        return None
+    for detector, _ in searches:
+        if detector.family is Family.STAGE and (stage := next(_run(detector, trial), None)):
+            return stage if stage.observation and stage.family is Family.STAGE else None
+    return None
+
+
+def _up_to_first_link(findings: Iterator[Finding], explained: _Explained) -> tuple[Finding | None, Finding | None]:
+    """Return a detector's first finding if it has no link, and its first one that may explain the failure."""
+    unlinked = None
+    for finding in islice(findings, MAX_UNLINKED):
         if explained.hides(finding.link, finding.kind):
             continue
         if finding.link is not Link.NONE:
-            return finding
-        unlinked.append(finding)
-        if len(unlinked) == MAX_UNLINKED:
-            break
-    return unlinked[0] if unlinked else None
+            return unlinked, finding
+        unlinked = unlinked or finding
+    return unlinked, None
 
 
 def _run(detector: Detector[Model], trial: Model) -> Iterator[Finding]:
@@ -150,13 +169,6 @@ def _without_references(finding: Finding, references: Container[str]) -> Finding
         quoted=own(finding.quoted),
         facts=list(own_facts(finding.facts, references)),
     )
-
-
-def _context_of(findings: Sequence[Finding], trial: AnyModel) -> list[Finding]:
-    """Return the line that has made an exception's wrong value, and the stalls that the failure needs."""
-    origins: Detector[AnyModel] = Detector(lambda trial: find_origin(trial, findings), ORIGIN, Family.CONTEXT)
-    stalls = Detector(list_stalled_lines, STALLED, Family.CONTEXT)
-    return [*_run(origins, trial), *_run(stalls, trial)]
 
 
 def _after_first_cause(context: Sequence[Finding], findings: Sequence[Finding]) -> list[Finding]:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
+
+from labwatch.trial_model import Call, CallModel
 
 if TYPE_CHECKING:
     from labrpc.harness.failures import FailureKind
@@ -44,6 +47,17 @@ class Evidence:
     harness: Any = None  # the Trial of the lab's harness, whose records only that lab's detectors know
     group: range | None = None  # the servers to which the evidence is restricted (labwatch.groups)
     events_of_group: Sequence[Event] = ()
+    whole: Evidence | None = None  # of all groups
+
+    @functools.cached_property
+    def events_by_number(self) -> dict[int, Event]:
+        """The events of all groups."""
+        return self.whole.events_by_number if self.whole else {event.number: event for event in self.journal.events}
+
+    @functools.cached_property
+    def all_calls(self) -> dict[int, Call]:
+        """The Calls by their numbers. A lab's own model may leave out those of clients, or those between groups."""
+        return self.whole.all_calls if self.whole else CallModel(self.events_by_number.values()).calls
 
     @property
     def events(self) -> Sequence[Event]:

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.fact import Fact
+from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import StateIndex
 from labwatch.messages import sent_fields
 from labwatch.source import Source
@@ -105,6 +106,10 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
             times = [each.events[-1].time for each in self.evidence.of_rules if each.certainty == "proved"]
             return Scene(max(times, default=math.inf), is_wrong_result=True)
         return Scene(is_wrong_result=self.evidence.failure == "wrong result")
+
+    def has_recovered_from(self, finding: Finding, until: float) -> bool:
+        """Whether a finding's servers were seen to be in order again after it, before a time (s) and the failure."""
+        return False
 
     def unchecked_steps(self) -> list[str]:
         """Lines that say what the inspections cannot judge in this trial, and why."""

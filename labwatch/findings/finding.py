@@ -7,14 +7,13 @@
 
 A question must not ask what the trial shows. `asking` takes its parts as `Doubt`s, and leaves out the answered ones.
 
-A lab runs its detectors with causes before their effects, and a diagnosis runs with the others of its family. A finding `explains` the kinds and families that follow from
-it, and a later finding of these is left out (labwatch.findings.detection).
+A lab runs its detectors with causes before their effects, and a diagnosis runs with the others of its family. A finding
+`explains` the kinds and families that follow from it, and a later one of these is left out.
 """
 
 from __future__ import annotations
 
 import importlib
-import itertools
 import pkgutil
 import sys
 import traceback
@@ -72,7 +71,7 @@ class Link(IntEnum):
     PROVED = auto()
 
 
-MAX_UNLINKED = 4  # findings of one detector, after which the search for a linked one ends
+MAX_UNLINKED = 20  # findings of one detector, after which the search for a linked one ends
 
 STRICT = "this rule is stricter than safety"
 """A caveat for a rule that the protocol requires, although a server can break it without a wrong result."""
@@ -127,7 +126,9 @@ class Finding:
     quoted: Line | None = None  # a line whose code the report shows, if none is blamed
     lines: Sequence[Line | None] = ()  # further lines to show
     facts: Sequence[Fact] = ()  # if the detector has read the recording itself
-    table: Sequence[Sequence[str]] = ()  # the state of the servers at the failure, which precedes the causes
+    table: Sequence[Sequence[str]] = ()  # the state of the servers at the failure
+    caption: str = ""  # of a table that follows the code, if it fits. A table without one precedes the causes
+    repetition: Finding | None = None  # of a rule's finding: the last one of the same kind
     recorded: Sequence[Change | Decision | Saved | Fact] = ()  # of a wrong step: the step itself, and then its context
 
     def __post_init__(self) -> None:
@@ -152,6 +153,11 @@ class Finding:
     def is_exception(self) -> bool:
         """Whether it has the solution's line that has raised the failure's exception."""
         return self.kind == EXCEPTION and self.quoted is not None
+
+    @property
+    def is_other_mistake(self) -> bool:
+        """Whether it is certainly a mistake, but nothing links it to the failure."""
+        return self.link is Link.NONE and self.certainty == "proved"
 
     def after(self, phrase: str) -> Finding:
         """Return the finding with a phrase before its sentence."""
@@ -257,24 +263,6 @@ def first_missing(stages: Iterable[Detector[Model]], model: Model) -> Finding | 
         for finding in stage(model):
             return finding
     return None
-
-
-def earliest(*detectors: Detector[Model]) -> Detector[Model]:
-    """Combine detectors of wrong steps. The earliest step comes first, because later ones may follow from it.
-
-    Each detector gives its first step, and further ones only while these may have been harmless.
-    """
-
-    def find(model: Model) -> list[Finding]:
-        steps: list[Finding] = []
-        for detector in detectors:
-            for step in itertools.islice(detector(model), MAX_UNLINKED):
-                steps.append(step)
-                if not step.needs_restart:
-                    break
-        return sorted(steps, key=lambda step: step.events[-1].number)
-
-    return Detector(find, "wrong step", WRONG_STEP)
 
 
 @dataclass(frozen=True)

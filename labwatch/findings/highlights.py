@@ -19,18 +19,16 @@ import ast
 from collections.abc import Iterator, Sequence
 from typing import Any, Literal, NamedTuple
 
-from labrpc.harness.stacks.source_files import is_docstring
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact, first_facts
 from labwatch.findings.finding import EXCEPTION, ORIGIN, STALLED, Family, Finding, Link
-from labwatch.findings.locate import functions_of, locate
+from labwatch.findings.locate import functions_of, is_helper, locate
 from labwatch.findings.same_visit import in_same_visit
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
 from labwatch.source.unreached import last_reached
 
 MAX_FUNCTIONS = 2  # besides a helper. More excerpts leave no room for the statements around their lines
-MAX_HELPER = 4  # statements. A function of this size seldom decides anything by itself
 OPERATORS = (ast.Compare, ast.BoolOp, ast.BinOp, ast.UnaryOp, ast.IfExp)
 
 
@@ -53,7 +51,7 @@ def choose_lines(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highligh
 
 
 def with_excerpts(findings: Sequence[Finding]) -> list[Finding]:
-    """Return the findings whose code a report shows: an exception, the first cause, and its origin or stall."""
+    """Return the findings whose code a report shows: an exception and its origin, the first cause, and a stall."""
     findings = [finding for finding in findings if finding.link is not Link.NONE]
     exceptions = [finding for finding in findings if finding.is_exception]
     context = [finding for finding in findings if finding.kind in (ORIGIN, STALLED)]
@@ -61,7 +59,8 @@ def with_excerpts(findings: Sequence[Finding]) -> list[Finding]:
     causes = [finding for finding in others if finding.observation]
     if not causes and not context:  # a finding without a sentence may still have a line, such as an endless loop
         causes = [finding for finding in others if finding.quoted or finding.facts or finding.events]
-    return [*exceptions, *causes[:1], *context]
+    origins = [finding for finding in context if finding.kind == ORIGIN]
+    return [*exceptions, *origins, *causes[:1], *(finding for finding in context if finding.kind == STALLED)]
 
 
 def find_highlights(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highlight, ...]:
@@ -115,6 +114,8 @@ def _facts_for_marks(finding: Finding, trial: AnyModel) -> list[Fact]:
     """
     named = {line.location for line in _named_lines(finding)}
     facts = [fact for fact in first_facts(locate(finding, trial)) if fact.stack]
+    if trial.evidence.is_hang:  # a condition that lets a thread pass does not block it
+        facts.sort(key=lambda fact: fact.is_routine and fact.has_code)
     return facts[:1] + [fact for fact in facts[1:] if not fact.is_routine or fact.stack[0].location in named]
 
 
@@ -249,23 +250,13 @@ def _caller_of_helper(line: Line, facts: Sequence[Fact], trial: AnyModel) -> Lin
     Screen: raft-Start.
     """
     stacks = [fact.stack for fact in facts if fact.stack[0].location == line.location]
-    if not stacks or not _is_helper(line, trial):
+    if not stacks or not is_helper(line, trial):
         return None
     callers = [caller for caller in stacks[0] if _function_of(caller, trial) != _function_of(line, trial)]
     for caller in callers:
-        if not _is_helper(caller, trial):
+        if not is_helper(caller, trial):
             return caller
     return callers[-1] if callers else None
-
-
-def _is_helper(line: Line, trial: AnyModel) -> bool:
-    """Whether the innermost function around a line has at most MAX_HELPER statements, including nested ones."""
-    functions = trial.evidence.source.functions_at(line)
-    if not functions:
-        return True
-    statements = [node for node in ast.walk(functions[0]) if isinstance(node, ast.stmt) and not is_docstring(node)]
-    statements.remove(functions[0])  # the `def` itself
-    return len(statements) <= MAX_HELPER
 
 
 def _comparisons_in_helpers(line: Line, trial: AnyModel) -> Iterator[Highlight]:
@@ -292,12 +283,18 @@ def _has_node(line: Line, kinds: tuple[type[ast.AST], ...], trial: AnyModel) -> 
 
 
 def _of_one_visit(highlights: Sequence[Highlight], trial: AnyModel) -> list[Highlight]:
-    """Replace the facts in one function by those of the first fact's visit. A line of another visit loses its fact."""
+    """Replace the facts in one function by those of the first fact's visit. A line of another visit loses its fact.
+
+    Only the line that has made a value keeps a note, with its own time.
+    """
     facts = [highlight.fact for highlight in highlights if highlight.fact]
     of_one_visit = []
     for highlight in highlights:
         if highlight.fact and trial.state:
-            highlight = highlight._replace(fact=in_same_visit(highlight.fact, facts[0], trial.state))
+            fact = highlight.fact
+            highlight = highlight._replace(fact=in_same_visit(fact, facts[0], trial.state))
+            if fact.is_source and highlight.fact is None and fact.time < facts[0].time:
+                highlight = highlight._replace(note=f"last at {fact.time:.3f} s: {fact.text}")
         if highlight not in of_one_visit:
             of_one_visit.append(highlight)
     return of_one_visit

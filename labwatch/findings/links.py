@@ -3,33 +3,36 @@
 A solution often has several mistakes, and most have done no harm in a given trial. A report that begins with one of
 those sends its reader to the wrong code. So each finding is compared with the failure's `Scene`, and gets a `Link`:
 
-    NONE       It has happened after the failure or on other servers, or its line has never run. Or it can only have
-               delayed a trial that has a wrong result, it needs a restart that has not come, or its detector has seen
-               that it had no effect. It is never first, gets no excerpt, and hides no other finding.
+    NONE       It has happened after the failure or on other servers, its servers have recovered from it, or its line
+               has never run. Or the code that has raised the exception, or that should have ended a wait, does not use
+               its field. Or it can only have delayed a trial that has a wrong result, it needs a restart that has not
+               come, or its detector has seen that it had no effect. It is never first, gets no excerpt, and hides no
+               other finding. If it is certainly wrong, one line calls it another mistake.
     PROVED     Its detector has seen its effect, or it is about the failed operation, that operation's handler or its
-               entry. It comes first.
+               entry, or about the messages that the test has counted. It comes first.
     POSSIBLE   Any other finding.
 
 Findings with the same link keep the order of the lab's detectors, which has causes before their effects. A finding
 hides its consequences only if their link is no stronger than its own.
 
-Only the failure's own exception precedes these findings. The needed stalls (labwatch.findings.stalls) and the origin of
-a wrong value (labwatch.findings.origins) are context, and follow the first of them.
+Only the failure's own exception and the origin of its bad value (labwatch.findings.origins) precede these findings. The
+needed stalls (labwatch.findings.stalls) are context, and follow the first of them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 
 from labwatch import journal as j
 from labwatch.findings.examined_model import AnyModel, Footprint
 from labwatch.findings.finding import Family, Finding, Link
-from labwatch.findings.locate import locate
+from labwatch.findings.locate import is_about_traffic, locate
 from labwatch.findings.state_index import MAX_TRANSITION_TIME, concerns
 from labwatch.findings.wording import has_happened
 from labwatch.source import Line
 from labwatch.state.recording import Change
 
+ABOUT_TOTALS = ("too slow", "RPCs for election", "RPCs for entries", "RPCs while idle", "RPC bytes")  # of a whole test
 MAX_PAUSE = 6.0  # s between two steps of a test that advances. The labs' tests let their clerks work for 5 s
 
 
@@ -55,12 +58,51 @@ def link_of(finding: Finding, exception: Finding | None, trial: AnyModel) -> Lin
         return Link.NONE
     if exception is not None and not _concerns_exception(finding, exception, trial):
         return Link.NONE
+    if _is_over(finding, trial):
+        return Link.NONE
+    if trial.evidence.failure in ABOUT_TOTALS and is_about_traffic(finding):  # it counts what the test has counted
+        return Link.PROVED
     if finding.family is Family.PITFALL:  # the detector of a pitfall reports only what has had its typical effect
         return Link.PROVED
     is_about_code = finding.family is Family.DEFECT or finding.blamed is not None
     if operation and is_about_code and _lies_on_way_of(operation, finding):
         return Link.PROVED
     return Link.POSSIBLE
+
+
+def may_block(step: Finding, stage: Finding, trial: AnyModel) -> bool:
+    """Whether a wrong step may have kept a stage from happening: the stage's code has the step, or uses its field.
+
+    A wrong matchIndex does not explain why a server applies none of its committed entries.
+    """
+    of_stage = [*_own_lines(stage), *filter(None, stage.places)]
+    of_stage += [line for fact in stage.facts for line in fact.stack[:1] if line.function != "__init__"]
+    change = step.recorded[0] if step.recorded else None
+    if not isinstance(change, Change) or not of_stage:
+        return True
+    functions = {(line.file, line.function) for line in of_stage}
+    if any((line.file, line.function) in functions for line in change.origin.stack[:2]):
+        return True
+    for line in of_stage:
+        if concerns(change, *trial.code.variables_in_function(line), *trial.code.variables_read(line)):
+            return True
+    return False
+
+
+def without_effects(steps: Iterable[Finding], trial: AnyModel) -> Iterator[Finding]:
+    """Leave out the wrong steps of a server whose state an earlier one has made wrong. `steps` are in order of time.
+
+    Correct code goes wrong on a wrong state: after a term has gone back, a server seems to change its vote.
+    """
+    corrupted: dict[int, Finding] = {}  # by server
+    for step in steps:
+        server = step.servers[0] if step.servers else -1
+        earlier = corrupted.get(server)
+        if earlier and earlier.blamed != step.blamed and not trial.has_recovered_from(earlier, step.events[0].time):
+            continue
+        if step.certainty == "proved" and step.has_effect and isinstance(step.recorded[0], Change):
+            corrupted[server] = step
+        yield step
 
 
 def strength_of(finding: Finding) -> Link:
@@ -90,6 +132,16 @@ def _is_step_of_test(event: j.Event) -> bool:
     return isinstance(event, j.Start | j.Crash | j.Connect | j.Partition)
 
 
+def _is_over(finding: Finding, trial: AnyModel) -> bool:
+    """Whether a step's servers have recovered from it before the failure. Saved state may do its harm much later."""
+    error = trial.evidence.error
+    if error is None or finding.family not in (Family.WRONG_STEP, Family.WARNING) or finding.needs_restart:
+        return False
+    is_failure_itself = finding.observation == error.message
+    is_about_totals = trial.evidence.failure in ABOUT_TOTALS
+    return not (is_failure_itself or is_about_totals) and trial.has_recovered_from(finding, trial.scene.time)
+
+
 def _restart_has_followed(finding: Finding, trial: AnyModel) -> bool:
     """Whether a server has restarted after a finding. A rule that has failed the trial needs no restart."""
     error = trial.evidence.error
@@ -109,12 +161,26 @@ def _lies_on_way_of(operation: Footprint, finding: Finding) -> bool:
 
 
 def _concerns_exception(earlier: Finding, exception: Finding, trial: AnyModel) -> bool:
-    """Whether a finding concerns a line of an exception, or a field that the functions on its stack use.
+    """Whether a finding concerns a server of an exception, and a line or a field that the functions on its stack use.
 
     Screen: exception-after-a-wrong-step.
     """
+    servers = _servers_of_exception(trial)
+    if earlier.servers and servers and servers.isdisjoint(earlier.servers):
+        return False
     of_exception = _subjects(exception, trial) | _fields_on_stack(exception, trial)
     return not of_exception.isdisjoint(_subjects(earlier, trial))
+
+
+def _servers_of_exception(trial: AnyModel) -> set[int]:
+    """Return the server that has raised the exception, and the other end of its thread's RPC; none if unknown."""
+    raised = trial.state.recording.raised if trial.state else None
+    if trial.state is None or raised is None or raised.owner is None or raised.owner.is_client:
+        return set()
+    servers = {raised.owner.server}
+    for call in filter(None, trial.state.calls_at(raised.origin)):
+        servers |= {call.sent.server, call.sent.to}
+    return servers
 
 
 def _subjects(finding: Finding, trial: AnyModel) -> set[Hashable]:

@@ -5,11 +5,13 @@ The most telling facts and functions come first, because a report shows only a f
 
 from __future__ import annotations
 
+import ast
 import itertools
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
+from labrpc.harness.stacks.source_files import is_docstring
 from labwatch import journal as j
 from labwatch.findings.busy_senders import busiest_senders
 from labwatch.findings.contradiction import Contradiction, actions_in
@@ -19,8 +21,13 @@ from labwatch.findings.finding import ORIGIN, SHARED_OBJECT, STALLED, Family, Fi
 from labwatch.findings.handlers import changes_in_handler
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
 from labwatch.source import Line
+from labwatch.source.code import Variable
 from labwatch.source.lines import distinct
-from labwatch.state.recording import Change, Decision
+from labwatch.source.unreached import last_reached
+from labwatch.state.recording import Change, Decision, Owner
+
+STILL = 1.0  # s, which is longer than an election timeout
+MAX_HELPER = 4  # statements. A function of this size seldom decides anything by itself
 
 
 def locate(finding: Finding, trial: AnyModel) -> Iterator[Fact]:
@@ -48,12 +55,15 @@ def _all_facts(finding: Finding, trial: AnyModel) -> Iterator[Fact]:
         yield from _describe_wrong_step(finding, state)
         return
 
-    requests = [event for event in finding.events if isinstance(event, j.Sent)]
-    is_about_traffic = len(requests) == len(finding.events) and not finding.variables
-    if is_about_traffic:
-        yield from busiest_senders(state, requests)
+    if is_about_traffic(finding):
+        yield from busiest_senders(state, [event for event in finding.events if isinstance(event, j.Sent)])
     elif actions := actions_in(finding, state):
         yield from Contradiction(finding, actions, trial, state).facts()
+
+
+def is_about_traffic(finding: Finding) -> bool:
+    are_requests = bool(finding.events) and all(isinstance(event, j.Sent) for event in finding.events)
+    return are_requests and not (finding.variables or finding.facts or finding.recorded)
 
 
 def _describe_wrong_step(finding: Finding, state: StateIndex[Any]) -> Iterator[Fact]:
@@ -108,6 +118,62 @@ def functions_of(finding: Finding, trial: AnyModel) -> list[Line]:
     if finding.family is Family.STAGE:  # the mistake may be that the stage's code has never run
         return distinct(finding.places)
     return _in_functions_that_ran(finding.places, trial)
+
+
+def pointed_to(finding: Finding, trial: AnyModel) -> list[Line]:
+    """Return those of a finding's functions into which its evidence points.
+
+    Without recorded lines, a finding keeps the functions that its messages have reached. So does one about the number
+    of messages, because each function on the way to their Call has a part in that.
+    """
+    functions = functions_of(finding, trial)
+    facts = [fact for fact in first_facts(locate(finding, trial)) if fact.stack]
+    if not facts or trial.state is None or is_about_traffic(finding):
+        return functions
+    names = {line.function for line in _lines_with_evidence(finding, facts, trial, trial.state)}
+    return [line for line in functions if line.function in names]  # a subclass may override one of them
+
+
+def _lines_with_evidence(
+    finding: Finding, facts: Sequence[Fact], trial: AnyModel, state: StateIndex[Any]
+) -> Iterator[Line]:
+    """Yield a finding's own lines, those that have decided or made a value, and those that have left one stuck."""
+    yield from filter(None, (finding.blamed, finding.quoted, *finding.lines))
+    conditions = [fact for fact in facts if fact.has_code and not fact.is_routine]
+    for fact in facts:
+        if fact is facts[0] or fact.is_source or fact in conditions:
+            yield from fact.stack[: 2 if is_helper(fact.stack[0], trial) else 1]
+
+    for event in finding.events:  # the line that has got a reply
+        call = trial.calls.get(event.call) if isinstance(event, j.Delivered) else None
+        if call and (origin := state.recording.origins.get(call.sent.number)):
+            yield from origin.stack[:1]
+
+    if finding.family is Family.WRONG_STEP:  # its condition has let a thread pass, and has waited for no field
+        return
+    for condition in conditions:
+        for variable in trial.code.variables_read(condition.stack[0]):
+            for writer in trial.code.writers(variable) if _stands_still(variable, condition, state) else ():
+                has_run = state.source.function_has_run(writer)
+                yield writer if has_run else last_reached(writer, state.source, trial.code) or writer
+
+
+def _stands_still(variable: Variable, condition: Fact, state: StateIndex[Any]) -> bool:
+    """Whether a field that a condition reads has kept its value for a while before."""
+    if not isinstance(condition.owner, Owner):
+        return False
+    changes = state.between(condition.owner, [variable], condition.time - STILL, condition.time)
+    return all(change.is_initial for change in changes)
+
+
+def is_helper(line: Line, trial: AnyModel) -> bool:
+    """Whether the innermost function around a line has at most MAX_HELPER statements, including nested ones."""
+    functions = trial.evidence.source.functions_at(line)
+    if not functions:
+        return True
+    statements = [node for node in ast.walk(functions[0]) if isinstance(node, ast.stmt) and not is_docstring(node)]
+    statements.remove(functions[0])  # the `def` itself
+    return len(statements) <= MAX_HELPER
 
 
 def _in_functions_that_ran(lines: Iterable[Line | None], trial: AnyModel) -> list[Line]:

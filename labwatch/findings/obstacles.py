@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import math
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from labwatch.findings.fact import Fact
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
 from labwatch.source.code import Variable
-from labwatch.state.recording import Decision, Owner
+from labwatch.state.recording import Change, Decision, Owner
+from labwatch.state.values import Key
 
 MAX_CALLERS = 3  # calls in a row that are followed backwards from a line
 INSTANT = 0.001  # s within which several tests of a condition count as one
@@ -54,10 +56,26 @@ def why_unchanged(
 
 
 def _describe(state: StateIndex[Any], obstacle: Obstacle) -> Iterator[Fact]:
-    """Yield an obstacle's last decision, and then the changes that this decision has read."""
+    """Yield an obstacle's last decision, and then the changes that this decision has read.
+
+    If it has decided in the same way in each round, the newest of these changes is what holds it.
+    """
     first, last = obstacle.decisions[0], obstacle.decisions[-1]
     is_repeated = first.time < last.time - INSTANT
-    return state.with_inputs(last, after=" repeatedly" if is_repeated else "")
+    decided, *inputs = state.with_inputs(last, after=" repeatedly" if is_repeated else "")
+    yield decided
+    for fact in inputs[:1]:
+        change = state.recording.changes[int(fact.position)]
+        yield replace(fact, is_source=is_repeated and change.time < first.time and _has_read(last, change))
+    yield from inputs[1:]
+
+
+def _has_read(decision: Decision, change: Change) -> bool:
+    """Whether a decision has seen the value of a change, which may be in the item of another peer."""
+    if not isinstance(change.path[-1], Key):
+        return True
+    values = [value for _, value in decision.operands] or [True, False]
+    return any(type(value) is type(change.new) and value == change.new for value in values)
 
 
 def why_waiting(state: StateIndex[Any], owner: Owner, lines: Sequence[Line]) -> Iterator[Fact]:

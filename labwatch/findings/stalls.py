@@ -33,7 +33,7 @@ def list_stalled_lines(trial: AnyModel) -> Iterator[Finding]:
     lines = list(dict.fromkeys(stall.stack[0] for stall in stalls))
     if lines:
         yield Finding(
-            "this mistake shows only if threads stall, as they can on a busy machine; "
+            "this scenario fails only if threads stall, as they can on a busy machine; "
             f"they stalled at {listed(list(map(str, lines)), MAX_LINES)}",
             quoted=lines[0] if len(lines) == 1 else None,
             facts=stalls if len(stalls) == 1 else (),  # of several stalls, any may be the harmful one

@@ -19,7 +19,7 @@ from labwatch.findings.fact import Fact, describe_change, describe_place
 from labwatch.source.code import Code, Variable
 from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, by_owner, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text, values_at
-from labwatch.trial_model import Call, CallModel, CallType, TrialModel, quote_request
+from labwatch.trial_model import Call, CallType, TrialModel, quote_request
 
 MAX_TRANSITION_TIME = 0.005  # s between two changes of a Transition without a lock
 MAX_VALUES = 4  # operands and fields that are shown with a decision
@@ -72,9 +72,10 @@ class StateIndex(Generic[CallType]):
         self.trial = trial
         self.source = evidence.source
         self.references = evidence.references
+        self._evidence = evidence
         self._group = evidence.group
 
-        self.events = {event.number: event for event in evidence.journal.events}
+        self.events = evidence.events_by_number
         failures = [event for event in self.events.values() if isinstance(event, j.Failed)]
         self.failure = failures[0] if failures else None
         self.end = self.failure.time if self.failure else trial.end  # s; the servers may run on after a failure
@@ -115,10 +116,9 @@ class StateIndex(Generic[CallType]):
     def _changed_variables(self) -> dict[Variable, None]:
         return dict.fromkeys(change.variable for change in self.recording.changes)
 
-    @functools.cached_property
+    @property
     def all_calls(self) -> dict[int, Call]:
-        """The Calls by their numbers. A lab's own model may leave out those of clients, or those between groups."""
-        return CallModel(self.events.values()).calls
+        return self._evidence.all_calls
 
     def time_since(self, earlier: float, origin: Origin) -> float:
         """Return the seconds from an earlier time until a thread's step, without those in which it was stalled."""

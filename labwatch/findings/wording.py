@@ -10,7 +10,7 @@ from labrpc.harness.wording import one_line
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import Family, Finding
 from labwatch.findings.highlights import Highlight
-from labwatch.findings.locate import functions_of
+from labwatch.findings.locate import most_telling_line, pointed_to
 from labwatch.source import Line
 from labwatch.source.lines import describe
 
@@ -33,7 +33,7 @@ def word(finding: Finding, trial: AnyModel, without: Container[tuple[str, str]] 
         else:
             text += ": does that line run?"
 
-    places = [line for line in functions_of(finding, trial) if (line.file, line.function) not in without]
+    places = [line for line in pointed_to(finding, trial) if (line.file, line.function) not in without]
     functions = describe(places[:MAX_FUNCTIONS])
     if functions:
         text += f" See {functions}" if text.endswith("?") else f"; see {functions}"
@@ -42,6 +42,9 @@ def word(finding: Finding, trial: AnyModel, without: Container[tuple[str, str]] 
 
 def word_briefly(finding: Finding, highlights: Iterable[Highlight], trial: AnyModel) -> str:
     """Word a finding for a report that has the failure's message above it, and the `highlights` below it."""
+    if finding.is_other_mistake:
+        line = most_telling_line(finding, trial)
+        return f"another mistake: {finding.kind}" + (f", in {describe([line])}" if line else "")
     phrases = [*finding.preamble, finding.observation]
     error = trial.evidence.error
     if error and error.message in phrases:  # as when a rule has failed the trial

@@ -41,7 +41,7 @@ from labwatch.source.data_flow import calls_to
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Part
 from labwatch.state.values import Key
-from labwatch.trial_model import Call, CallModel
+from labwatch.trial_model import Call
 
 if TYPE_CHECKING:
     from kvraft._harness.clerk_calls import ClerkCall
@@ -165,15 +165,10 @@ class ServiceIndex:
         return call.sent, call.ended
 
     @functools.cached_property
-    def _calls_by_number(self) -> dict[int, Call]:
-        """All Calls in the journal. The model of the Rafts leaves out those of clerks."""
-        return CallModel(self.trial.evidence.journal.events).calls
-
-    @functools.cached_property
     def _calls_in_journal(self) -> dict[tuple[int, int], list[Call]]:
         """The Calls by sender and receiver."""
         by_link = defaultdict(list)
-        for call in self._calls_by_number.values():
+        for call in self.trial.evidence.all_calls.values():
             by_link[call.sent.server, call.sent.to].append(call)
         return by_link
 
@@ -282,7 +277,7 @@ class ServiceIndex:
         if state is None or took.number not in state.recording.origins:
             return None
         event = state.last_rpc_event(state.recording.origins[took.number])
-        return self._calls_by_number.get(event.call) if isinstance(event, j.Began) else None
+        return self.trial.evidence.all_calls.get(event.call) if isinstance(event, j.Began) else None
 
     def _recent_operations(self, time: float) -> Iterator[AnyOperation]:
         """Yield the last two operations that each clerk had begun at a time (s). A request may arrive late."""

@@ -1,4 +1,4 @@
-"""Decide whether a report shows the origin of a wrong value after its first cause."""
+"""Decide whether a report shows the origin of a wrong value, which then precedes the causes."""
 
 from __future__ import annotations
 
@@ -7,11 +7,10 @@ from collections.abc import Iterator, Sequence
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import Family, Finding
 from labwatch.findings.origins.offending import origin_of_exception
-from labwatch.findings.state_index import MAX_TRANSITION_TIME
 
 
 def find_origin(trial: AnyModel, linked: Sequence[Finding]) -> Iterator[Finding]:
-    """Yield the origin of a failure, given its linked findings. There is none if a cause has an earlier line itself."""
+    """Yield the origin of a failure, given its linked findings. There is none if a cause has that line itself."""
     cause = next((finding for finding in linked if finding.observation), None)
     if cause and cause.family in (Family.PITFALL, Family.DEFECT):
         return
@@ -19,10 +18,7 @@ def find_origin(trial: AnyModel, linked: Sequence[Finding]) -> Iterator[Finding]
     if origin is None:
         return
 
-    until = trial.scene.time
-    if cause and cause.family is Family.WRONG_STEP and cause.period:
-        until = min(until, cause.period[1] + MAX_TRANSITION_TIME)
-    is_too_late = origin.period is not None and origin.period[0] > until
+    is_too_late = origin.period is not None and origin.period[0] > trial.scene.time
     lines = [fact.stack[0].location for fact in origin.facts if fact.stack]
     is_blamed_already = cause is not None and cause.blamed is not None and cause.blamed.location in lines
     if not (is_too_late or is_blamed_already):

@@ -12,15 +12,17 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from itertools import takewhile
+from typing import Any
 
 from labwatch.findings.examined_model import AnyModel, Passing, Result
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, ORIGIN, Finding, Link
 from labwatch.findings.origins.trail import Follower, Step, Trail
+from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
 from labwatch.source.data_flow import nodes_at
-from labwatch.state.recording import Origin
-from labwatch.state.values import ABSENT, Object, Value
+from labwatch.state.recording import Change, Origin, Raise
+from labwatch.state.values import ABSENT, Key, Object, Value
 
 MISSING_ATTRIBUTE = re.compile(r"'(?P<type>\w+)' object has no attribute '(?P<name>\w+)'")
 NONE_IN_A_MESSAGE = re.compile(r"got `None` for the field (?P<field>\w+)")  # from labgob
@@ -135,7 +137,11 @@ def _last_change_of_index(trails: list[Trail], trial: AnyModel) -> tuple[Step, .
     if state is None or raised is None or raised.owner is None or any(step.change is None for step in first_steps):
         return ()
     newest = max(first_steps, key=lambda step: step.fact.position, default=None)
-    if newest is None or newest.change is None or newest.change.is_initial or not newest.fact.stack:
+    if newest is None or newest.change is None:
+        return ()
+    if change := _last_change_of_item(newest.change, raised, state):
+        newest = Step(state.fact(change), change.new, change)
+    if newest.change is None or newest.change.is_initial or not newest.fact.stack:
         return ()
     if newest.fact.stack[0].function in [line.function for line in raised.origin.stack]:
         return ()
@@ -144,6 +150,19 @@ def _last_change_of_index(trails: list[Trail], trial: AnyModel) -> tuple[Step, .
         if change.new is ABSENT or (change.start is not None and len(change.new) < len(change.old)):
             return ()
     return (newest,)
+
+
+def _last_change_of_item(of_field: Change, raised: Raise, state: StateIndex[Any]) -> Change | None:
+    """If the failing code has read one item of a field, as in `self.next[peer]`, return that item's last change."""
+    for line, variables in zip(raised.origin.stack, raised.variables, strict=True):
+        for function in state.source.functions_at(line)[:1]:
+            for node in ast.walk(function):
+                match node:
+                    case ast.Subscript(ast.Attribute(attr=field), ast.Name(name)) if field == of_field.field:
+                        paths = (field,), (field, Key(variables.get(name)))
+                        earlier = state.between(of_field.owner, [(field,)], 0.0, raised.origin.time)
+                        return next((change for change in reversed(earlier) if change.path in paths), None)
+    return None
 
 
 def _describe(step: Step) -> str:

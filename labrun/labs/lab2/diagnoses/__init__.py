@@ -11,6 +11,7 @@ from __future__ import annotations
 from labrun.labs.lab2.diagnoses import (
     applying,
     interface,
+    logs_table,
     persistence,
     rules,
     stages,
@@ -64,6 +65,7 @@ DETECTORS: list[Detector[RaftModel]] = [
     stages.untrimmed_log,
     stages.stalled_stage,
     interface.unknown_names,
+    logs_table.logs_table,
 ]
 
 INSPECTIONS: list[Detector[RaftModel]] = [wrong_steps.every_wrong_step, *general.INSPECTIONS]

@@ -7,7 +7,6 @@ import functools
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.lab2.variables import Name
-from labwatch import journal as j
 from labwatch.findings.track import by_key
 from labwatch.state.recording import Owner
 from labwatch.state.values import ABSENT, Value
@@ -20,7 +19,7 @@ class LastPhase:
 
     def __init__(self, trial: RaftModel) -> None:
         self.trial = trial
-        self.end = next((e.time for e in trial.evidence.journal.events if isinstance(e, j.Failed)), trial.end)
+        self.end = trial.failed_at
         self.settled = self.end - REACTION_TIME  # a server may not have reacted to later events yet
         faults = (time for known in trial.servers.values() for time, _ in known.connected)
         self.calm = max([0.0, *(time for time in faults if time < self.settled)])  # the last change of the network
@@ -86,6 +85,14 @@ class LastPhase:
         """All requests of the leader's term to which a follower's reply has arrived."""
         calls = (call for call in self.trial.calls.values() if call.delivered and call.kind in ("append", "install"))
         return [call for call in calls if (call.term, call.sent.to) == (self.term, peer)]
+
+    def last_received(self, server: int) -> int:
+        """Return the highest index that a server may have: from a leader's request, or from its own Start."""
+        indices = [took.index or 0 for took in self.trial.accepted if took.server == server]
+        for call, began in self.trial.received("append", "install"):
+            if began.server == server and call.reply.success is not False:
+                indices.append(call.args.lastincludedindex or call.last)
+        return max(indices, default=0)
 
     def has_changed(self, owner: Owner, name: Name, since: float) -> bool:
         """Whether the recording shows that a server has changed a variable since a time (s)."""

@@ -13,7 +13,7 @@ from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.detectors.waits import with_waiting_thread
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import STAGE, Doubt, Finding, asking, detects
+from labwatch.findings.finding import STAGE, Doubt, Finding, Link, asking, detects
 from labwatch.findings.sources import request_built
 from labwatch.state.recording import Owner
 from labwatch.trial_model import quote_request
@@ -178,6 +178,8 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
     if covered and (last.previous or 0) <= covered and not any(trial.calls_of("install")):
         said += f"; that leader has a snapshot up to index {covered}, and no server ever sent InstallSnapshot"
         return unsent(trial, "install", said, facts)
+    if covered and last.previous == covered > phase.last_received(last.sent.to) and trial.counts_from_one():
+        return _snapshot_held_back(phase, last, said)
     snapshots = trial.servers[last.sent.to].snapshots
     follower_covers = max((e.index for e in snapshots if e.time < last.sent.time), default=0)
     in_handler = [trial.places.handler("append")]
@@ -197,7 +199,9 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
         has_gone_back = (last.previous or 0) < (refused[0].previous or 0)
         doubts = [
             Doubt("does the leader go back after a refusal", has_gone_back, going_back),
-            Doubt("do both servers compare the term at PrevLogIndex", places=[*in_handler, *going_back[-1:]]),
+            Doubt(
+                "do both servers compare the term at PrevLogIndex", not has_gone_back, [*in_handler, *going_back[-1:]]
+            ),
         ]
     finding = Finding(
         said,
@@ -207,6 +211,21 @@ def _refusals(phase: LastPhase, answered: list[RaftCall], facts: list[Fact]) -> 
         lines=never_accepting(trial, last),
     )
     return asking(finding, *doubts)
+
+
+def _snapshot_held_back(phase: LastPhase, refused: RaftCall, said: str) -> Finding:
+    """A follower has never got the entries up to its leader's snapshot, and the leader sends only AppendEntries."""
+    leader, follower = phase.servers[refused.sent.server], refused.sent.to
+    return Finding(
+        f"{said}; its log ends before that leader's snapshot, and it has got no InstallSnapshot since "
+        f"{phase.since:.3f} s",
+        kind="snapshot not sent",
+        link=Link.PROVED,
+        facts=recorded(phase, StageFacts.sends_no_snapshot, leader),
+        places=phase.trial.places.way_to_call("install"),
+        servers=[leader.server, follower],
+        times=[phase.since],
+    )
 
 
 @detects("majority not committed", STAGE)

@@ -7,8 +7,9 @@ from collections.abc import Iterator
 from typing import cast
 
 from labrun.labs.lab2.apply_messages import puts_in
+from labrun.labs.lab2.diagnoses.recovery import has_recovered, is_forgotten
 from labrun.labs.lab2.invariants.confirmation import Reading
-from labrun.labs.lab2.model.cluster import RaftCall, RaftServer
+from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall, RaftServer
 from labrun.labs.lab2.model.history import History
 from labrun.labs.lab2.places import Places
 from labrun.labs.lab2.variables import Name, Variables, find_variables
@@ -17,10 +18,12 @@ from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import ExaminedModel
 from labwatch.findings.fact import Fact
+from labwatch.findings.finding import Finding
 from labwatch.findings.handlers import answer_to_harness
 from labwatch.findings.sources import message_built
 from labwatch.source import Line
 from labwatch.source.code import Variable
+from labwatch.state.recording import Change
 
 
 class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
@@ -47,7 +50,23 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
             return None
         return Reading(self.state, self)
 
+    @functools.cached_property
+    def failed_at(self) -> float:
+        """The time (s) at which the test failed, or else the end of the trial."""
+        return next((e.time for e in self.evidence.journal.events if isinstance(e, j.Failed)), self.end)
+
     # --- for the code that knows no protocol ---
+
+    def has_recovered_from(self, finding: Finding, until: float) -> bool:
+        if finding.period is None or not finding.servers or self.evidence.journal.dropped:
+            return False
+        until = min(until, self.failed_at) - REACTION_TIME  # the step that shows the failure proves no recovery
+        change = finding.recorded[0] if finding.recorded else None
+        is_wait = self.evidence.failure in ("no agreement", "no progress", "duty")
+        if is_wait and isinstance(change, Change) and is_forgotten(self, change, self.variables, until):
+            return True
+        servers = [server for server in finding.servers if server in self.servers]
+        return all(has_recovered(self, server, finding.period[1], until) for server in servers)
 
     def unchecked_steps(self) -> list[str]:
         if self.reading is None or self.evidence.has_stalls:  # late messages can disagree with the right field

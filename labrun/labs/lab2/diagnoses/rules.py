@@ -19,7 +19,7 @@ OF_EMPTY_REPLIES = ("no term in replies", "refusal without the term", "held back
 @detects("broken rule", WRONG_STEP)
 def broken_rule(trial: RaftModel) -> Iterator[Finding]:
     """The first rule that was broken. If one event breaks two rules, a question of the rule knows more."""
-    findings = (finding for finding in trial.evidence.of_rules if finding.family is WRONG_STEP)
+    findings = (finding for finding in _with_repetitions(trial) if finding.family is WRONG_STEP)
     for finding in sorted(findings, key=lambda finding: (finding.events[-1].number, not finding.question)):
         preamble = ("the paper forbids this",) if finding.certainty == "proved" else ()
         question = finding.question or _ask_about_restart(trial, finding)
@@ -31,6 +31,12 @@ def broken_rule(trial: RaftModel) -> Iterator[Finding]:
             question = "one of them had never asked for votes; is GetState right?"
             places = [trial.source.head("GetState")]
         yield replace(finding, preamble=preamble, question=question, places=places)
+
+
+def _with_repetitions(trial: RaftModel) -> Iterator[Finding]:
+    """Yield the rules' first finding of each kind, and then the last ones. The servers may recover from the first."""
+    yield from trial.evidence.of_rules
+    yield from (finding.repetition for finding in trial.evidence.of_rules if finding.repetition)
 
 
 def _have_asked_for_votes(trial: RaftModel, events: Sequence[j.Event]) -> bool:
@@ -71,7 +77,7 @@ def older_snapshot(trial: RaftModel) -> Iterator[Finding]:
 
 @detects("warning of the rules", WARNING, explains=("heartbeats pause",))
 def warning(trial: RaftModel) -> Iterator[Finding]:
-    for finding in trial.evidence.of_rules:
+    for finding in _with_repetitions(trial):
         if finding.family is WARNING and _may_be_cause(trial, finding):
             yield _with_start_of_election(trial, finding)
 

@@ -65,7 +65,15 @@ class StageFacts:
 
     def vote_refused(self, call: RaftCall) -> Iterator[Fact]:
         """Yield the voter's condition, and the changes that it has read. Screen: raft-observe-keeps-vote."""
-        return islice(self._refusal(call), 4)
+        yield from islice(self._refusal(call), 4)
+        if call.began is None:
+            return
+        voter, fields = self._state.owner_of(call.began), [self._variables["term"], self._variables["vote"]]
+        changes = self._state.last_changes(voter, fields, call.began.time + INSTANT)
+        if len(changes) == len(fields):
+            term, vote = changes
+            if type(vote.new) is int and vote.new >= 0 and vote.time < term.time - INSTANT:
+                yield replace(self._state.fact(term), is_source=True)  # the new term has kept the old vote
 
     def role(self, owner: Owner, until: float = math.inf) -> Iterator[Fact]:
         """Yield a server's last change of its role, with its reason. Screen: slip-without-effect."""
@@ -155,6 +163,10 @@ class StageFacts:
         yield from islice(why_not_reached(self._state, owner, self._trial.places.call_sites("append"), self._since), 4)
         yield from self._last(owner, "role")
 
+    def sends_no_snapshot(self, leader: Owner) -> Iterator[Fact]:
+        """Yield the condition that keeps a leader from sending InstallSnapshot. Screen: snapshot-held-back."""
+        return why_not_reached(self._state, leader, self._trial.places.call_sites("install"), self._since)
+
     def follower_lags(self, leader: Owner, follower: Owner, call: RaftCall) -> Iterator[Fact]:
         """Yield the follower's answer to `call`, and the changes of nextIndex that decide what the leader sends to it.
 
@@ -175,6 +187,9 @@ class StageFacts:
             yield replace(state.fact(moves[-1]), is_source=is_moving)
             yield from message_behind(moves[-1], state)
         if not is_moving:  # the leader sends the same request again and again
+            can_move = call.kind == "install" or (call.yes is False and call.previous != 0)
+            if can_move and (sending := state.recording.origins.get(call.sent.number)):
+                yield replace(state.action(sending, leader, "got the reply, and kept nextIndex"), is_source=True)
             yield from islice(why_unchanged(state, leader, next_index, self._since), 2)
             yield from request_built(state, call.sent)
         if len(moves) > 1:  # nextIndex may go back and forth

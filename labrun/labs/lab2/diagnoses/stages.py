@@ -93,6 +93,7 @@ def untrimmed_log(trial: RaftModel) -> Iterator[Finding]:
             ("" if trial.serves_the_test else "is that the last index that the service has applied, and ")
             + "does Snapshot discard the log up to its index, and save?",
             places=[trial.source.head("Snapshot")],
+            lines=[trial.source.head("Snapshot")],
             facts=facts,
             servers=[saved.server],
             times=[made.time],

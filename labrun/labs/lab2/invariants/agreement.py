@@ -10,6 +10,7 @@ from labrun.labs.lab2.invariants.match_index import acknowledged_in
 from labrun.labs.lab2.model.cluster import RaftCall
 from labwatch import journal as j
 from labwatch.findings.track import Track, by_key
+from labwatch.state.recording import Change
 from labwatch.state.values import Value
 
 Tracks = dict[Instance, Track[Any]]
@@ -28,31 +29,54 @@ MIN_EVIDENCE = 3  # messages from which the lab concludes that a field disagrees
 MIN_REST = 0.01  # s after a reply in which its thread may still wait for the lock
 
 
+class Mismatch(NamedTuple):
+    """A result of a comparison that says how a field differs from a message. It counts as False."""
+
+    change: Change | None  # that gave the field its value
+    value: Value
+    expected: Value
+
+    def __bool__(self) -> bool:
+        return False
+
+
+Result = bool | Mismatch
+
+
+def _equals(track: Track[Any], event: j.Event, expected: Value) -> Result:
+    value = track.at(event)
+    return (
+        True
+        if value == expected and type(value) is type(expected)
+        else Mismatch(track.last_change(event), value, expected)
+    )
+
+
 class Comparison(NamedTuple):
     """A check of a field, and the share of its results that must be True.
 
     `compare` yields one result for each message or value that says something about the variable.
     """
 
-    compare: Callable[[Instance, Track[Any]], Iterable[bool]]
+    compare: Callable[[Instance, Track[Any]], Iterable[Result]]
     min_share: float = MOST
 
-    def results(self, tracks: Tracks) -> list[bool]:
+    def results(self, tracks: Tracks) -> list[Result]:
         """Return the results of all instances."""
-        results: list[bool] = []
+        results: list[Result] = []
         for instance, track in tracks.items():
             results.extend(self.compare(instance, track))
         return results
 
     def count_agreeing(self, tracks: Tracks) -> int:
-        return sum(self.results(tracks))
+        return sum(map(bool, self.results(tracks)))
 
     def agrees(self, tracks: Tracks) -> bool | None:
         """Return True if enough results agree, False if the field clearly disagrees, and None if that is unclear."""
         results = self.results(tracks)
         if not results:
             return None
-        share = sum(results) / len(results)
+        share = sum(map(bool, results)) / len(results)
         if share >= self.min_share:
             return True
         if self.min_share == ALL:
@@ -74,6 +98,15 @@ def agrees(tracks: Tracks, comparisons: Iterable[Comparison]) -> bool | None:
     return all(track.is_exact for track in tracks.values())
 
 
+def first_mismatch(tracks: Tracks, comparisons: Iterable[Comparison]) -> Mismatch | None:
+    """Return an example from the comparison that a field clearly fails, if possible one with a change."""
+    for comparison in comparisons:
+        if comparison.agrees(tracks) is False:
+            mismatches = (result for result in comparison.results(tracks) if isinstance(result, Mismatch))
+            return min(mismatches, key=lambda mismatch: mismatch.change is None, default=None)
+    return None
+
+
 def is_number(instance: Instance, track: Track[Any]) -> Iterator[bool]:
     """Yield for each value of the field whether it is an int."""
     yield type(track.first) is int
@@ -84,16 +117,16 @@ def is_number(instance: Instance, track: Track[Any]) -> Iterator[bool]:
 # --- currentTerm ---
 
 
-def has_had_terms(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+def has_had_terms(instance: Instance, track: Track[Any]) -> Iterator[Result]:
     """Yield for each term that the server has shown whether the field has had this term by then."""
     for term, event in _shown_terms(instance):
-        yield term in track.until(event)
+        yield term in track.until(event) or _equals(track, event, term)
 
 
-def has_terms(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+def has_terms(instance: Instance, track: Track[Any]) -> Iterator[Result]:
     """Yield for each term that the server has shown whether the field still has it, unlike a counter that passed it."""
     for term, event in _shown_terms(instance):
-        yield term == track.at(event)
+        yield _equals(track, event, term)
 
 
 def _shown_terms(instance: Instance) -> Iterator[tuple[int | None, j.Event]]:
@@ -113,13 +146,12 @@ def has_had_terms_of_votes(instance: Instance, track: Track[Any]) -> Iterator[bo
 # --- votedFor ---
 
 
-def has_votes(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+def has_votes(instance: Instance, track: Track[Any]) -> Iterator[Result]:
     """Yield for each vote that the server has granted whether the field has the candidate when the handler ends."""
     for grant in instance.grants:
         if instance.term.at(grant.ended) != grant.call.term:
             continue  # the field has the vote of another term
-        vote = track.at(grant.ended)
-        yield type(vote) is int and vote == grant.call.sent.server
+        yield _equals(track, grant.ended, grant.call.sent.server)
 
 
 # --- the role ---
@@ -167,20 +199,16 @@ def has_reached_commits(instance: Instance, track: Track[Any]) -> Iterator[bool]
         yield commit <= max(track.until(request))
 
 
-def has_commits(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+def has_commits(instance: Instance, track: Track[Any]) -> Iterator[Result]:
     """Yield for each LeaderCommit whether the field had exactly this value when some request with it left.
 
     This tells commitIndex from a length or a counter, which reaches each LeaderCommit, too.
     """
-    sent_commits = set()
-    matched_commits = set()
+    results: dict[int, Result] = {}  # by LeaderCommit
     for call in instance.sent:
-        if call.commit > 0:
-            sent_commits.add(call.commit)
-            if call.commit == track.at(call.sent):
-                matched_commits.add(call.commit)
-    for commit in sent_commits:
-        yield commit in matched_commits
+        if call.commit > 0 and not results.get(call.commit):
+            results[call.commit] = _equals(track, call.sent, call.commit)
+    yield from results.values()
 
 
 # --- matchIndex ---
@@ -193,22 +221,22 @@ class Acknowledgement(NamedTuple):
     last_index: int  # that the reply acknowledges; 0 for a refusal
 
 
-def has_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+def has_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[Result]:
     """Yield for each new highest index that a peer has acknowledged whether the field has this index for the peer."""
-    for acknowledged, value in _values_after_acknowledgements(instance, track):
-        yield value == acknowledged
+    for item in _items_after_acknowledgements(instance, track):
+        yield item.value == item.expected or item
 
 
-def counts_like_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[bool]:
+def counts_like_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[Result]:
     """Yield for each new highest index that a peer has acknowledged whether the field has a number that is no length.
 
     A length would be one more than the index.
     """
-    for acknowledged, value in _values_after_acknowledgements(instance, track):
-        yield type(value) is int and value != acknowledged + 1
+    for item in _items_after_acknowledgements(instance, track):
+        yield (type(item.value) is int and item.value - 1 != item.expected) or item
 
 
-def _values_after_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[tuple[int, Value]]:
+def _items_after_acknowledgements(instance: Instance, track: Track[Any]) -> Iterator[Mismatch]:
     """Yield each index that was a peer's highest for a while, with the peer's item once the leader has reacted."""
     for (peer, term), calls in instance.sent_to.items():
         rises = _rising_acknowledgements(call for call in calls if not _may_have_a_placeholder(call, instance))
@@ -220,7 +248,8 @@ def _values_after_acknowledgements(instance: Instance, track: Track[Any]) -> Ite
 
             has_had_time_to_react = moment >= rise.time + MIN_REST and not instance.is_stalled(rise.time, moment)
             if has_had_time_to_react and instance.term.at_time(moment) == term:
-                yield rise.last_index, by_key(track.at_time(moment)).get(peer)
+                change = next((change for change in track.changes if rise.time <= change.time <= moment), None)
+                yield Mismatch(change, by_key(track.at_time(moment)).get(peer), rise.last_index)
 
 
 def _may_have_a_placeholder(call: RaftCall, instance: Instance) -> bool:

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from labrpc.harness.wording import joined
 from labrun.labs.lab2.invariants import agreement
-from labrun.labs.lab2.invariants.agreement import Comparison, Tracks, agrees
+from labrun.labs.lab2.invariants.agreement import Comparison, Mismatch, Tracks, agrees, first_mismatch
 from labrun.labs.lab2.invariants.instances import Instance
 from labrun.labs.lab2.invariants.log_doubts import doubt_about
 from labrun.labs.lab2.invariants.log_indices import log_tracks
@@ -24,7 +24,7 @@ from labrun.labs.lab2.variables.names import BEST_NAMES, USUAL_NAMES, Name, as_w
 from labwatch.findings.state_index import StateIndex
 from labwatch.findings.track import Track, by_key
 from labwatch.source.code import Variable
-from labwatch.state.values import Value
+from labwatch.state.values import Value, value_text
 
 OF_ELECTIONS: tuple[Name, ...] = ("term", "vote", "role")
 OF_LOGS: tuple[Name, ...] = ("log", "commit", "match")
@@ -47,6 +47,12 @@ class Verdict(NamedTuple):
     agrees: bool | None  # None if the messages do not tell
     tracks: Tracks  # the field's history, in the form that the invariants need
     doubt: str = ""  # why the messages do not tell, with the remedy, if the design is the reason
+    mismatch: Mismatch | None = None  # an example, if the field disagrees
+
+    @classmethod
+    def of(cls, tracks: Tracks, comparisons: Sequence[Comparison]) -> Verdict:
+        does_agree = agrees(tracks, comparisons)
+        return cls(does_agree, tracks, mismatch=first_mismatch(tracks, comparisons) if does_agree is False else None)
 
 
 class Reading:
@@ -62,7 +68,7 @@ class Reading:
         self.variables: Variables = dict.fromkeys(USUAL_NAMES, ())  # the chosen fields; all instances share this dict
         self._assumed = assumed or {}
         self._fields = RecordedFields(state)
-        self._disagreeing: list[Name] = []  # the variables whose candidates all clearly disagree with the messages
+        self._disagreeing: dict[Name, Mismatch | None] = {}  # the variables whose candidates all clearly disagree
         self._doubts: dict[Name, str] = {}  # for the variables without a field: `Verdict.doubt` of a candidate
 
         self._candidates = {name: self._fields.named(name) for name in USUAL_NAMES}
@@ -116,7 +122,7 @@ class Reading:
 
         Return these tracks, or {} if no candidate agrees.
         """
-        outcomes = set()
+        verdicts = []
         doubt = ""
         for field in self._candidates[name]:
             verdict = compare(field)
@@ -125,14 +131,14 @@ class Reading:
                 for instance, track in verdict.tracks.items():
                     setattr(instance, name, track)
                 return verdict.tracks
-            outcomes.add(verdict.agrees)
+            verdicts.append(verdict)
             doubt = doubt or verdict.doubt
 
         if doubt:
             self._doubts[name] = doubt
         # If the messages do not tell for some candidate (None), it may be right, and the report does not complain.
-        if outcomes == {False}:
-            self._disagreeing.append(name)
+        if {verdict.agrees for verdict in verdicts} == {False}:
+            self._disagreeing[name] = verdicts[0].mismatch
         return {}
 
     def _confirm_snapshot(self) -> None:
@@ -151,11 +157,11 @@ class Reading:
 
     def _compare_as_term(self, field: Variable) -> Verdict:
         tracks = self._tracks(field)
-        return Verdict(agrees(tracks, agreement.OF_TERM), tracks)
+        return Verdict.of(tracks, agreement.OF_TERM)
 
     def _compare_as_vote(self, field: Variable) -> Verdict:
         tracks = self._tracks(field, self._to_server_number)
-        return Verdict(agrees(tracks, agreement.OF_VOTE), tracks)
+        return Verdict.of(tracks, agreement.OF_VOTE)
 
     def _compare_as_role(self, field: Variable) -> Verdict:
         """Learn a field's values for a candidate and for a leader, and compare the field with votes and GetState."""
@@ -173,7 +179,7 @@ class Reading:
     def _compare_as_commit(self, field: Variable) -> Verdict:
         numbering = self._choose_numbering(field, agreement.EQUALS_COMMITS, "leadercommit")
         tracks = self._index_tracks(field, numbering)
-        return Verdict(agrees(tracks, agreement.OF_COMMIT), tracks)
+        return Verdict.of(tracks, agreement.OF_COMMIT)
 
     def _compare_as_match(self, field: Variable) -> Verdict:
         """Compare a field with the acknowledgements. The comparison is more lenient for the name matchIndex itself."""
@@ -182,7 +188,7 @@ class Reading:
         if counts_less and not has_best_name(field, "match"):
             return Verdict(None, tracks)  # a length would also stay below the acknowledged index
         comparisons = agreement.OF_PAPERS_MATCH if has_best_name(field, "match") else agreement.OF_MATCH
-        return Verdict(agrees(tracks, comparisons), tracks)
+        return Verdict.of(tracks, comparisons)
 
     def _compare_as_log(self, field: Variable) -> Verdict:
         """Learn the indices of a field's items, and check that the field holds the whole log."""
@@ -321,7 +327,7 @@ class Reading:
     def unchecked(self) -> Iterator[str]:
         """Yield lines that say which variables the invariants cannot judge, and what would help.
 
-        A line is the same in all trials that need its variables, so that a run shows it once.
+        Up to "because", a line is the same in all trials that need its variables, so that a run shows it once.
         """
         if self.history.leaders:
             yield from self._line_about_unnamed(OF_ELECTIONS)
@@ -342,13 +348,16 @@ class Reading:
         for name, doubt in self._doubts.items():
             yield f"{_not_checked([name])}, because {doubt}"
 
-        for name in self._disagreeing:
-            best_candidate = self._candidates[name][0]
-            field = ".".join(as_written(attribute) for attribute in best_candidate)
-            yield (
-                f"{_not_checked([name])}, because your field {field} does not agree with the messages, perhaps after "
-                f"another mistake; the lab expects {MEANINGS[name]}"
-            )
+        for name, mismatch in self._disagreeing.items():
+            field = ".".join(as_written(attribute) for attribute in self._candidates[name][0])
+            if mismatch is None:
+                reason = f"the lab cannot read your field {field}"
+            elif mismatch.change and mismatch.change.origin.line:
+                values = f"{value_text(mismatch.value)}, where the messages say {value_text(mismatch.expected)}"
+                reason = f"{mismatch.change.origin.line} gave your field {field} the value {values}"
+            else:
+                continue  # a server may rightly ignore a message, so a field that stays as it is proves nothing
+            yield f"{_not_checked([name])}, because {reason}; the lab expects {MEANINGS[name]}"
 
     def _line_about_unnamed(self, names: Sequence[Name]) -> Iterator[str]:
         """Yield one line if some of these variables have no field with a usual name."""

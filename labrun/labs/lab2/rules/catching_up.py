@@ -66,11 +66,14 @@ class CatchingUp:
         if series.count >= MAX_HEARTBEATS and e.time >= series.first.time + idle_time:
             answered = "answered" if reply and reply.success else "refused"
             sent = self._cluster.conventions.quote("prevlogindex", previous)
+            remedy = "lower nextIndex after each refusal, and send the entries from there on with each heartbeat"
+            remedy += " (Figure 2, Leaders, rule 3)"
+            if missing <= self._cluster.snapshot_of[leader.server]:
+                remedy = "that entry is in the leader's snapshot, and it sent no InstallSnapshot either (section 7)"
             text = (
                 f"server {call.sent.to} lacked entry {missing} and {answered} {series.count} heartbeats of server "
-                f"{leader.server} with {sent} from {time_of(series.first)} to {time_of(e)}, but got "
-                "no entries; lower nextIndex after each refusal, and send the entries from there on with each "
-                "heartbeat (Figure 2, Leaders, rule 3)"
+                f"{leader.server} with {sent} from {time_of(series.first)} to {time_of(e)}, but got no entries; "
+                f"{remedy}"
             )
             self._findings.warn("follower stays behind", text)
 

@@ -156,10 +156,21 @@ def _is_refusal(service: ServiceIndex, answer: ClerkCall) -> bool:
             elif service.was_committed_in_time(operation):
                 confirmations.append(_status(service, call))
     status = _status(service, answer)
+    if status not in refusals and any(_differs_only_in_data(service, status, each) for each in confirmations):
+        return False
     if status == max(confirmations[-MAX_COMPARED:], key=confirmations.count, default=None):
         return False
     may_be_result = service.is_read(answer.operation) and bool(service.entries(answer.operation))  # such as ErrNoKey
     return status in refusals or (bool(confirmations) and status not in confirmations and not may_be_result)
+
+
+def _differs_only_in_data(service: ServiceIndex, one: dict[str, Any], other: dict[str, Any]) -> bool:
+    """Whether two statuses are equal apart from values that clerks have written, as when a reply is another's."""
+    data = {"", *(str(getattr(operation, "value", "")) for operation in service.operations)}
+    different = [
+        (one.get(name, ""), other.get(name, "")) for name in {*one, *other} if one.get(name) != other.get(name)
+    ]
+    return bool(different) and all(any(pair) and set(pair) <= data for pair in different)
 
 
 def _status(service: ServiceIndex, call: ClerkCall) -> dict[str, Any]:

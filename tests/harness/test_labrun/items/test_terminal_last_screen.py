@@ -58,6 +58,14 @@ def test_last_screen_has_the_first_failure(lab: Lab, options: list[str], monkeyp
     assert "second" not in end
 
 
+@needs_fork
+def test_terminal_shows_each_message_twice(lab: Lab) -> None:
+    file = lab.solution(FAILING_TESTS, "test_failing.py")
+    text = run_in_terminal(str(file), "--sim", "--seed=5", cwd=file.parent).text
+    text = "\n".join(line for line in text.splitlines() if "raise LabFailure" not in line)
+    assert (text.count("the first: word0"), text.count("the second")) == (2, 2)
+
+
 def test_last_screen_has_the_failure_of_a_hunt(lab: Lab) -> None:
     raft = lab.solution(changed(INHERITED, methods="    def GetState(self):\n        return 1, True"))
     screen = visible(lab.run("-m", "2A", "--hunt", "20x", "-x", "--seed", "1", "--raft", raft.name).outlines)
@@ -82,7 +90,7 @@ def test_only_a_terminal_gets_wrapped_sentences(lab: Lab) -> None:
     lines = run_in_terminal(*options).lines
     sentences = [line for line in lines if "word" in line and not line.startswith(("    raise ", "FAILED"))]
     assert max(map(len, sentences)) <= 80
-    assert sum("word29" in line for line in sentences) == 3  # at once, in the traceback, and at the end
+    assert sum("word29" in line for line in sentences) == 2  # at once, and at the end
     assert lines.count("pytest -m 2A -k TestFirst2A --sim --seed 5") == 1
     assert (lab.pytester.path / "junit.xml").read_text().count(WORDS) >= 2
 

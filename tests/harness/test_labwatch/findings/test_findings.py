@@ -11,6 +11,7 @@ from conftest import REPOSITORY
 from labrun.catalog import LABS
 from labrun.labs.lab2.diagnoses import DETECTORS
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
+from labrun.labs.lab2.diagnoses.wrong_steps import first_wrong_step
 from labrun.trials.tools import tools_of
 from labwatch import detectors
 from labwatch.findings.evidence import Evidence
@@ -29,7 +30,6 @@ from labwatch.findings.finding import (
     Link,
     about_operation,
     asking,
-    earliest,
 )
 from labwatch.findings.locate import facts_of_report
 from labwatch.source import Line, Raised, Source
@@ -173,9 +173,11 @@ def test_internal_error_in_the_places_of_a_cause_costs_only_that_cause():
 
 
 def test_earliest_wrong_step_is_shown():
-    first, second = FakeTrial().journal.events[:2]
-    steps = earliest(finds("late", WRONG_STEP, events=[first, second]), finds("early", WRONG_STEP, events=[first]))
-    assert kinds_of(explain(steps)) == ("early",)
+    journal = FakeTrial().journal
+    first, second = journal.events[:2]
+    late, early = finds("late", WRONG_STEP, events=[first, second]), finds("early", WRONG_STEP, events=[first])
+    explanation = explain_model(RaftModel(Evidence(journal, Source([]))), [first_wrong_step(late, early)])
+    assert kinds_of(explanation) == ("early",)
 
 
 @pytest.mark.parametrize(

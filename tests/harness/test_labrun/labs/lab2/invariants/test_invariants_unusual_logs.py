@@ -40,7 +40,7 @@ def test_correct_design_gets_only_a_remedy(design, scenario, remedy, tmp_path):
 )
 def test_unreadable_messages_are_not_blamed_on_the_log(design, scenario, tmp_path):
     symptoms = symptoms_of(tmp_path, named([design, "own-words-in-messages"]), scenario)
-    assert not any("does not agree" in symptom for symptom in symptoms)
+    assert not any("your field log" in symptom for symptom in symptoms)
 
 
 @pytest.mark.parametrize("scenario", ["keeps_entries_after_a_late_request", "ignores_a_success_of_an_earlier_term"])
