@@ -159,6 +159,9 @@ class Record:
         others = [each for each in self.all_findings if each.found_by not in ("failure", "diagnosis")]
         return self.changed(message=finding.text).with_findings([replace(finding, found_by="failure"), *others])
 
+    def without_causes(self) -> Record:
+        return self.with_findings(each for each in self.all_findings if each.found_by != "diagnosis")
+
     def with_similar(self, similar: Record | None) -> Record:
         return self.changed(similar=similar).with_findings(self.all_findings)
 

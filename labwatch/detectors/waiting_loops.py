@@ -81,6 +81,7 @@ def loop_joins_call(trial: AnyModel) -> Iterator[Finding]:
                 f"{describe_period(since, until, state)}, and the server sends nothing meanwhile",
                 "must the loop wait for that thread, which a lost message can hold up for seconds?",
                 blamed=wait.line,
+                servers=[owner.server] if owner and not owner.is_client else (),
                 facts=[
                     wait_fact(blockage.holder, "began to wait in a Call"),
                     wait_fact(wait, "began to join that thread"),

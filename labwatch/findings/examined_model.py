@@ -111,6 +111,10 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
         """Whether a finding's servers were seen to be in order again after it, before a time (s) and the failure."""
         return False
 
+    def is_absent(self, server: int) -> bool:
+        """Whether a server was cut off all through the wait that has failed the test."""
+        return False
+
     def unchecked_steps(self) -> list[str]:
         """Lines that say what the inspections cannot judge in this trial, and why."""
         return []

@@ -54,6 +54,8 @@ def link_of(finding: Finding, exception: Finding | None, trial: AnyModel) -> Lin
         return Link.NONE
     if finding.servers and set(finding.servers) <= scene.bystanders:
         return Link.NONE
+    if finding.family is Family.SYMPTOM and finding.servers and all(map(trial.is_absent, finding.servers)):
+        return Link.NONE
     if finding.only_delays and scene.is_wrong_result:
         return Link.NONE
     if exception is not None and not _concerns_exception(finding, exception, trial):

@@ -140,14 +140,16 @@ def _lines_with_evidence(
     """Yield a finding's own lines, those that have decided or made a value, and those that have left one stuck."""
     yield from filter(None, (finding.blamed, finding.quoted, *finding.lines))
     conditions = [fact for fact in facts if fact.has_code and not fact.is_routine]
+    has_only_messages = finding.family is Family.WRONG_STEP and finding.blamed is None  # so each change may be the step
     for fact in facts:
-        if fact is facts[0] or fact.is_source or fact in conditions:
+        is_change = fact.position != math.inf and not (fact.has_code or fact.is_routine)
+        if fact is facts[0] or fact.is_source or fact in conditions or (has_only_messages and is_change):
             yield from fact.stack[: 2 if is_helper(fact.stack[0], trial) else 1]
 
-    for event in finding.events:  # the line that has got a reply
-        call = trial.calls.get(event.call) if isinstance(event, j.Delivered) else None
-        if call and (origin := state.recording.origins.get(call.sent.number)):
-            yield from origin.stack[:1]
+    first = finding.events[0] if has_only_messages and finding.places and finding.events else None
+    if isinstance(first, j.Delivered) and first.call in trial.calls:  # a reply that should have changed something
+        origin = state.recording.origins.get(trial.calls[first.call].sent.number)
+        yield from origin.stack[:1] if origin else ()
 
     if finding.family is Family.WRONG_STEP:  # its condition has let a thread pass, and has waited for no field
         return
@@ -159,10 +161,10 @@ def _lines_with_evidence(
 
 
 def _stands_still(variable: Variable, condition: Fact, state: StateIndex[Any]) -> bool:
-    """Whether a field that a condition reads has kept its value for a while before."""
+    """Whether a field that a condition reads has kept its value for a while before the failure."""
     if not isinstance(condition.owner, Owner):
         return False
-    changes = state.between(condition.owner, [variable], condition.time - STILL, condition.time)
+    changes = state.between(condition.owner, [variable], state.end - STILL, state.end)
     return all(change.is_initial for change in changes)
 
 

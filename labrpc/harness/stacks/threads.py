@@ -215,7 +215,7 @@ class Stacks:
                 continue
             callers = [frame for frame in frames if is_of_program(frame) and frame is not at]
             holding = next((frame for frame in callers if any(lock is held for _, held in _held_in(frame))), None)
-            if holding is not None:
+            if holding is not None and path not in locks_at(at.f_code, at.f_lasti).released:
                 yield self.name(thread), _name_of_lock(at, path), _place(_outside_decorator(at)), _place(holding)
             elif line := locks_at(at.f_code, at.f_lasti).held.get(path):
                 yield self.name(thread), _name_of_lock(at, path), _place(at), replace(_place(at), line=line)

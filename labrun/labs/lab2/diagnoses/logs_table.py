@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from labrun.labs.lab2.diagnoses.raft_model import RaftModel
 from labrun.labs.lab2.invariants.instances import Log
 from labwatch.findings.finding import CONTEXT, Finding, detects
+from labwatch.state.values import value_text
 
 BEFORE, AFTER = 2, 7  # indices around the first difference
 ABOUT_ENTRIES = ("", "wrong result", "no agreement", "no progress", "duty", "flood")  # kinds of failures
@@ -59,4 +60,5 @@ def _cell(log: Log, index: int) -> str:
     if index > log.last:
         return NO_ENTRY
     term = log.term(index)
-    return str(term) if type(term) is int and term > 0 else IN_SNAPSHOT
+    is_placeholder = index == log.first > 1 and not term  # some designs keep the snapshot's term in another field
+    return IN_SNAPSHOT if term is None or is_placeholder else value_text(term)

@@ -8,6 +8,7 @@ from typing import cast
 
 from labrun.labs.lab2.apply_messages import puts_in
 from labrun.labs.lab2.diagnoses.recovery import has_recovered, is_forgotten
+from labrun.labs.lab2.invariants import find_wrong_steps
 from labrun.labs.lab2.invariants.confirmation import Reading
 from labrun.labs.lab2.model.cluster import REACTION_TIME, RaftCall, RaftServer
 from labrun.labs.lab2.model.history import History
@@ -24,6 +25,8 @@ from labwatch.findings.sources import message_built
 from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change
+
+WAIT = 2.0  # s; the shortest time for which a test waits for a command
 
 
 class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
@@ -51,9 +54,19 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
         return Reading(self.state, self)
 
     @functools.cached_property
+    def wrong_steps(self) -> list[Finding]:
+        """The steps that break an invariant, in order."""
+        return find_wrong_steps(self.reading, durable=self.evidence.durable) if self.reading else []
+
+    @functools.cached_property
     def failed_at(self) -> float:
         """The time (s) at which the test failed, or else the end of the trial."""
         return next((e.time for e in self.evidence.journal.events if isinstance(e, j.Failed)), self.end)
+
+    @property
+    def has_waited_in_vain(self) -> bool:
+        """Whether the test has failed because a command was not applied."""
+        return self.evidence.failure in ("no agreement", "no progress", "duty")
 
     # --- for the code that knows no protocol ---
 
@@ -62,16 +75,28 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
             return False
         until = min(until, self.failed_at) - REACTION_TIME  # the step that shows the failure proves no recovery
         change = finding.recorded[0] if finding.recorded else None
-        is_wait = self.evidence.failure in ("no agreement", "no progress", "duty")
-        if is_wait and isinstance(change, Change) and is_forgotten(self, change, self.variables, until):
-            return True
+        if isinstance(change, Change) and change.is_initial:
+            return False  # what a restart has lost, such as a snapshot, may be missed much later
+        if self.has_waited_in_vain:
+            if isinstance(change, Change) and is_forgotten(self, change, self.variables, until):
+                return True
+        elif self.state and self.state.recording.until is not None:
+            return False  # the step may have happened again after the recording
         servers = [server for server in finding.servers if server in self.servers]
         return all(has_recovered(self, server, finding.period[1], until) for server in servers)
+
+    def is_absent(self, server: int) -> bool:
+        known = self.servers.get(server)
+        if known is None or not self.has_waited_in_vain:
+            return False
+        return known.was_cut_off(self.failed_at - WAIT, self.failed_at - REACTION_TIME)
 
     def unchecked_steps(self) -> list[str]:
         if self.reading is None or self.evidence.has_stalls:  # late messages can disagree with the right field
             return []
-        return list(self.reading.unchecked())
+        has_broken_rule = any(finding.certainty == "proved" for finding in self.evidence.of_rules)
+        is_disturbed = self.reading.has_disagreeing_field and (has_broken_rule or self.wrong_steps)
+        return list(self.reading.unchecked(names_fields=not is_disturbed))
 
     def field(self, variable: str) -> Variable:
         return self.variables[cast(Name, variable)]

@@ -187,13 +187,18 @@ class StageFacts:
             yield replace(state.fact(moves[-1]), is_source=is_moving)
             yield from message_behind(moves[-1], state)
         if not is_moving:  # the leader sends the same request again and again
-            can_move = call.kind == "install" or (call.yes is False and call.previous != 0)
-            if can_move and (sending := state.recording.origins.get(call.sent.number)):
-                yield replace(state.action(sending, leader, "got the reply, and kept nextIndex"), is_source=True)
+            if call.yes is False and call.previous != 0:
+                yield from self._reply_without_effect(leader, call)
             yield from islice(why_unchanged(state, leader, next_index, self._since), 2)
             yield from request_built(state, call.sent)
+            if call.kind == "install":
+                yield from self._reply_without_effect(leader, call)
         if len(moves) > 1:  # nextIndex may go back and forth
             yield state.fact(moves[-2])
+
+    def _reply_without_effect(self, leader: Owner, call: RaftCall) -> Iterator[Fact]:
+        if sending := self._state.recording.origins.get(call.sent.number):
+            yield replace(self._state.action(sending, leader, "got the reply, and kept nextIndex"), is_source=True)
 
     def not_committed(self, leader: Owner) -> Iterator[Fact]:
         """Yield what keeps the leader from committing an entry that its followers have. Screen: slip-unrelated."""

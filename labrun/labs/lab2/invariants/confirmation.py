@@ -324,10 +324,15 @@ class Reading:
 
     # --- the lines about what is not checked ---
 
-    def unchecked(self) -> Iterator[str]:
+    @property
+    def has_disagreeing_field(self) -> bool:
+        return bool(self._disagreeing)
+
+    def unchecked(self, *, names_fields: bool = True) -> Iterator[str]:
         """Yield lines that say which variables the invariants cannot judge, and what would help.
 
         Up to "because", a line is the same in all trials that need its variables, so that a run shows it once.
+        After another mistake, a right field may disagree with the messages. Then the caller turns off `names_fields`.
         """
         if self.history.leaders:
             yield from self._line_about_unnamed(OF_ELECTIONS)
@@ -348,7 +353,7 @@ class Reading:
         for name, doubt in self._doubts.items():
             yield f"{_not_checked([name])}, because {doubt}"
 
-        for name, mismatch in self._disagreeing.items():
+        for name, mismatch in self._disagreeing.items() if names_fields else ():
             field = ".".join(as_written(attribute) for attribute in self._candidates[name][0])
             if mismatch is None:
                 reason = f"the lab cannot read your field {field}"

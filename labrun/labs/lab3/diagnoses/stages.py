@@ -15,7 +15,7 @@ from labrun.labs.lab2.diagnoses import stages as raft
 from labrun.labs.lab2.diagnoses.last_phase import LastPhase
 from labrun.labs.lab2.diagnoses.log_stages import applies
 from labrun.labs.lab3.diagnoses.execution import Execution, footprint_of
-from labrun.labs.lab3.diagnoses.handling import Handler, last_decision_of_clerk, lines_of
+from labrun.labs.lab3.diagnoses.handling import Handler, last_decision_of_clerk, lines_of, way_to_call
 from labrun.labs.lab3.diagnoses.without_messages import PhaseOfStandIns, has_stand_ins, latest_election
 from labrun.labs.lab3.service_model import AnyOperation, ServiceIndex, fields_of, looks_refused
 from labwatch import journal as j
@@ -352,13 +352,16 @@ def clerk_accepts_the_reply(hang: Hang) -> Iterator[Finding]:
         observation += f"; its handler waits at {lines[0]}"
     deciding = Handler.of(hang.service, hang.recorded_like(call)).deciding_lines()
     of_clerk = lines_of(last_decision_of_clerk(hang.service, call)) or hang.clerk[:1]
+    first_call = hang.service.calls(call.operation)[0]  # the recording may end before the last one
+    calling = way_to_call(hang.service, hang.service.in_journal(first_call))[:1]
+    is_accepted = not looks_refused(call.reply) and fields_of(call.reply)
     yield Finding(
         observation,
         "is that reply right, and does the clerk accept it?",
         servers=[call.server],
         times=[call.sent, call.ended],
         places=places,
-        lines=deciding if looks_refused(call.reply) or not fields_of(call.reply) else [*of_clerk, *deciding],
+        lines=[*of_clerk, *deciding, *calling] if is_accepted else deciding,
         facts=hang.facts,
     )
 
