@@ -27,7 +27,7 @@ MAX_FIELDS_TEXT = 300  # characters
 def exception(trial: AnyModel) -> Iterator[Finding]:
     """A line of the solution has raised the exception that ended the trial. The failure's message shows it."""
     error, state, source = trial.evidence.error, trial.state, trial.evidence.source
-    died = next((e for e in trial.evidence.journal.events if isinstance(e, j.Died)), None)
+    died = next((e for e in trial.evidence.all_events if isinstance(e, j.Died)), None)
     line = error.line if error and error.line and source.has_file(error.line.file) else None
     if error and line is None:
         line = _line_in(died.where if died else error.place, source)

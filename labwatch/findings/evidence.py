@@ -50,19 +50,23 @@ class Evidence:
     whole: Evidence | None = None  # of all groups
 
     @functools.cached_property
+    def all_events(self) -> Sequence[Event]:
+        """The events of all groups. The journal would sort them again for each reader."""
+        return self.whole.all_events if self.whole else self.journal.events
+
+    @functools.cached_property
     def events_by_number(self) -> dict[int, Event]:
-        """The events of all groups."""
-        return self.whole.events_by_number if self.whole else {event.number: event for event in self.journal.events}
+        return self.whole.events_by_number if self.whole else {event.number: event for event in self.all_events}
 
     @functools.cached_property
     def all_calls(self) -> dict[int, Call]:
         """The Calls by their numbers. A lab's own model may leave out those of clients, or those between groups."""
-        return self.whole.all_calls if self.whole else CallModel(self.events_by_number.values()).calls
+        return self.whole.all_calls if self.whole else CallModel(self.all_events).calls
 
     @property
     def events(self) -> Sequence[Event]:
         """The events from which a model is built."""
-        return self.journal.events if self.group is None else self.events_of_group
+        return self.all_events if self.group is None else self.events_of_group
 
     @property
     def is_hang(self) -> bool:

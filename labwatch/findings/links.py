@@ -123,7 +123,7 @@ def was_cut_short(trial: AnyModel) -> bool:
     evidence = trial.evidence
     if not evidence.has_timed_out or evidence.has_busy_loop or evidence.journal.dropped:
         return False
-    steps = [event.time for event in j.before_clean_up(evidence.journal.events) if _is_step_of_test(event)]
+    steps = [event.time for event in j.before_clean_up(evidence.all_events) if _is_step_of_test(event)]
     return trial.end - max(steps, default=0.0) < MAX_PAUSE
 
 

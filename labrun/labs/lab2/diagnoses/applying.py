@@ -210,7 +210,7 @@ def _rejected_message(trial: RaftModel) -> j.Applied | j.AppliedSnapshot | None:
     """Return the message on applyCh because of which the test has failed."""
     if not _has_rejected_message(trial):
         return None
-    failure = next((e for e in trial.evidence.journal.events if isinstance(e, j.Failed)), None)
+    failure = next((e for e in trial.evidence.all_events if isinstance(e, j.Failed)), None)
     if not (failure and failure.background):
         return None
     puts = (put for known in trial.servers.values() for put in known.messages if put.number < failure.number)

@@ -61,7 +61,7 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
     @functools.cached_property
     def failed_at(self) -> float:
         """The time (s) at which the test failed, or else the end of the trial."""
-        return next((e.time for e in self.evidence.journal.events if isinstance(e, j.Failed)), self.end)
+        return next((e.time for e in self.evidence.all_events if isinstance(e, j.Failed)), self.end)
 
     @property
     def has_waited_in_vain(self) -> bool:
