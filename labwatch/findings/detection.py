@@ -25,7 +25,7 @@ from labwatch.source import Line
 
 REMARK = "remark"  # the preamble of a finding without a link to the failure, such as a slip
 
-WAITS = ("no election", "no agreement", "no progress", "duty")  # kinds of failures
+WAITS = ("no election", "no agreement", "no progress", "duty")  # kinds of failures that a missing stage explains
 MAX_CAUSES = 3  # the slips follow them
 
 Model = TypeVar("Model", bound=AnyModel)
@@ -48,9 +48,8 @@ def link(searches: Sequence[Search], trial: AnyModel) -> list[Finding]:
         note = f"real time ran out while the test was still advancing, at {trial.end:.3f} s: allow it more time"
         return [Finding(facts=[Fact.note(note)], family=Family.CONTEXT)]
 
-    findings = list(
-        _without_consequences(trial, [each for each in searches if each.detector.family is not Family.SLIP])
-    )
+    of_trial = [search for search in searches if search.detector.family is not Family.SLIP]
+    findings = list(_without_consequences(trial, of_trial))
     exceptions = [finding for finding in findings if finding.is_exception]
     others = [finding for finding in findings if not finding.is_exception]
     causes = in_order_of_evidence(others)
@@ -58,26 +57,32 @@ def link(searches: Sequence[Search], trial: AnyModel) -> list[Finding]:
     stalls = _run(Detector(list_stalled_lines, STALLED, Family.CONTEXT), trial)
     linked = _after_first_cause(list(stalls), [*exceptions, *origins, *causes])
 
-    room = MAX_CAUSES
-    for position, finding in enumerate(linked):
-        if finding.observation and room:
-            room -= 1
-        elif finding.observation:
-            linked[position] = replace(finding, observation="")
+    # A cause beyond the limit keeps its facts.
+    sentences = [position for position, finding in enumerate(linked) if finding.observation]
+    for position in sentences[MAX_CAUSES:]:
+        linked[position] = replace(linked[position], observation="")
 
+    remarks = _remarks_on(others)[: max(0, MAX_CAUSES - len(sentences))]
+    slips = _first_slips(searches)
+    if not sentences:  # the report names no cause
+        return [*linked, *slips, *(replace(remark, family=Family.SLIP) for remark in remarks)]
+    return [*linked, *remarks, *slips]
+
+
+def _remarks_on(findings: Iterable[Finding]) -> list[Finding]:
+    """Return the findings without a link, with the certain mistakes first."""
     remarks = []
-    for finding in others:
+    for finding in findings:
         if finding.link is Link.NONE and finding.observation and not finding.needs_restart:
             remarks.append(replace(finding, question="", table=()).after(REMARK))
-    remarks.sort(key=lambda remark: not remark.is_other_mistake)
-    slips = _first_slips(searches)
-    if room == MAX_CAUSES:  # the report names no cause
-        return [*linked, *slips, *(replace(finding, family=Family.SLIP) for finding in remarks[:room])]
-    return [*linked, *remarks[:room], *slips]
+    return sorted(remarks, key=lambda remark: not remark.is_other_mistake)
 
 
 def _without_consequences(trial: AnyModel, searches: Sequence[Search]) -> Iterator[Finding]:
-    """Yield one finding of each detector, unless it follows from an earlier one whose link is at least as strong."""
+    """Yield each detector's first linked finding, unless it follows from an earlier one with no weaker link.
+
+    One finding without a link may precede it.
+    """
     explained = _Explained()
     exception = None
     missing_stage = functools.cache(lambda: _missing_stage(searches, trial))

@@ -37,7 +37,7 @@ def is_forgotten(history: History, change: Change, variables: Variables, until: 
     is_cut = concerns(change, variables["log"]) and bool(change.start) and len(change.new) < len(change.old)
     if not (is_cut or concerns(change, variables["vote"], variables["next"], variables["match"])):
         return False
-    return any(change.time + REACTION_TIME < leadership.first < until for leadership in history.leaderships())
+    return any(change.time + REACTION_TIME < first_act.time < until for first_act in history.leaders.values())
 
 
 def _is_undisputed(history: History, index: int) -> bool:
