@@ -123,12 +123,14 @@ def functions_of(finding: Finding, trial: AnyModel) -> list[Line]:
 def pointed_to(finding: Finding, trial: AnyModel) -> list[Line]:
     """Return those of a finding's functions into which its evidence points.
 
-    Without recorded lines, a finding keeps the functions that its messages have reached. So does one about the number
-    of messages, because each function on the way to their Call has a part in that.
+    If no recorded line has decided, as when code is missing, a finding keeps the functions that should have done the
+    job. So does one about the number of messages, because each function on the way to their Call has a part in it.
     """
     functions = functions_of(finding, trial)
     facts = [fact for fact in first_facts(locate(finding, trial)) if fact.stack]
-    if not facts or trial.state is None or is_about_traffic(finding):
+    has_lead = finding.blamed or any(fact.is_source or (fact.has_code and not fact.is_routine) for fact in facts)
+    is_missing_code = not facts or (finding.family is Family.STAGE and not has_lead)
+    if is_missing_code or trial.state is None or is_about_traffic(finding):
         return functions
     names = {line.function for line in _lines_with_evidence(finding, facts, trial, trial.state)}
     return [line for line in functions if line.function in names]  # a subclass may override one of them
@@ -139,12 +141,20 @@ def _lines_with_evidence(
 ) -> Iterator[Line]:
     """Yield a finding's own lines, those that have decided or made a value, and those that have left one stuck."""
     yield from filter(None, (finding.blamed, finding.quoted, *finding.lines))
+    yield from _builders_of_request(finding, trial)
     conditions = [fact for fact in facts if fact.has_code and not fact.is_routine]
+    deciding_functions = {fact.stack[0].function for fact in conditions if not trial.code.is_loop(fact.stack[0])}
     has_only_messages = finding.family is Family.WRONG_STEP and finding.blamed is None  # so each change may be the step
     for fact in facts:
         is_change = fact.position != math.inf and not (fact.has_code or fact.is_routine)
         if fact is facts[0] or fact.is_source or fact in conditions or (has_only_messages and is_change):
-            yield from fact.stack[: 2 if is_helper(fact.stack[0], trial) else 1]
+            has_decided = fact.stack[0].function in deciding_functions
+            is_on_behalf = not has_decided if finding.blamed else is_helper(fact.stack[0], trial)  # of its caller
+            yield from fact.stack[: 2 if is_on_behalf else 1]
+
+    if finding.recorded:  # an invariant takes its places from the run, such as the helpers that have computed a value
+        callers = {line.function for fact in facts for line in fact.stack[1:]}
+        yield from (line for line in finding.places if line and line.function not in callers)
 
     first = finding.events[0] if has_only_messages and finding.places and finding.events else None
     if isinstance(first, j.Delivered) and first.call in trial.calls:  # a reply that should have changed something
@@ -201,7 +211,7 @@ def _builders_of_request(finding: Finding, trial: AnyModel) -> list[Line]:
 
 
 def _handlers_in(finding: Finding, trial: AnyModel) -> Iterator[Line | None]:
-    """Yield the handlers that begin or end in a finding's events, the last one first. Screen: raft-accepts_leader-2."""
+    """Yield the handlers that begin or end in a finding's events, the last one first. This needs no recording."""
     for event in reversed(finding.events):
         call = trial.calls.get(event.call) if isinstance(event, j.Began | j.Ended) else None
         if call:

@@ -285,6 +285,7 @@ def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapsho
             f"installed at {time_of(snapshots[-1])}",
             "does InstallSnapshot save the snapshot together with the log?",
             places=[trial.places.handler("install")],
+            lines=[trial.places.handler("install")],
         )
     if snapshot_ends:
         ends = f" up to index {joined(snapshot_ends, 'or')}" if len(snapshot_ends) <= 3 else ""
@@ -292,6 +293,7 @@ def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapsho
             f"{observation} first, and had restarted with a snapshot{ends}",
             "are the log and its snapshot saved together, and does Make continue after the snapshot?",
             places=[trial.source.head("Snapshot"), *trial.places.readers("ReadRaftState")],
+            lines=[trial.source.head("Snapshot")],
         )
     return Finding(f"{observation} first, and it must be 1", places=puts)
 

@@ -134,6 +134,7 @@ class StoppedShard:
         return Finding(
             f"{observation}; {last}" if is_open else observation,
             places=[*sites[:1], *move.new.taking_configurations()],
+            lines=[*lines_of(facts[:1]), *sites[:1]],
             facts=facts,
             times=[since],
         )

@@ -83,7 +83,7 @@ def test_mistake_inside_a_group_has_the_same_cause_in_each_service(names, cause)
 
 @pytest.mark.release
 def test_winner_that_does_not_lead_differs_from_a_leader_that_does_not_send():
-    assert "had 2 of 3 votes" in screen_of("waits-for-all-votes")
+    assert "had 3 of 4 votes" in screen_of("waits-for-all-votes")
     assert "has led, and sent servers" in screen_of("leads-only-once")
 
 

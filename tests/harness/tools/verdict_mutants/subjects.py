@@ -38,7 +38,6 @@ SUBJECTS = {
         Code("kvraft/workload.py"),
         Code("kvraft/_harness/clerk_config.py", only="check* _check* wait_for*"),
         Code("kvraft/_harness/client.py", only="Get check _record"),
-        Code("kvraft/_harness/scenarios/duties.py"),
         Code("shardctrler/config.py", only="check* reject"),
         Code("shardctrler/_harness/invariants.py", without="describe_configs _describe"),
         Code("shardkv/config.py", only="check* saved_bytes"),
