@@ -46,7 +46,7 @@ class Occurrence:
     symptom: str = ""  # only of a failure: the broken rule, or else the message without its values
     stands_alone: bool = False  # whether it is no effect of a different finding
     reported_rules: tuple[str, ...] = ()  # further rules that its trial broke, which --check had reported already
-    part: str = ""  # only in --check, which has tried so much of a part that it may take a bare failure for an effect
+    part: str = ""  # only --check sets it; a failure without a diagnosis may then join another one of its part
 
     @property
     def level(self) -> Level:
@@ -126,7 +126,7 @@ def likeness(new: Occurrence, known: Occurrence, group: Iterable[Occurrence] = (
 
 
 def _has_same_evidence(new: Occurrence, known: Occurrence) -> bool:
-    """The strongest evidence of `new` decides."""
+    """Compare two occurrences by the strongest evidence that `new` has: a proof, a diagnosis or a line."""
     if new.proof is not None:
         if new.proof == known.proof:
             return True
@@ -201,9 +201,10 @@ def _repeats_or_follows(new: Occurrence, known: Occurrence) -> bool:
 
 
 def _may_follow_from(new: Occurrence, known: Occurrence) -> bool:
-    """A wrong step without a line has only seen wrong results, and so has a failure without a diagnosis.
+    """Whether an occurrence without evidence of its own may be an effect of a known failure.
 
-    So has a test whose trial went on past the known broken rule, as with an apply error after a vote for an older log.
+    It is a wrong step without a line, a failure without a diagnosis, or a trial that continued past the known broken
+    rule, as with an apply error after a vote for an older log.
     """
     is_beside_failure = known.level == "failure" and known.part == new.part
     if new.level == "wrong step":

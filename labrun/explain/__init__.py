@@ -28,7 +28,7 @@ SELF_EXPLANATORY = ("exit", "forbidden")  # a call such as breakpoint() has cut 
 
 
 class Explanation(NamedTuple):
-    """A trial's result with what its reruns have added, and the findings of its report."""
+    """A trial's result, with the journal and recording from its reruns, and the findings of its report."""
 
     result: TrialResult
     failure: StoredFinding = NO_FAILURE  # with the report's facts and excerpts

@@ -1,4 +1,4 @@
-"""What one run of a trial has left behind, as a frozen value. Reports and explanations read it."""
+"""The result of one run of a trial: its error, journal and recording. Reports and explanations read it."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class Length(NamedTuple):
 
 @dataclass
 class Observations:
-    """What a trial's watchers have seen, whether or not the test has passed."""
+    """Data races, deadlocks and other problems that labrun.watchers detects, even if the test passes."""
 
     races: Sequence[Race] = ()
     self_deadlocks: Sequence[Any] = ()  # each is (thread, lock, waits_at, taken_at)
@@ -77,9 +77,9 @@ class TrialResult:
     stalls: Stalls | None = None
     length: Length = field(default_factory=Length)
     notes: Sequence[str] = ()  # sentences for the last screen about the way in which the trial has run
-    notes_on_failure: Sequence[str] = ()  # further ones
+    notes_on_failure: Sequence[str] = ()  # the same, but shown only if the trial fails
 
-    # What hidden runs have added (labrun.explain.reruns):
+    # labrun.explain.reruns sets these fields when it repeats the trial.
     omits_base: bool = False  # whether the recording lacks the first of several pieces
     is_repeatable: bool = True  # False if a repetition has ended differently
     journal_error: str = ""  # why the journal is missing

@@ -34,7 +34,7 @@ Out = Callable[[str], None]
 
 
 def run_trial(settings: TrialSettings, test: LabTest | None = None, out: Out = lambda line: None) -> TrialResult:
-    """Run a trial. Only what ends the whole run escapes, such as KeyboardInterrupt."""
+    """Run a trial, and return its result. Only a BaseException such as KeyboardInterrupt is raised."""
     run = new_run(settings, out)
     caught: Sequence[warnings.WarningMessage] = ()
     try:

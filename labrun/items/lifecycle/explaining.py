@@ -64,7 +64,7 @@ class Explained:
 
 
 class Explaining:
-    """Decides how much of an explanation a verdict gets. `result` gains what the hidden runs add."""
+    """Decides which hidden runs a verdict needs, and adds their journal and recording to `result`."""
 
     def __init__(self, lab_item: LabItem, verdict: Verdict) -> None:
         self.result = verdict.result

@@ -67,6 +67,9 @@ def vote_is_constant(server: Instance) -> Iterator[Finding]:
             continue  # a new term has a new vote
 
         event = server.event_before(edit.change)
+        if max(*server.term.until(event), *map(server.term.after, edit.transition.changes)) > term:
+            continue  # the server has had a newer term, so the wrong step is that its term went back
+
         votes = _counted_votes(server, term)
         given_votes = [vote for vote in votes if vote.candidate == edit.before and vote.event.number <= event.number]
         if not given_votes:

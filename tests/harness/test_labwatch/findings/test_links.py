@@ -1,11 +1,13 @@
 """A wrong step explains a failure only while its server has not recovered from it, and its effects are no mistakes."""
 
+from dataclasses import replace
+
 import pytest
 
 from labrun.explain import explain
-from labrun.explain.inspection import inspect_trial
 from labrun.trials.trial_run import run_trial
 from labrun.trials.trial_settings import LabTest, TrialSettings
+from labwatch.findings.links import without_effects
 from support.solutions import solutions
 from tools.correct_rafts.variation import Variation, write_raft
 
@@ -65,5 +67,15 @@ def test_step_from_which_the_server_has_recovered_is_another_mistake(tmp_path):
 
 
 def test_steps_on_a_wrong_state_are_no_mistakes_of_their_own(tmp_path):
-    findings, _ = inspect_trial(explained(tmp_path, "TestFailsAtOnce2B").result)
-    assert [finding.kind for finding in findings] == ["term decreases"]
+    trial = explained(tmp_path, "TestFailsLater2B").result.model
+    first = trial.wrong_steps[0]
+    (server,) = first.servers
+
+    def is_listed(event, server):
+        later = replace(first, kind="later", blamed=None, events=[event], servers=[server])
+        return later in list(without_effects([first, later], trial))
+
+    at_once, after_recovery = first.events[0], trial.evidence.all_events[-1]
+    assert not is_listed(at_once, server)
+    assert is_listed(at_once, (server + 1) % 3)
+    assert is_listed(after_recovery, server)
