@@ -2,7 +2,7 @@
 
 Each page is a single file. Its Content-Security-Policy allows the lab's own styles and scripts, by their hashes, and
 nothing else. This module computes the values for the templates (labgrade.results.pages.rendering). The script of the
-class page sorts and searches; the page is readable without it.
+class page sorts and searches, and the script of the feedback opens its pictures. Both pages are readable without them.
 
 `NAME/feedback.html` is for the student: points, failures with their messages, likely causes, a command that repeats
 them, one trial's log and picture, and failing scenarios of hunts. `index.html` is for staff: the questions, the
@@ -25,7 +25,7 @@ from labgrade.base.policy import MODES, Grading
 from labgrade.base.scratch import keep_only, update_file
 from labgrade.platforms import platform_called
 from labgrade.results.agenda import Agenda
-from labgrade.results.grades import Grade, is_of_test_student, on_class_scale, without_secrets
+from labgrade.results.grades import Grade, is_finished, is_of_test_student, on_class_scale, without_secrets
 from labgrade.results.pages.anonymous import anonymize
 from labgrade.results.pages.rendering import STATES, render, state
 from labgrade.results.texts import describe_submission, how_to_get_facts, repeat_on_windows
@@ -33,6 +33,7 @@ from labrpc.harness.wording import counted, cut
 from labrun.record import without_numbers
 
 MAX_LOG = 30_000  # characters of a log that a page has
+MAX_COMPARED = 200  # characters of a message that decide its kind of failure
 RELATIVE_FOLDER = r"\.\./[\w./-]{0,200}"  # as seen from a worker's folder
 BINS = 10  # of the distribution of scores
 
@@ -69,6 +70,7 @@ def write_class_pages(out: Path, grades: Sequence[Grade], grading: Grading, agen
 
 def feedback_page(g: Grade, grading: Grading, files: Mapping[str, bytes]) -> bytes:
     """`files` are the logs and pictures that the grade's failures name."""
+    scoring = _describe_scoring(g, grading)
     g = on_class_scale(without_secrets(g))
     mode = MODES[grading.mode]
     about = [*describe_submission(g), *([f"{mode}, seeds starting at {grading.seed}"] if g.lab else [])]
@@ -79,9 +81,27 @@ def feedback_page(g: Grade, grading: Grading, files: Mapping[str, bytes]) -> byt
         about=about,
         g=g,
         mode=mode,
+        scoring=scoring,
         files=_logs_and_pictures(g, files, grading),
         **functions,
     )
+
+
+def _describe_scoring(g: Grade, grading: Grading) -> str:
+    """Say how trials become points (labrun.scoring). Mention trials without a record only if the grade has any."""
+    if grading.rule == "all":
+        text = "A test gives its points if all of its trials pass, and no points if one fails"
+    else:
+        text = "A test gives points in proportion to its trials that pass"
+    if not is_finished(g):
+        counts = "count as failed" if grading.not_run == "fail" else "do not count, but at least one trial must pass"
+        text += f"; trials without a record {counts}"
+    if grading.warning_cost:
+        text += (
+            f". A test loses {100 * grading.warning_cost:g}% of these points if a trial passes with a warning, "
+            'unless the warning says "costs no points"'
+        )
+    return f"{text}."
 
 
 def _title(g: Grade) -> str:
@@ -157,8 +177,8 @@ def _kinds_of_failure(grades: Sequence[Grade]) -> list[KindOfFailure]:
     for g in grades:
         for t in [] if g.reason else g.tests:  # submissions with a reason are among the students to contact
             for first_line in (f.message.partition("\n")[0] for f in t.failures if f.cause != "not_run"):
-                message = without_numbers(first_line)[:200]
-                kind = kinds.setdefault(message, KindOfFailure(message, [], []))
+                message = without_numbers(first_line)
+                kind = kinds.setdefault(message[:MAX_COMPARED], KindOfFailure(message, [], []))
                 if not kind.grades or kind.grades[-1] is not g:
                     kind.grades.append(g)
                 if t.test not in kind.tests:

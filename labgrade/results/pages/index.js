@@ -14,7 +14,9 @@ function compare(a, b) {
 }
 
 function sort(heading) {
-  const ascending = heading.getAttribute("aria-sort") !== "ascending";
+  // The first press puts the highest number on top, or the first text of the alphabet. Each further press reverses.
+  const order = heading.getAttribute("aria-sort");
+  const ascending = order ? order === "descending" : !heading.classList.contains("number");
   const column = heading.cellIndex;
   const rows = Array.from(body.rows, (row) => [key(row, column), row]);
   rows.sort((a, b) => (ascending ? compare(a[0], b[0]) : compare(b[0], a[0])));

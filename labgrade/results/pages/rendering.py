@@ -29,7 +29,11 @@ def render(template: str, **values: object) -> bytes:
 @functools.cache
 def load_templates() -> Environment:
     from jinja2 import Environment, FileSystemLoader, StrictUndefined  # not above: the autograder does without it
-    from markupsafe import Markup
+    from markupsafe import Markup, escape
+
+    def keep_options_whole(text: str) -> Markup:
+        """Escape a text, and mark its options. A browser would otherwise break a line between "--" and "sim"."""
+        return Markup(re.sub(r"(?<!\S)-[\w-]+", r'<span class="option">\g<0></span>', str(escape(text))))
 
     environment = Environment(
         loader=FileSystemLoader(FOLDER),
@@ -39,20 +43,22 @@ def load_templates() -> Environment:
         lstrip_blocks=True,
         auto_reload=False,
     )
-    style, script = ((FOLDER / name).read_text(encoding="utf-8") for name in ("style.css", "index.js"))
-    picture_scripts, picture_style = picture.sources()
+    style = (FOLDER / "style.css").read_text(encoding="utf-8")
+    scripts = {name: (FOLDER / name).read_text(encoding="utf-8") for name in ("index.js", "feedback.js")}
+    picture_scripts, picture_style = picture.sources()  # a picture inherits the policy of the page that opens it
     environment.globals |= {
         "STATES": STATES,
-        # The only text that is not escaped. A browser accepts the style and the script only if they fit their hashes.
+        # The only text that is not escaped. A browser accepts a style or a script only if it fits its hash.
         "style": Markup(style),
-        "script": Markup(script),
+        "scripts": {name: Markup(script) for name, script in scripts.items()},
         "style_hashes": Markup(f"{picture.source_hash(style)} {picture_style}"),
-        "script_hashes": Markup(f"{picture.source_hash(script)} {picture_scripts}"),
+        "script_hashes": Markup(" ".join([*map(picture.source_hash, scripts.values()), picture_scripts])),
     }
     environment.filters |= {
         "counted": counted,
         "first_failure": first_failure,
         "hunt_summary": hunt_summary,
+        "keep_options_whole": keep_options_whole,
         "mailto": _mailto,
         "number": "{:g}".format,
         "score": _score,

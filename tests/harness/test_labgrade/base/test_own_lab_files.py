@@ -65,7 +65,7 @@ FILES = {
 }
 POLICY = '[tool.labgrade]\nlab = "counters"\nmode = "sim"\ntrials = 1\nseed = 1\npoints = {test_more = 5}\n'
 OF_RAFT = re.compile(r"raft|paper|leader|\b[23][A-D]\b", re.IGNORECASE)
-NOT_SHOWN = re.compile(r'<(script|style)\b.*?</\1>|srcdoc="[^"]*"', re.DOTALL)  # srcdoc: a copy of a picture's page
+NOT_SHOWN = re.compile(r'<(script|style)\b.*?</\1>|data-picture="[^"]*"', re.DOTALL)
 
 
 def write(folder, files):

@@ -153,7 +153,7 @@ def assert_pages_escape_submission_text(out: Path) -> None:
     for page in pages:
         tags = [tag for tag, _ in page.tags]
         assert "img" not in tags
-        assert tags.count("script") == (1 if page is index else 0)
+        assert tags.count("script") == (page is index or "Log of one trial" in page.words)
         assert not any(name.startswith("on") or name == "style" for _, attributes in page.tags for name in attributes)
         (policy,) = [a["content"] for tag, a in page.tags if tag == "meta" and "http-equiv" in a]
         assert policy is not None
@@ -215,10 +215,10 @@ def test_class_page_can_be_sorted_and_searched(tmp_path: Path, policy: Path) -> 
         assert page.value(f"{labels}.every((box, k, all) => !k || all[k - 1].right < box.left)")
         score = "[...document.querySelectorAll('#submissions th button')].find(b => b.textContent == 'score')"
         page.value(f"{score}.click()")
-        assert [name for name in page.value(names) if name != "results.json"][-1] == "ann"
-        assert page.value(f"{score}.closest('th').getAttribute('aria-sort')") == "ascending"
-        page.value(f"{score}.click()")
         assert page.value(names)[0] == "ann"
+        assert page.value(f"{score}.closest('th').getAttribute('aria-sort')") == "descending"
+        page.value(f"{score}.click()")
+        assert [name for name in page.value(names) if name != "results.json"][-1] == "ann"
         page.value("document.querySelector('#search').focus()")
         page.type("onerror")
         assert [name for name in page.value(names) if name != "results.json"] == ["bob"]
@@ -230,7 +230,8 @@ def test_class_page_can_be_sorted_and_searched(tmp_path: Path, policy: Path) -> 
             assert page.value("document.documentElement.scrollWidth <= 700")
             assert page.complaints == []
         page = chromium.open(out / "eve/feedback.html", says=False)
-        assert "<title>eve, TestMine2A</title>" in page.value("document.querySelector('iframe').srcdoc")
+        picture = page.value("document.querySelector('[data-picture]').dataset.picture")
+        assert "<title>eve, TestMine2A</title>" in picture
 
 
 # -- tests that belong to the course ---------------------------------------------------------------------------------

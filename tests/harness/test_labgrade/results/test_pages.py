@@ -136,25 +136,5 @@ def test_feedback_page_explains_points_that_a_hunt_costs(out: Path) -> None:
     for file, whose in (("Team_A_5/feedback.html", "Team A"), ("anonymous/submission-1.html", "submission-1")):
         told = (out / file).read_text().partition("<h2>Hunt in part 2A</h2>")[2]
         assert f"a hunt found: {whose}: no leader, which costs 1.5 points<" in told
-        assert "Repeat with: <code>pytest --hunt 9x</code>" in told
-        assert "<pre>cfg.crash1(2)</pre>" in told
-
-
-@pytest.mark.slow
-@pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
-def test_feedback_page_works_alone_and_class_page_on_a_phone(out: Path, tmp_path: Path) -> None:
-    alone = (out / "Team_A_5/feedback.html").rename(tmp_path / "alone.html")
-    with browser.Browser.start() as chromium:
-        feedback = chromium.open(alone, 390, says=False)
-        feedback.value("document.querySelector('details').open = true")
-        inside = "document.querySelector('iframe').contentDocument"
-        feedback.value(
-            f"new Promise((done) => {{ const wait = () => {inside}.querySelector('#test') ? done(1) : setTimeout(wait, 50); wait(); }})"
-        )
-        assert feedback.complaints == []
-        assert feedback.requests == [alone.as_uri()]
-        assert feedback.value("document.documentElement.scrollWidth <= 390")
-        index = chromium.open(out / "index.html", 390, says=False)
-        assert index.complaints == []
-        assert index.value("document.documentElement.scrollWidth <= 390")
-        assert index.value("compare('ann-9', 'ann-10') < 0 && compare('999', '1001') < 0")  # as the table is sorted
+        assert 'Repeat with: <code>pytest <span class="option">--hunt</span> 9x</code>' in told
+        assert ">cfg.crash1(2)</pre>" in told

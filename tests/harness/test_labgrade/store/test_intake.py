@@ -207,8 +207,8 @@ def test_anonymous_pages_contain_no_names(tmp_path: Path) -> None:
     pages = "".join(page.read_text() for page in (tmp_path / "anonymous").iterdir())
     assert not re.search(r"\b(Ben|Kim|Lea)\b|_(ada|ben|kim|lea)_", pages, re.IGNORECASE)
     assert "no leader at raft.py:3" in pages  # although that word contains Lea's name
-    scores = re.findall(r'class="number" data-value="(\d)"', index.partition("<tbody>")[2])
-    assert sorted(scores) == ["0", "1", "2", "3"] != scores  # sorted by number, not by name
+    scores = re.findall(r'class="number" data-value="(-?\d)"', index.partition("<tbody>")[2])
+    assert sorted(scores) == ["-1", "0", "1", "3"] != scores  # -1 for no score; sorted by number, not by name
     rows = re.findall(r'<tr>\s*<td class="text"><a href="submission-(\d)', index)
     assert rows == ["1", "2", "3", "4"]
 
