@@ -45,6 +45,7 @@ class _Line(msgspec.Struct):
     kind: str
     server: Annotated[int, msgspec.Meta(lt=MAX_SERVERS)] | None = None
     incarnation: int = 0
+    client: int = -1
     first: Server = 0
     servers: Count = 0
     yes: bool = False

@@ -6,6 +6,7 @@ import math
 from dataclasses import dataclass
 
 from kvraft._harness.operation import Operation
+from labrpc import Request
 
 MAX_CLERK_CALLS = 200_000  # that a trial keeps
 
@@ -17,9 +18,17 @@ class ClerkCall:
     operation: Operation  # for which the clerk made the Call
     clerk: int  # counts the clerks of a trial, from 0. A client gets a new clerk in each phase of a test
     server: int
-    method: str  # "KVServer.Get"
-    args: bytes  # encoded
+    request: Request
     sent: float
     ended: float = math.inf  # infinite if the Call had not returned when the test ended
     reply: bytes | None = None  # encoded; None if the Call returned False
     is_echo: bool = False  # whether the harness has repeated the request, and not the clerk
+
+    @property
+    def method(self) -> str:
+        """Such as "KVServer.Get"."""
+        return self.request.method
+
+    @property
+    def args(self) -> bytes:
+        return self.request.args

@@ -148,6 +148,11 @@ class ClerkConfig(Cluster):
     def _new_client(self) -> Instance:
         return Instance(next(self._client_numbers), 1)
 
+    def _allow(self, endname: str, yes: bool) -> None:
+        """Let a clerk use one of its ends, or forbid that."""
+        self._observer.allowed(endname, yes)
+        self.net.Enable(endname, yes)
+
     def _make_clerk(self, role: str, instance: Instance, *args: Any) -> Any:
         """Call the solution's MakeClerk for a role, and return the clerk."""
         before = threading.enumerate()

@@ -47,7 +47,8 @@ class ServiceConfig(ServiceGroup, ClerkConfig, raft.config.Config):
         names = {i: self.randstring(20) for i in self.All()}
         ends = {i: ClerkEnd(self, names[i], clerk, i) for i in self.rng.sample(list(self.All()), self.n)}
         for i, name in names.items():
-            self.net.Enable(name, i in to)
+            if i not in to:
+                self._allow(name, False)
         return ends
 
     def makeClient(self, to: Collection[int]) -> ClerkUser[Any]:
@@ -57,12 +58,12 @@ class ServiceConfig(ServiceGroup, ClerkConfig, raft.config.Config):
     def ConnectClient(self, client: ClerkUser[Any], to: Collection[int]) -> None:
         """Let the client's clerk reach these servers, too."""
         for i in to:
-            self.net.Enable(client.ends[i], True)
+            self._allow(client.ends[i], True)
 
     def DisconnectClient(self, client: ClerkUser[Any], servers: Collection[int]) -> None:
         """Cut the client's clerk off from these servers."""
         for i in servers:
-            self.net.Enable(client.ends[i], False)
+            self._allow(client.ends[i], False)
 
     # --- the methods of labrpc.harness.Config; a course's own lab may name functions for their roles ---
 
@@ -77,7 +78,7 @@ class ServiceConfig(ServiceGroup, ClerkConfig, raft.config.Config):
             super().connect_client(client, to)
             return
         for i, end in client.ends.items():
-            self.net.Enable(end, to is None or i in to)
+            self._allow(end, to is None or i in to)
 
     def add_group(self, n: int, *arguments: Any) -> Group:
         """Raise LookupError, unless the lab has the role "server": the history belongs to one service."""

@@ -64,6 +64,7 @@ class Links:
         for link in self._links:
             if link.sender is sender and link.receiver in receivers:
                 link.is_allowed = link.receiver in allowed
+                self._observer.allowed(link.endname, link.is_allowed)
                 self._update(link)
 
     def _update(self, link: _Link) -> None:

@@ -38,6 +38,9 @@ class Observer(labrpc.Observer, Protocol):
     def made_end(self, endname: str, sender: int, incarnation: int, receiver: int) -> None:
         """The harness has made an end for a client, or for a server in addition to those of `started`."""
 
+    def allowed(self, endname: str, yes: bool) -> None:
+        """The test has forbidden a client to use one of its ends, or has allowed it again."""
+
     def crashed(self, server: int) -> None:
         """The harness is about to disconnect the server and to copy its saved state."""
 

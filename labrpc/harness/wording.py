@@ -14,6 +14,7 @@ its own.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Protocol
@@ -22,6 +23,7 @@ MAX_TEXT = 2000  # characters
 MAX_PATH = 4096  # characters; Linux allows no longer path
 MAX_NAME = 100  # characters of a name, such as a file's
 MAX_VALUE = 60  # characters of a value that is shown whole
+MAX_WORD = 80  # characters; a longer word may be cut
 MAX_LISTED = 10  # names in a list; the others are only counted
 
 # --- shortening and escaping ---
@@ -32,7 +34,13 @@ def shown(text: str, limit: int = MAX_TEXT) -> str:
     text = text[: limit + 1]
     if not text.isprintable():
         text = "".join(c if c.isprintable() or c == "\n" else ascii(c)[1:-1] for c in text.expandtabs(4))
-    return text if len(text) <= limit else f"{text[: limit - 4]} ..."
+    return text if len(text) <= limit else f"{_first_words(text, limit - 4)} ..."
+
+
+def _first_words(text: str, most: int) -> str:
+    """Return at most `most` characters of a longer text. Cut a word only if it is the first one, or very long."""
+    ends = [space.start() for space in re.finditer(r"(?<=\S)\s", text[: most + 1])]
+    return text[: ends[-1] if ends and most - ends[-1] <= MAX_WORD else most]
 
 
 def one_line(text: str, limit: int = MAX_NAME) -> str:
@@ -50,7 +58,8 @@ def cut(text: str, most: int) -> str:
     if len(text) <= most:
         return text
     half = most // 2
-    return f"{text[:half]}\n... {len(text) - 2 * half} characters left out ...\n{text[-half:]}"
+    first, last = _first_words(text, half), _first_words(text[: -half - 2 : -1], half)[::-1]
+    return f"{first}\n... {len(text) - len(first) - len(last)} characters left out ...\n{last}"
 
 
 def short_repr(value: object, show: Callable[[object], str] = repr) -> str:

@@ -78,6 +78,7 @@ class TrialReport:
         self._failed_at = result.failed_at if error is not None else None
         self._moment_of = result.moment_of
         self._trial = result.trial
+        self._result = result
         self._journal = result.journal  # None if the test created no servers, or after many similar failures
         self._recording = result.recording  # None if the changes of fields were not recorded
         self._lab = result.settings.lab
@@ -175,12 +176,13 @@ class TrialReport:
             self._write_picture(journal)
 
     def _write_picture(self, journal: Journal) -> None:
-        from labwatch.picture import page, write
+        from labwatch.picture import page_of_trial, write
 
         folder, name = report_folder(self._config), f"{self._record.file_name}.html"
         try:
             path = (folder / "pictures" if folder else picture_folder(self._config)) / name
-            write(path, page(journal.lines(**self._header), self._recording, self._narrator))
+            recording = self._result.as_pictured().recording
+            write(path, page_of_trial(journal, self._whole_header, recording, self._narrator))
             self._record = self._record.changed(picture=f"pictures/{name}" if folder else str(path))
         except Exception as e:
             self._picture_error = _describe_error(e)
@@ -193,7 +195,7 @@ class TrialReport:
         name = f"logs/{record.file_name}.jsonl"
         path = folder / name
         path.parent.mkdir(parents=True, exist_ok=True)
-        journal.write(path, **self._header)
+        journal.write(path, **self._whole_header)
         lines = [
             f"{record.test}, seed {record.seed}: {record.message}",
             *record.failure.facts,
@@ -211,18 +213,22 @@ class TrialReport:
         return tools_of(self._lab).narrator()
 
     @cached_property
-    def _header(self) -> dict[str, Any]:
+    def _whole_header(self) -> dict[str, Any]:
         """The fields that describe the trial in its journal (schema: labwatch.journal)."""
-        record, trial = self._record, self._trial
+        if self._trial is None:
+            return self._header
+        return self._header | self._trial.evidence() | tools_of(self._lab).for_picture(self._result.as_pictured().model)
+
+    @cached_property
+    def _header(self) -> dict[str, Any]:
+        """The fields that all labs have."""
+        record = self._record
         origin = self._journal.origin if self._journal else 0.0
         solution = self._solutions.base
         try:
             digest = digest_of(solution.place)
         except OSError:  # a file can no longer be read
             digest = ""
-        evidence = trial.evidence() if trial else {}
-        if trial and self._journal and (tracks := tools_of(self._lab).tracks(trial, self._journal, evidence)):
-            evidence["tracks"] = tracks
         return {
             "test": record.test,
             "seed": record.seed,
@@ -248,7 +254,7 @@ class TrialReport:
                 {"summary": race.summary, "owner": race.owner, "t": race.time - origin, "report": str(race)}
                 for race in self._races[:MAX_RACES]
             ],
-        } | evidence
+        }
 
     @property
     def _marks(self) -> list[Mark]:

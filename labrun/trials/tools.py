@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import pkgutil
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from labrun.catalog import DEFAULT_LAB
@@ -63,9 +63,9 @@ class Tools:
 
         return PlainNarrator
 
-    def tracks(self, trial: Any, journal: Journal, evidence: Mapping[str, Any]) -> dict[str, Any] | None:
-        """Return rows of values over time for the picture, given the harness's trial and its `evidence()`."""
-        return None
+    def for_picture(self, trial: Any) -> dict[str, Any]:
+        """Return more fields for the journal's header (labwatch.journal), given the model of `diagnostics`."""
+        return {}
 
 
 @functools.cache

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import traceback
 from collections.abc import Container, Sequence
-from dataclasses import KW_ONLY, dataclass, field
+from dataclasses import KW_ONLY, dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 from warnings import WarningMessage
@@ -83,6 +83,7 @@ class TrialResult:
     omits_base: bool = False  # whether the recording lacks the first of several pieces
     is_repeatable: bool = True  # False if a repetition has ended differently
     journal_error: str = ""  # why the journal is missing
+    all_changes: Recording | None = None  # for a picture, while `recording` has what the explanation needs
     needs_stalls: bool | None = None  # whether the failure vanishes without its stalls; None if that was not tried
     needless_stalls: tuple[str, ...] = ()  # each "PATH:LINE" without whose stalls the trial fails in the same way
 
@@ -90,6 +91,19 @@ class TrialResult:
     def model(self) -> Any:
         """The lab's model of the trial, with all the evidence. The trial must have a journal."""
         return self.settings.tools.diagnostics().examine(gather_evidence(self))
+
+    def without_plain_recording(self) -> TrialResult:
+        """Move a recording that has only changes to `all_changes`. An explanation needs conditions and waits, too."""
+        window = self.settings.window
+        if window is None or not window.only_changes:
+            return self
+        return replace(self, settings=replace(self.settings, window=None), recording=None, all_changes=self.recording)
+
+    def as_pictured(self) -> TrialResult:
+        """Return the result with the recording that its picture shows."""
+        if self.all_changes is None:
+            return self
+        return replace(self, settings=replace(self.settings, shared_source=self.source), recording=self.all_changes)
 
     @functools.cached_property
     def checked_rules(self) -> RuleCheck | None:

@@ -11,11 +11,12 @@ Guarantees:
 - The page loads no other file. Its Content-Security-Policy allows only its own script and style sheet, by hash.
 - The data of the trial is stored as compressed JSON in base64, and is shown as text. So it cannot end the script
   element or become markup.
-- A page has at most 60 KB plus MAX_DATA characters for the trial. It shows only the end of a longer trial, and says so.
+- A page has at most 70 KB plus MAX_DATA characters for the trial. It shows only the end of a longer trial, and says so.
   The changes of fields take at most MAX_FIELDS of these characters.
 - `ours` creates a new page from the data of another page. So graders need not trust a page from a submission's process.
-- A page opens on the events of the likely cause. Without any, it opens at the first broken rule of the paper, or else
-  at the failure, and shows the two elections before it and the check that failed; otherwise it shows the whole trial.
+- A page opens on the operations that conflict, or else on the events of the likely cause. Without any, it opens at the
+  first broken rule of the paper, or else at the failure, and shows the two elections before it and the check that
+  failed; otherwise it shows the whole trial. An address with a fragment opens the view that it describes.
 - Each of several groups is folded into one lane, except the groups of the failure and of its first cause.
 
 The lab's Narrator (labwatch.views.narrator) supplies roles, logs and the words for messages. The page consists of
@@ -29,7 +30,7 @@ import hashlib
 import html
 import re
 import zlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cache
 from importlib.resources import files
 from pathlib import Path
@@ -37,11 +38,14 @@ from typing import Any
 
 import msgspec
 
-from labwatch.picture.data import Head, Mark, Message, PictureData
+from labwatch.journal import Event, Journal
+from labwatch.picture.data import Mark, Message, PictureData
 from labwatch.picture.field_data import field_data
+from labwatch.picture.header import Head, read_head
+from labwatch.picture.operations import operations_data
 from labwatch.picture.stand_in_logs import StandInLogs
 from labwatch.state.recording import Recording
-from labwatch.stored_journal import converted, decode_line, read_events
+from labwatch.stored_journal import decode_line, read_events
 from labwatch.views.narrator import LogLayout, Narrator
 
 SCRIPTS = (
@@ -49,12 +53,15 @@ SCRIPTS = (
     "draw.js",
     "groups.js",
     "tracks.js",
-    "history.js",
+    "operations.js",
+    "ways.js",
     "checks.js",
     "panel.js",
     "fields.js",
     "logs.js",
     "picture.js",
+    "address.js",
+    "controls.js",
 )
 MORE_POLICY = "base-uri 'none'; form-action 'none'"  # not covered by default-src
 MODES = {"real": "real threads", "virtual": "virtual time", "isolated": "isolated processes"}
@@ -71,14 +78,23 @@ def page(lines: Iterable[str], recording: Recording | None = None, narrator: typ
     Without the lab's `narrator`, the journal's header decides how messages and roles are described.
     """
     first, *others = [line for line in map(decode_line, lines) if line is not None] or [None]
-    if isinstance(first, dict) and first.get("history") == {}:  # no operation has been recorded
-        del first["history"]
-    head = converted(first, Head) or Head()
-    events = read_events(others, head.unsent)
+    head = read_head(first)
     if narrator is None:
         from labrun.trials.tools import narrator_of  # labwatch knows no protocol, and this caller has only a file
 
         narrator = narrator_of(head.protocol)
+    return _page(head, read_events(others, head.unsent), recording, narrator)
+
+
+def page_of_trial(
+    journal: Journal, header: dict[str, Any], recording: Recording | None, narrator: type[Narrator[Any]]
+) -> str:
+    """Return the page for a trial of this process. Its events need no conversion, and its long messages are whole."""
+    events = journal.events
+    return _page(read_head(decode_line(journal.first_line(events, header))), events, recording, narrator)
+
+
+def _page(head: Head, events: Sequence[Event], recording: Recording | None, narrator: type[Narrator[Any]]) -> str:
     left_out = 0
     trial = PictureData(head, events, narrator)
     logs = StandInLogs(events, [group.numbers for group in trial.groups])
@@ -144,11 +160,11 @@ def _packed(trial: PictureData, left_out: int, fields: bytes) -> str:
         "excerpts": head.excerpts,
         "cause_period": trial.cause_period,
         "protocol": trial.protocol,
-        "servers": len(trial.lanes) + trial.has_clients,  # the lanes
+        "servers": trial.servers + trial.has_clients,  # the lanes
         "has_clients": trial.has_clients,
-        **trial.narration.picture_data(),
-        "down": [(lane.server, *span) for lane in trial.lanes for span in lane.down],
-        "cut": [(lane.server, *span) for lane in trial.lanes for span in lane.cut],
+        **trial.roles_and_elections,
+        **trial.reachability.data(trial.end),
+        **operations_data(trial),
         "marks": _columns(Mark, trial.marks, {"text": texts}),
         "messages": _columns(
             Message,
@@ -219,7 +235,7 @@ def _shared_parts() -> dict[str, str]:
 
 
 def _compressed(data: bytes) -> str:
-    return base64.b64encode(zlib.compress(data, 9)).decode()
+    return base64.b64encode(zlib.compress(data)).decode()
 
 
 def source_hash(text: str) -> str:

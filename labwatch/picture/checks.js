@@ -31,7 +31,7 @@ function drawChecks(painter) {
   for (const { check, x, y, width } of bars) {
     const isChosen = check === trial.checks[painter.chosen.check];
     c.fillStyle = colours[check.verdict];
-    c.globalAlpha = isChosen ? 0.5 : 0.25;
+    c.globalAlpha = isChosen ? 0.4 : 0.2;
     c.fillRect(x, y, width, CHECK.bar);
     c.globalAlpha = 1;
     c.fillRect(x + width - CHECK.narrow, y, CHECK.narrow, CHECK.bar);
@@ -48,7 +48,7 @@ function drawChecks(painter) {
     const isRoomy = room > painter.textWidth(title) + 100;
     const texts = [isRoomy ? painter.fitted(full, room) : full, title, title.replace(/ on \d+ servers$/, "")];
     const text = texts.find((t) => painter.textWidth(t) <= room + 4);
-    c.fillStyle = check.verdict === "ended" ? theme.muted : theme.ink;
+    c.fillStyle = theme.ink;
     c.fillText(text ?? painter.fitted(title, room), x + 4 + (behind ? width : 0), y + CHECK.bar / 2 + 0.5);
   });
 }

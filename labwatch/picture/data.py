@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import functools
 import re
+from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any, Literal
 
@@ -15,9 +16,11 @@ import msgspec
 from labrpc.harness.wording import shown
 from labwatch import journal as j
 from labwatch.messages import decoded
-from labwatch.stored_journal import MAX_SERVERS, MAX_TIME, Count, Server
+from labwatch.picture.header import NEVER, Group, Head, History, RaceFound, Track, Tracks, from_header
+from labwatch.picture.reachability import Reachability
+from labwatch.stored_journal import MAX_SERVERS
 from labwatch.trial_model import Call, handlers_of
-from labwatch.views.grouped_narrator import narrate, narrate_with_clients
+from labwatch.views.grouped_narrator import narrate
 from labwatch.views.narrator import Narrator, microseconds
 
 MAX_TEXT = 300  # characters of a command, a note or a printed line
@@ -25,98 +28,6 @@ MAX_TITLE = 500
 MAX_LIST = 12  # elements of a list in args or a reply
 MAX_TRACKS = 50
 MAX_EXACT = 2**53  # a browser rounds larger integers
-NEVER = -1  # the time of an event that has not happened
-
-
-class Rule(msgspec.Struct):
-    """A broken rule of the paper, from the header."""
-
-    message: str
-    t: float
-    events: list[int] = []
-
-
-class RaceFound(msgspec.Struct):
-    """A data race, from the header."""
-
-    summary: str
-    t: float
-    owner: str = ""  # "server 0", or "" if it is unknown
-    report: str = ""
-
-
-class History(msgspec.Struct):
-    """The operations of clients on one key in lab 3, from the header (kvraft._harness.history.describe)."""
-
-    key: str
-    verdict: Literal["ok", "illegal", "unknown"]
-    # Client, kind, value, time of the call and of the return (None: it did not return), and place in the order that the
-    # checker found (-1: none).
-    operations: list[tuple[int, str, str, float, float | None, int]]
-    candidates: list[int]
-    state: str = ""
-    explanation: str = ""
-    left_out: int = 0
-
-    @property
-    def error(self) -> float | None:
-        """When the first candidate returned. One of them would have to be in the order by then, but none can be."""
-        returns = [self.operations[i][4] for i in self.candidates if 0 <= i < len(self.operations)]
-        return min((time for time in returns if time is not None), default=None)
-
-
-class Group(msgspec.Struct):
-    """A group of servers, from the header."""
-
-    name: str
-    first: Server
-    servers: Count
-
-    @property
-    def numbers(self) -> range:
-        return range(self.first, self.first + self.servers)
-
-
-class Track(msgspec.Struct):
-    """A value over time, from the header."""
-
-    name: str
-    values: list[tuple[float, str]]  # each with the time from which it holds
-    note: str = ""  # why this track matters most
-
-
-class Tracks(msgspec.Struct):
-    title: str
-    rows: list[Track]
-
-
-class Head(msgspec.Struct):
-    """The fields of a journal's header that a picture needs."""
-
-    protocol: str | None = None  # None in the journals of earlier releases
-    test: str = ""
-    seed: int | None = None
-    mode: str = ""
-    solution: str = ""
-    cause: str = ""
-    message: str = ""  # of the failure; "" if there was none
-    facts: str = ""  # its full text
-    repeat: str = ""
-    recorded_facts: list[str] = []  # changes of fields that explain it, a line each
-    causes: list[str] = []  # likely ones, a line each
-    title: str = ""  # the message as one line
-    excerpts: list[tuple[str, str]] = []  # each with its title
-    cause_period: tuple[float, float] | None = None  # s
-    broken: list[Rule] = []
-    races: list[RaceFound] = []
-    history: History | None = None
-    groups: list[Group] = []  # empty if the trial has one
-    tracks: Tracks | None = None
-    dropped: int = 0
-    interrupted: bool = False  # by Ctrl-C
-    walk: bool = False
-    # By method: the zero values of args and reply, which are not sent.
-    unsent: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {}
 
 
 class Message(msgspec.Struct):
@@ -131,6 +42,7 @@ class Message(msgspec.Struct):
     term: int  # 0: none
     label: str  # a short text for the request
     args: Any
+    entries: tuple[str, int] | None  # as in Arrow
     sent: int
     reached: int
     began: int
@@ -172,6 +84,14 @@ class Mark(msgspec.Struct):
     text: str
 
 
+class Entry(msgspec.Struct, array_like=True):
+    """The way of a command through the log, as positions among the marks."""
+
+    accepted: int
+    applied: list[int]
+    replaced: list[int]  # where a server has applied another command at its index
+
+
 class Attempt(msgspec.Struct, array_like=True):
     """Consecutive attempts of a check that ended for the same reason."""
 
@@ -200,27 +120,6 @@ class Check(msgspec.Struct):
             self.attempts.append(Attempt(last.end if last else self.begin, time, reason))
 
 
-class _Spans(list[list[int]]):
-    """Periods of time, each with its begin and end."""
-
-    def open(self, time: int) -> None:
-        if not self or self[-1][1] != NEVER:
-            self.append([time, NEVER])
-
-    def close(self, time: int) -> None:
-        if self and self[-1][1] == NEVER:
-            self[-1][1] = time
-
-
-class _Lane:
-    """The periods in which a server is down, and in which it is disconnected."""
-
-    def __init__(self, server: int) -> None:
-        self.server = server
-        self.down = _Spans()
-        self.cut = _Spans()
-
-
 class PictureData:
     """The data of a picture."""
 
@@ -228,11 +127,7 @@ class PictureData:
         self.head = head
         self.groups = _in_a_row(head.groups)
         self.protocol = narrator.protocol
-        numbers = [group.numbers for group in self.groups]
-        if head.walk:  # its steps begin single operations, and disturb their Calls
-            self.narration = narrate_with_clients(narrator, events, numbers)
-        else:
-            self.narration = narrate(narrator, events, numbers)
+        self.narration = narrate(narrator, events, [group.numbers for group in self.groups])
         self.marks: list[Mark] = []
         self.story: list[tuple[int, int, str, str]] = []  # number, time, text, topic
         self.checks: list[Check] = []
@@ -242,22 +137,21 @@ class PictureData:
         self.failed: int | None = None  # the time of the failure
         self.threads: list[str] = []  # their positions when the test failed
         self._facts, self.stuck, self.idle = _split_threads(_with_short_paths(head.facts or head.message))
-        self.lanes = [_Lane(server) for group in self.groups for server in group.numbers]  # of the servers
+        self.servers = sum(group.servers for group in self.groups)  # their number
+        self.reachability = Reachability(events, head.operations)
         self._firsts = [0, *(group.first for group in self.groups)]  # the first server of each group
-        self._minority: set[int] = set()  # servers that a new partition cuts off from most of their group
         self._wanted = {number for rule in head.broken for number in rule.events}  # events that broken rules name
         self._places: dict[int, Place] = {}  # by event: only those in `_wanted`
         self._differs: Alarm | None = None  # the first command that differs from another server's at its index
-        self._applied: dict[tuple[int, int], tuple[Mark, str]] = {}  # by group and index: the first command there
+        self._applied: dict[tuple[int, int], list[tuple[int, str]]] = defaultdict(list)  # by group and index
+        self._accepted: dict[int, tuple[int, j.Took]] = {}  # by the number of the event
         self.begin = microseconds(events[0].time) if events else 0  # the time of the first event in the journal
         self.end = self._read(events)  # when clean-up begins, or the journal ends
+        self._client_of = {call: operation.client for operation in head.operations for call in operation.calls}
         self.messages = [self._message(call) for call in self.narration.calls.values()]
-        self.has_clients = any(message.server == len(self.lanes) for message in self.messages)
+        self.has_clients = any(message.server == self.servers for message in self.messages)
         for check in self._open_checks.values():
             check.end = self.end
-        for lane in self.lanes:
-            lane.down.close(self.end)
-            lane.cut.close(self.end)
 
     def _read(self, events: Sequence[j.Event]) -> int:
         """Read the events up to the clean-up, and return the time of the last one."""
@@ -267,7 +161,7 @@ class PictureData:
             if type(event) is j.End:
                 break
             if isinstance(event, j.OfServer) and event.server >= 0:
-                self._lane(event.server)
+                self._add_lane(event.server)
                 if event.number in self._wanted:
                     call = self.narration.calls.get(event.call) if isinstance(event, j.OfCall) else None
                     self._places[event.number] = Place((call.sent if call else event).number, event.server, time)
@@ -286,8 +180,8 @@ class PictureData:
                     client,
                     kind,
                     shown(value, MAX_TEXT),
-                    _from_header(called),
-                    NEVER if returned is None else _from_header(returned),
+                    from_header(called),
+                    from_header(returned),
                     place,
                 )
                 for client, kind, value, called, returned, place in history.operations
@@ -301,27 +195,25 @@ class PictureData:
         if tracks is None:
             return None
         rows = [
-            Track(row.name, [(_from_header(time), shown(value, MAX_TEXT)) for time, value in row.values], row.note)
+            Track(row.name, [(from_header(time), shown(value, MAX_TEXT)) for time, value in row.values], row.note)
             for row in tracks.rows[:MAX_TRACKS]
         ]
         return Tracks(tracks.title, rows)
 
     @property
     def cause_period(self) -> list[int]:
-        return list(map(_from_header, self.head.cause_period or ()))
+        return list(map(from_header, self.head.cause_period or ()))
 
     @property
     def alarms(self) -> list[Alarm]:
         head = self.head
-        found = [Alarm("paper", _from_header(b.t), b.message, shows=self._shown(b.events)) for b in head.broken]
-        found += [
-            Alarm("race", _from_header(r.t), r.summary, detail=r.report, shows=self._owner(r)) for r in head.races
-        ]
+        found = [Alarm("paper", from_header(b.t), b.message, shows=self._shown(b.events)) for b in head.broken]
+        found += [Alarm("race", from_header(r.t), r.summary, detail=r.report, shows=self._owner(r)) for r in head.races]
         if self._differs:
             found.append(self._differs)
         if head.history and (error := head.history.error) is not None:
             text = f"no order of the operations on key {shown(head.history.key, MAX_TEXT)!r} continues here"
-            found.append(Alarm("history", _from_header(error), text, detail=head.history.explanation))
+            found.append(Alarm("history", from_header(error), text, detail=head.history.explanation))
         if head.message and not head.interrupted and not any(alarm.kind == head.cause for alarm in found):
             failed = self.failed
             if failed is None:  # the failure is not from a check of the test
@@ -332,49 +224,40 @@ class PictureData:
 
     def _owner(self, race: RaceFound) -> list[Place]:
         """Return the place of a race, on the lane of the server that owns the variable, or [] if it is unknown."""
-        return [
-            Place(0, lane.server, _from_header(race.t)) for lane in self.lanes if race.owner == f"server {lane.server}"
-        ]
+        return [Place(0, i, from_header(race.t)) for i in range(self.servers) if race.owner == f"server {i}"]
 
     def _shown(self, numbers: list[int]) -> list[Place]:
         return [self._places[number] for number in numbers if number in self._places]
 
     # --- servers ---
 
-    def _lane(self, server: int) -> _Lane:
-        """Return the lane of a server, and add those that are missing."""
-        while len(self.lanes) <= server:
-            self.lanes.append(_Lane(len(self.lanes)))
-        return self.lanes[server]
+    @property
+    def roles_and_elections(self) -> dict[str, Any]:
+        """The narrator's data. The roles in the servers' fields replace those that it infers from their messages."""
+        data = self.narration.picture_data()
+        recorded: list[tuple[Any, ...]] = [
+            (server, from_header(begin), from_header(end), role, min(term, MAX_EXACT), 0, True)
+            for server, begin, end, role, term in self.head.roles
+            if server < self.servers
+        ]
+        periods: dict[int, tuple[int, int]] = {}  # by server: from when to when its roles are recorded
+        for server, begin, end, *_ in sorted(recorded):
+            periods[server] = periods.get(server, (begin, end))[0], end
+        inferred: list[tuple[Any, ...]] = []
+        for server, begin, end, *rest in data["stretches"]:
+            first, last = periods.get(server, (end, end))
+            inferred += [(server, begin, min(end, first), *rest), (server, max(begin, last), end, *rest)]
+        return data | {"stretches": sorted(row for row in (*inferred, *recorded) if row[1] < row[2])}
+
+    def _add_lane(self, server: int) -> None:
+        self.servers = max(self.servers, min(server + 1, MAX_SERVERS))
 
     def _see_begin(self, e: j.Begin) -> None:
-        for server in range(e.servers):
-            self._lane(server)
+        self._add_lane(e.servers - 1)
 
     def _see_group(self, e: j.Group) -> None:
         self._firsts.append(e.first)
-        for server in range(e.first, min(e.first + e.servers, MAX_SERVERS)):
-            self._lane(server)
-
-    def _see_start(self, e: j.Start) -> None:
-        self.lanes[e.server].down.close(_time(e))
-
-    def _see_crash(self, e: j.Crash) -> None:
-        self.lanes[e.server].down.open(_time(e))
-
-    def _see_partition(self, e: j.Partition) -> None:
-        """A folded group hides the lost messages that show a partition, so its minority counts as disconnected."""
-        for group in self.groups:
-            for side in (e.one, e.other):
-                if len(side) <= group.servers // 2:
-                    self._minority.update(server for server in side if server in group.numbers)
-
-    def _see_connect(self, e: j.Connect) -> None:
-        if e.yes and e.server not in self._minority:
-            self.lanes[e.server].cut.close(_time(e))
-        else:
-            self.lanes[e.server].cut.open(_time(e))
-        self._minority.discard(e.server)
+        self._add_lane(e.first + e.servers - 1)
 
     def _see_network(self, e: j.Network) -> None:
         self.network.append((_time(e), e.mode, e.yes))
@@ -382,7 +265,7 @@ class PictureData:
     # --- messages ---
 
     def _see_sent(self, e: j.Sent) -> None:
-        self._lane(e.to)
+        self._add_lane(e.to)
 
     def _message(self, call: Call) -> Message:
         sent, arrow = call.sent, self.narration.arrow(call)
@@ -391,14 +274,15 @@ class PictureData:
             fate = shown(call.lost.why, MAX_TEXT) or "lost"
         return Message(
             n=sent.number,
-            server=sent.server if sent.server >= 0 else len(self.lanes),
-            sender=j.name_of(sent.server),
+            server=sent.server if sent.server >= 0 else self.servers,
+            sender=f"client {self._client_of[sent.call]}" if sent.call in self._client_of else j.name_of(sent.server),
             to=sent.to,
             method=sent.request.method,
             kind=arrow.style,
             term=arrow.term,
             label=arrow.label,
             args=_shown_message(sent.request.args),
+            entries=arrow.entries,
             sent=_time(sent),
             reached=_time(call.reached),
             began=_time(call.began),
@@ -414,21 +298,23 @@ class PictureData:
     # --- what servers do ---
 
     def _mark(self, e: j.Event, server: int, kind: str, text: str) -> Mark:
-        self._lane(server)
+        self._add_lane(server)
         self.marks.append(Mark(e.number, _time(e), server, kind, text))
         return self.marks[-1]
 
     def _see_took(self, e: j.Took) -> None:
         if e.leads:
-            self._mark(e, e.server, "accepted", f"Start({shown(str(e.command), MAX_TEXT)}): index {e.index}")
+            self._accepted[e.number] = len(self.marks), e
+            self._mark(e, e.server, "accepted", f"Start({_command_of(e)}): index {e.index}, term {e.term}")
 
     def _see_applied(self, e: j.Applied) -> None:
         if type(e.index) is not int:
             return
-        command = shown(str(e.command), MAX_TEXT)
+        command = _command_of(e)
+        applied = self._applied[self._group_of(e.server), e.index]
+        applied.append((len(self.marks), command))
         mark = self._mark(e, e.server, "applied", f"{e.index}: {command}")
-        group = max(first for first in self._firsts if first <= e.server)
-        first, before = self._applied.setdefault((group, e.index), (mark, command))
+        first, before = self.marks[applied[0][0]], applied[0][1]
         if command != before and self._differs is None:
             self._differs = Alarm(
                 "applied",
@@ -438,13 +324,31 @@ class PictureData:
                 shows=[Place(m.n, m.server, m.time) for m in (first, mark)],
             )
 
+    def entry_of(self, event: int) -> Entry | None:
+        """Return the entry that Start has accepted in the event with this number, if the picture has that event."""
+        if event not in self._accepted:
+            return None
+        mark, took = self._accepted[event]
+        firsts: dict[tuple[int, bool], int] = {}  # by server, and by whether it has applied this command
+        own_command = _command_of(took)
+        for applied, command in self._applied.get((self._group_of(took.server), took.index or 0), ()):
+            firsts.setdefault((self.marks[applied].server, command == own_command), applied)
+        own = [applied for (_, is_own), applied in firsts.items() if is_own]
+        return Entry(mark, own, [applied for (_, is_own), applied in firsts.items() if not is_own])
+
+    def _group_of(self, server: int) -> int:
+        return max(first for first in self._firsts if first <= server)
+
     def _see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
-        self.snapshots.append((_time(e), e.server, e.index or 0))
-        self._mark(e, e.server, "installed", f"took a snapshot up to index {e.index}, {e.size} bytes")
+        self._see_snapshot(e, "installed", "took")
 
     def _see_made_snapshot(self, e: j.MadeSnapshot) -> None:
-        self.snapshots.append((_time(e), e.server, e.index or 0))
-        self._mark(e, e.server, "snapshot", f"made a snapshot up to index {e.index}, {e.size} bytes")
+        self._see_snapshot(e, "snapshot", "made")
+
+    def _see_snapshot(self, e: j.AppliedSnapshot | j.MadeSnapshot, kind: str, verb: str) -> None:
+        if type(e.index) is int:
+            self.snapshots.append((_time(e), e.server, min(e.index, MAX_EXACT)))
+        self._mark(e, e.server, kind, shown(f"{verb} a snapshot up to index {e.index}, {e.size} bytes", MAX_TEXT))
 
     def _see_saved(self, e: j.Saved) -> None:
         snapshot = f" and a snapshot of {e.snapshot}" if e.snapshot else ""
@@ -521,12 +425,12 @@ def _with_short_paths(text: str) -> str:
     return re.sub(r"(?<![^\s(])/(?:[^/\s:()]+/)*([^/\s:()]+\.py:\d)", r"\1", text)
 
 
+def _command_of(e: j.Took | j.Applied) -> str:
+    return shown(str(e.command), MAX_TEXT)
+
+
 def _time(event: j.Event | None) -> int:
     return NEVER if event is None else microseconds(event.time)
-
-
-def _from_header(seconds: float) -> int:
-    return microseconds(min(max(seconds, 0.0), MAX_TIME))
 
 
 @functools.lru_cache(maxsize=256)  # many messages are equal

@@ -10,6 +10,7 @@ const FONT = "system-ui, sans-serif";
 const MOST_HEADS = 900; // messages in view, up to which arrows have heads
 const MOST_DASHES = 400; // up to which lines are dashed and dotted, which takes most of the time
 const MOST_LABELS = 80; // up to which they have labels
+const MOST_MARKED = 100; // Calls of an operation that are highlighted, beside its last one
 const SLANT = 7; // px by which the arrow of a lost message bends, to tell it from others
 const LONG_WAIT = 20000; // us, from which on a Call or a handler is drawn as a line
 
@@ -73,18 +74,20 @@ function stripes(colour, ground, size, width) {
 
 // Compute the positions of rows and lanes, for the canvas's width and the px of height that the window has for it.
 function layOut(trial, width, room, leastLane = trial.groups.length ? LANE.withGroups : LANE.least) {
-  const gutter = width < 600 ? 46 : trial.groups.length ? 128 : 104;
+  const isNarrow = width < 460;
+  const gutter = isNarrow ? 46 : trial.groups.length ? 128 : 104;
   const story = ROW.flags + ROW.axis;
   const checks = story + ROW.story * ROW.storyRows + ROW.gap;
   const network = checks + checksHeight(trial);
-  const history = network + ROW.network + ROW.gap;
-  const tracks = history + historyHeight(trial);
+  const operations = network + ROW.network + ROW.gap;
+  const tracks = operations + operationsHeight(trial);
   const top = tracks + tracksHeight(trial);
   const count = laneServers(trial).length;
   const fixed = top + HEADING * trial.groups.filter(({ isOpen }) => isOpen).length + ROW.gap;
   const lane = Math.max(leastLane, Math.min(LANE.most, Math.floor((room - fixed) / Math.max(1, count))));
   const middles = placeLanes(trial, top, lane);
-  return { width, gutter, story, checks, network, history, tracks, top, lane, middles, height: fixed + lane * count };
+  const height = fixed + lane * count;
+  return { width, isNarrow, gutter, story, checks, network, operations, tracks, top, lane, middles, height };
 }
 
 // Compute the places of all messages on an axis. This is done once for each axis.
@@ -175,7 +178,7 @@ class Painter {
     this.drawWaits();
     this.drawMessages();
     for (const server of this.trial.lanes.keys()) if (!isFolded(this.trial, server)) this.drawMarks(server);
-    drawHistory(this);
+    drawOperations(this);
     this.drawAlarms();
     this.drawNames();
     this.drawChosen();
@@ -228,12 +231,15 @@ class Painter {
     const top = y - layout.lane / 2 + 2;
     const visible = ([, begin, end]) => end >= this.begin && begin <= this.end;
     c.font = `10px ${FONT}`;
-    for (const [, begin, end] of lane.cut.filter(visible)) {
-      const x = this.x(begin);
-      const right = this.x(end);
-      c.fillStyle = theme.hatch;
-      c.fillRect(x, top, right - x, layout.lane - 4);
-      this.addLaneWord("disconnected", x, right, top + 7);
+    for (const [, begin, end] of lane.cut.filter(visible)) this.drawRestriction(begin, end, top, "disconnected");
+    for (const [, begin, end, others] of lane.apart.filter(visible)) {
+      this.drawRestriction(begin, end, top, describeApart(others), isInMinority(this.trial, server, others));
+    }
+    if (isClients(this.trial, server)) {
+      for (const [k, period] of this.trial.barred.filter(visible).entries()) {
+        const row = k % Math.floor((layout.lane - 4) / 12);
+        this.addLaneWord(describeBarred(period), this.x(period[1]), this.x(period[2]), top + 7 + 12 * row);
+      }
     }
     if (!this.trial.isRaft) {
       c.fillStyle = theme.follower;
@@ -241,6 +247,15 @@ class Painter {
     }
     for (const stretch of lane.stretches) if (visible(stretch)) this.drawStretch(stretch, y);
     for (const [, begin, end] of lane.down.filter(visible)) this.drawGap(begin, end, y, top);
+  }
+
+  // Name a period in which the network restricts a server. The lane is hatched if the server is left without a majority.
+  drawRestriction(begin, end, top, words, isCutOff = true) {
+    const { c, theme, layout } = this;
+    const [x, right] = [this.x(begin), this.x(end)];
+    c.fillStyle = theme.hatch;
+    c.fillRect(x, top, right - x, isCutOff ? layout.lane - 4 : 4);
+    this.addLaneWord(words, x, right, top + 7);
   }
 
   // Write a word at the top of a lane later, if it fits between x and `right` and covers no printed line.
@@ -346,7 +361,7 @@ class Painter {
     const kinds = this.shapes();
     const crowd = this.seen > 4000 ? 0.35 : this.seen > 1000 ? 0.55 : 1;
     const dashed = this.seen <= MOST_DASHES;
-    const quiet = this.chosen.message === undefined ? 1 : 0.5;
+    const quiet = this.chosen.operation !== undefined ? 0.3 : this.chosen.message !== undefined ? 0.5 : 1;
     KINDS.forEach((kind, index) => {
       c.globalAlpha = crowd * quiet * (kind === "client" && this.seen > MOST_LABELS ? 0.5 : 1);
       const { requests, replies, heads, open, losses } = kinds[index];
@@ -448,7 +463,7 @@ class Painter {
   putLabels(i) {
     const m = this.trial.messages;
     const [request, reply] = this.ends(i);
-    this.c.fillStyle = this.theme[KINDS[m.kindOf[i]]];
+    this.c.fillStyle = this.theme[ROUTINE.includes(m.kind[i]) ? "muted" : KINDS[m.kindOf[i]]];
     for (const [place, ends] of [
       [m.label[i], request],
       [m.answer[i], reply],
@@ -475,10 +490,8 @@ class Painter {
       return false;
     this.taken.push(box);
     const colour = this.c.fillStyle;
-    this.c.globalAlpha = 0.8;
     this.c.fillStyle = this.theme.lane;
     this.c.fillRect(box[0], box[1], w + 2, 12);
-    this.c.globalAlpha = 1;
     this.c.fillStyle = colour;
     this.c.fillText(text, x, y);
     return true;
@@ -497,10 +510,16 @@ class Painter {
     for (const i of labelled) this.putLabels(i);
   }
 
-  // The selected message, or the messages that the selected alarm names.
+  // The selected message, the Calls of the selected operation, or the messages that the selected alarm names.
   marked() {
-    const { message, alarm } = this.chosen;
+    const { message, operation, alarm } = this.chosen;
+    const m = this.trial.messages;
     if (message !== undefined) return [message];
+    if (operation !== undefined) {
+      const { calls } = this.trial.operations[operation];
+      const inView = calls.filter((i) => m.sent[i] <= this.end && m.endOf[i] >= this.begin);
+      return inView.filter((_, k) => k < MOST_MARKED || k === inView.length - 1);
+    }
     return (this.trial.alarms[alarm]?.shows ?? [])
       .map(({ n }) => this.trial.at.get(n)?.message)
       .filter((i) => i !== undefined);
@@ -691,7 +710,7 @@ class Painter {
 
   drawGutter() {
     const { c, theme, layout, trial, chosen } = this;
-    const narrow = layout.gutter < 60;
+    const narrow = layout.isNarrow;
     c.fillStyle = theme.paper;
     c.fillRect(0, 0, layout.gutter, layout.height);
     c.fillStyle = theme.muted;
@@ -702,10 +721,10 @@ class Painter {
       drawCheckNames(this);
       c.fillText("network", 8, layout.network + ROW.network / 2 + 0.5);
     }
-    drawHistoryNames(this);
+    drawClientNames(this);
     drawTrackNames(this);
     drawGroupMargins(this);
-    const time = chosen.cursor ?? chosen.moment;
+    const time = chosen.moment;
     for (const server of laneServers(trial)) {
       const y = this.laneY(server);
       if (y === this.laneY(chosen.server)) {
@@ -742,18 +761,18 @@ class Painter {
 
   drawChosen() {
     const { c, theme, chosen, trial } = this;
-    this.marked().forEach((i) => this.drawPair(i, 4));
+    const operation = trial.operations[chosen.operation];
+    const answer = operation && answerTo(trial, operation);
+    for (const i of this.marked()) this.drawPair(i, operation && i !== answer ? 2 : 4);
     if (chosen.hover !== undefined) this.drawPair(chosen.hover, 3);
-    if (trial.fields) {
-      c.strokeStyle = theme.chosen;
-      c.lineWidth = 1;
-      line(c, this.x(chosen.moment), this.layout.top, this.x(chosen.moment), this.layout.height);
-    }
-    if (chosen.mark !== undefined) {
-      c.strokeStyle = theme.chosen;
-      c.lineWidth = 2.5;
+    c.strokeStyle = theme.chosen;
+    c.lineWidth = 1;
+    line(c, this.x(chosen.moment), this.layout.top, this.x(chosen.moment), this.layout.height);
+    const entries = operation?.entries.map(([accepted, applied]) => [accepted, applied]) ?? [];
+    c.lineWidth = 2.5;
+    for (const mark of chosen.mark === undefined ? entries.flat(2) : [chosen.mark]) {
       c.beginPath();
-      c.arc(this.x(trial.marks.time[chosen.mark]), this.laneY(trial.marks.server[chosen.mark]), 9, 0, 7);
+      c.arc(this.x(trial.marks.time[mark]), this.laneY(trial.marks.server[mark]), 9, 0, 7);
       c.stroke();
     }
   }
@@ -765,7 +784,7 @@ class Painter {
     const [request, reply] = this.ends(i);
     c.lineCap = "round";
     for (const [colour, w, alpha] of [
-      [theme.chosen, width + 3, 0.35],
+      [theme.chosen, 2 * width - 1, 0.35],
       [theme[KINDS[m.kindOf[i]]], width - 1, 1],
     ]) {
       c.strokeStyle = colour;
@@ -835,8 +854,7 @@ class Painter {
   nearest(x, y) {
     let best;
     let least = 7;
-    for (let k = 0; k < this.seen; k++) {
-      const i = this.inView[k];
+    for (const i of [...this.marked(), ...this.inView.subarray(0, this.seen)]) {
       for (const ends of this.ends(i)) {
         if (!ends) continue;
         const d = distance(x, y, ends);
@@ -870,7 +888,8 @@ function drawOverview(canvas, trial, axis, theme, width) {
     c.fillRect(x(begin), 3 + row * server + (row - thick) / 2, Math.max(1, x(end) - x(begin)), thick);
   }
   c.fillStyle = theme.hatch;
-  for (const [server, begin, end] of trial.cut) c.fillRect(x(begin), 3 + row * server, x(end) - x(begin), row);
+  const inMinority = trial.apart.filter(([server, , , others]) => isInMinority(trial, server, others));
+  for (const [server, begin, end] of [...trial.cut, ...inMinority]) c.fillRect(x(begin), 3 + row * server, x(end) - x(begin), row);
   for (const alarm of trial.alarms) {
     c.fillStyle = alarmColour(theme, alarm.kind);
     c.fillRect(x(alarm.time) - 1, 0, 2, height);

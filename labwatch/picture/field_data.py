@@ -8,7 +8,7 @@
      "owners": [{"server", "part", and the columns of its changes:
                  "after": us since its previous change,  "path", "stack",  "value": -1 if the value is deleted,
                  "start", "removed": of an edit of a list, whose new items are `value`; otherwise start is -1}],
-     "log": null, or {"path", "term": the step from an entry to its term, "has_placeholder",
+     "log": null, or {"path", "term": the step from an entry to its term, "command": likewise, "has_placeholder",
                       "indices": [[value of an entry, index]]}}
 
 Equal values have one place, so an entry is stored once for all servers.
@@ -59,6 +59,7 @@ def field_data(
         and {
             "path": _path_texts(log.path),
             "term": _step_text(log.term),
+            "command": None if log.command is None else _step_text(log.command),
             "has_placeholder": log.has_placeholder,
             "indices": [(tables.value(entry), index) for entry, index in log.indices],
         },

@@ -27,18 +27,20 @@ function prepareGroups(trial) {
     group.outages = outagesOf(trial, group);
   }
   trial.hasCallsOfKey = markOtherKeys(trial);
-  trial.groupOfCause = groupOfCause(trial);
+  trial.groupOfCause = trial.groupOf[serverOfCause(trial)];
   for (const group of groupsToOpen(trial)) group.isOpen = true;
 }
 
 // The periods in which servers of a group are down or cut off: [{begin, end, text, isAllDown}]
 function outagesOf(trial, { servers }) {
-  const spans = servers.flatMap((server) => [...trial.lanes[server].down, ...trial.lanes[server].cut]);
+  const spans = servers.flatMap((server) => [...trial.lanes[server].down, ...trial.lanes[server].cut, ...trial.lanes[server].apart]);
   const times = [...new Set(spans.flatMap(([, begin, end]) => [begin, end]))].sort((a, b) => a - b);
   const outages = [];
   for (const [k, begin] of times.slice(0, -1).entries()) {
     const down = servers.filter((server) => spanAt(trial.lanes[server].down, begin));
-    const cut = servers.filter((server) => spanAt(trial.lanes[server].cut, begin) && !down.includes(server));
+    const isCutOff = (server, { cut, apart } = trial.lanes[server]) =>
+      spanAt(cut, begin) || isInMinority(trial, server, spanAt(apart, begin)?.[3] ?? []);
+    const cut = servers.filter((server) => isCutOff(server) && !down.includes(server));
     const isAllDown = down.length === servers.length;
     const words = [down.length && `${down.join(", ")} down`, cut.length && `${cut.join(", ")} cut off`];
     const text = isAllDown ? "all down" : words.filter(Boolean).join("; ");
@@ -58,10 +60,11 @@ function groupsToOpen(trial) {
   return [trial.groupOfCause, ...groups].filter(Boolean);
 }
 
-// The group of the first server that the likely cause names, or else that has run the code which the report shows.
-function groupOfCause({ causes, excerpts = [], groupOf }) {
+// The first server that the likely cause names, or else that has run the code which the report shows.
+function serverOfCause({ causes, excerpts = [], servers }) {
   const texts = [causes[0], ...excerpts.map(([title]) => title)];
-  return groupOf[texts.join("\n").match(/\bserver (\d+)/)?.[1]];
+  const server = Number(texts.join("\n").match(/\bserver (\d+)/)?.[1]);
+  return server < servers ? server : undefined;
 }
 
 // The group in which a thread has died, or which the failure names. Without a cause's group, the tracks supply a guess.
@@ -126,11 +129,7 @@ function drawFoldedLane(painter, group) {
   const top = y - layout.lane / 2 + 2;
   const outages = group.outages.filter(({ begin, end }) => end >= painter.begin && begin <= painter.end);
   const visible = ([, begin, end]) => end >= painter.begin && begin <= painter.end;
-  for (const { begin, end, text } of outages.filter(({ isAllDown }) => !isAllDown)) {
-    c.fillStyle = theme.hatch;
-    c.fillRect(painter.x(begin), top, painter.x(end) - painter.x(begin), layout.lane - 4);
-    painter.addLaneWord(text, painter.x(begin), painter.x(end), top + 5);
-  }
+  for (const { begin, end, text } of outages.filter(({ isAllDown }) => !isAllDown)) painter.drawRestriction(begin, end, top, text);
   c.fillStyle = theme.follower;
   c.fillRect(painter.x(trial.begin), y - 1, painter.x(trial.end) - painter.x(trial.begin), 2);
   for (const stretch of group.candidacies.filter(visible)) painter.drawStretch(stretch, y, []);
@@ -194,7 +193,9 @@ function drawRepeats(painter) {
   c.font = `10px ${FONT}`;
   for (const [y, calls] of byLane) {
     for (const x of new Set(calls.map((i) => Math.round(painter.px(m.sentAt[i]))))) c.fillRect(x, y, 1, 3);
-    const texts = tally(trial, calls).slice(0, MAX_REPEATS).map((counted) => describeRepeats(trial, counted));
+    const tallies = tally(trial, calls);
+    const texts = tallies.slice(0, MAX_REPEATS).map((counted) => describeRepeats(trial, counted));
+    if (tallies.length > MAX_REPEATS) texts.push("…");
     const text = painter.fitted(`repeated: ${texts.join(";  ")}`, layout.width - layout.gutter - 20);
     const right = Math.min(painter.px(m.sentAt[calls.at(-1)]), layout.width) - 6;
     const x = Math.max(right - painter.textWidth(text), layout.gutter + 4);
@@ -213,10 +214,10 @@ function describeRepeats(trial, { calls, answers }) {
 
 // --- the clients' Calls for one key ---
 
-// Mark the Calls of clients that have nothing to do with the key of the history. Return whether others do.
+// Mark the Calls of clients that have nothing to do with the key in question. Return whether others do.
 function markOtherKeys(trial) {
   const m = trial.messages;
-  const key = trial.history?.key;
+  const { key } = trial;
   const hasKey = trial.values.map((value) => key !== undefined && Object.values(value ?? {}).includes(key));
   m.isOfOtherKey = m.args.map((place, i) => isClients(trial, m.server[i]) && !hasKey[place]);
   return m.args.some((place, i) => isClients(trial, m.server[i]) && hasKey[place]);
@@ -249,27 +250,25 @@ function groupTip(trial, group, time) {
 // The servers of a group at a time, and its recent Calls to and from others. `show` selects an item of the picture.
 function groupDetails(trial, group, time, show) {
   const m = trial.messages;
-  const states = group.servers.map((server) => {
-    const { role, term, cut, down } = serverAt(trial, server, time);
-    return [`server ${server}`, [role, term && `term ${term}`, cut && !down && "cut off"].filter(Boolean).join(", ")];
-  });
   const crossing = [...m.n.keys()].filter((i) => m.sent[i] <= time && m.sent[i] > time - RECENT && !isInside(trial, i));
   const row = ({ calls, answers }) => {
     const i = calls.at(-1);
     const route = `${methodOf(trial, i)}: ${partyOf(trial, m.server[i])} → ${partyOf(trial, m.to[i])}`;
     const frequent = [...answers].sort((a, b) => b[1] - a[1]).slice(0, MAX_ANSWERS);
     const lines = frequent.map(([answer, count]) => make("div", { class: "quiet" }, `${count} × ${answer}`));
+    if (answers.size > MAX_ANSWERS) lines.push(make("div", { class: "quiet" }, `and ${answers.size - MAX_ANSWERS} other answers`));
     return make("li", {}, make("button", { title: "show the last one", onclick: () => show({ message: i }) }, route, ...lines));
   };
   const section = (title, ends) => {
     const tallies = tally(trial, crossing.filter((i) => trial.groupOf[ends[i]] === group));
     const rows = tallies.length ? tallies.slice(0, MAX_TALLIES).map(row) : [make("li", { class: "quiet" }, "none")];
+    if (tallies.length > MAX_TALLIES) rows.push(make("li", { class: "quiet" }, `and ${tallies.length - MAX_TALLIES} rarer kinds`));
     return [make("h3", {}, `${title} in the last ${seconds(RECENT, 0)}`), make("ul", { class: "plain" }, ...rows)];
   };
   return [
     make("h2", {}, group.name),
     make("p", {}, `at ${seconds(time)}`),
-    table(states),
+    serverList(trial, group.servers, time, show),
     ...section("Calls to it", m.to),
     ...section("its Calls to other groups", m.server),
   ];

@@ -3,6 +3,8 @@
 const TERM_COLOURS = 8; // the classes term0 to term7 of picture.css
 const MAX_SINGLE = 16; // indices up to which each has a column
 const MIN_RUN = 4; // in a longer log, this many indices at which nothing differs share a column
+const MAX_COMMAND = 1000; // characters by which commands are compared
+const SHORT_COMMAND = 6; // characters of a command that a box shows
 const LOG_ROW = 18; // px
 const LOGS_MARGIN = 56; // px of the heading, the indices and a scroll bar
 const LOGS_NOTE = 26; // px of a line that stands for the logs
@@ -60,8 +62,14 @@ function firstIndex(trial, server, time, items) {
   return snapshotAt(trial, server, time) + (log.has_placeholder ? 0 : 1);
 }
 
-// The columns of the figure: [{from, to, cells}], with a cell for each server: {term, applied}, {snapshot} or {}.
-function logColumns(logs, applied) {
+// The command of an entry as text.
+function commandOf(trial, { owner }, { node }) {
+  return owner.text(owner.part(node, trial.fields.log.command) ?? node, MAX_COMMAND);
+}
+
+// The columns of the figure: [{from, to, cells}], with a cell for each server: {snapshot}, {}, or {term, applied,
+// command, variant}. `variant` is a letter if the entries of this index and term have different commands.
+function logColumns(trial, logs, applied) {
   const byIndex = logs.map((log) => new Map(log?.entries.map((entry) => [entry.index, entry])));
   const firsts = logs.flatMap((log) => (log ? [log.first] : []));
   const held = byIndex.flatMap((entries) => [...entries.keys()]);
@@ -70,10 +78,15 @@ function logColumns(logs, applied) {
   for (const index of [...indices].filter((i) => i > 0).sort((a, b) => a - b)) {
     const cells = logs.map((log, server) => {
       const entry = byIndex[server].get(index);
-      if (entry) return { term: entry.term, applied: index <= applied[server] };
+      if (entry) return { term: entry.term, applied: index <= applied[server], command: commandOf(trial, log, entry) };
       return log && index < log.first ? { snapshot: true } : {};
     });
-    columns.push({ from: (columns.at(-1)?.to ?? 0) + 1, to: index, cells, key: JSON.stringify(cells) });
+    for (const cell of cells.filter(({ term }) => term !== undefined)) {
+      const commands = [...new Set(cells.filter(({ term }) => term === cell.term).map(({ command }) => command))];
+      cell.variant = commands.length > 1 ? String.fromCharCode(97 + commands.indexOf(cell.command)) : "";
+    }
+    const key = JSON.stringify(cells, ["snapshot", "term", "applied", "variant"]);
+    columns.push({ from: (columns.at(-1)?.to ?? 0) + 1, to: index, cells, key });
   }
   if (columns.length <= MAX_SINGLE) return columns;
   const runs = [];
@@ -100,41 +113,45 @@ function fillLogs(trial, chosen, show) {
     figure.replaceChildren(make("p", {}, title, ` ${whyUnrecorded(trial)}`));
     return;
   }
-  const servers = group?.servers ?? [...trial.lanes.keys()].filter((lane) => !isClients(trial, lane));
+  const servers = group?.servers ?? serversOf(trial);
   const states = servers.map((server) => serverAt(trial, server, time));
   const applied = servers.map((server, k) => appliedAt(trial, server, time, states[k]));
   const columns = logColumns(
+    trial,
     servers.map((server) => logAt(trial, server, time)),
     applied,
   );
   const range = ({ from, to }) => (from === to ? `${to}` : `${from}–${to}`);
   const cell = (server, column) => {
-    const { term, applied, snapshot } = column.cells[server - servers[0]];
+    const { term, applied, snapshot, command, variant } = column.cells[server - servers[0]];
     if (snapshot) return make("td", { class: "compacted", title: `${range(column)}: in a snapshot` });
     if (term === undefined) return make("td");
-    const words = `server ${server}, index ${range(column)}, term ${term}${applied ? ", applied" : ""}`;
+    const isSingle = column.from === column.to;
+    const words = `server ${server}, index ${range(column)}, term ${term}${applied ? ", applied" : ""}${isSingle ? `: ${command}` : ""}`;
     const attributes = {
-      class: `term${Math.abs(term) % TERM_COLOURS}${applied ? " applied" : ""}`,
+      class: `term${Math.abs(term) % TERM_COLOURS}${applied ? " applied" : ""}${variant && " variant"}`,
       title: words,
       "aria-label": words,
       onclick: () => show({ server, time, entry: column.from }),
     };
-    return make("td", {}, make("button", attributes, `${term}`));
+    const isShort = isSingle && command.length <= SHORT_COMMAND;
+    return make("td", {}, make("button", attributes, `${term}${variant}`, isShort && make("small", {}, command)));
   };
   const row = (server) => {
-    const { role, term, cut, down } = states[server - servers[0]];
-    const about = [role !== "unknown" && role, term && `term ${term}`, cut && !down && "cut off"].filter(Boolean);
+    const state = states[server - servers[0]];
     const name = make("button", { onclick: () => show({ server, time }) }, `server ${server}`);
-    const head = make("th", { scope: "row" }, name, about.join(", "));
-    return make("tr", { class: role }, head, ...columns.map((column) => cell(server, column)));
+    const head = make("th", { scope: "row" }, name, stateWords(state));
+    return make("tr", { class: state.role }, head, ...columns.map((column) => cell(server, column)));
   };
   const heads = columns.map((column) => make("th", { scope: "col" }, range(column)));
   const indices = make("tr", {}, make("th", { scope: "row" }, columns.length ? "index" : "no entries"), ...heads);
   const scroller = make("div", {}, make("table", {}, indices, ...servers.map(row)));
-  const legend = " A box shows the term of its entries. Underlined: applied. Hatched: in a snapshot.";
-  figure.replaceChildren(make("p", {}, title, legend), scroller);
-  const differs = columns.findIndex(({ cells }) => new Set(cells.map(({ term }) => term).filter(Boolean)).size > 1);
+  const legend = " A box shows the term; a, b: different commands. Underlined: applied. Hatched: in a snapshot.";
+  const focused = [...figure.querySelectorAll("button")].indexOf(document.activeElement);
+  figure.replaceChildren(make("p", { title: legend }, title, legend), scroller);
+  const differs = columns.findIndex(({ cells }) => new Set(cells.map(({ term, variant }) => term && term + variant).filter(Boolean)).size > 1);
   scroller.scrollLeft = differs < 0 ? scroller.scrollWidth : heads[differs].offsetLeft - scroller.clientWidth / 2;
+  figure.querySelectorAll("button")[focused]?.focus();
 }
 
 // The last index that a server has applied since it started, as a command or with a snapshot.

@@ -7,6 +7,7 @@ const KINDS = [
   ...["vote", "entries", "heartbeat", "snapshot", "method0", "method1", "method2", "method3", "other"],
   ...["repeat", "client", "between"],
 ];
+const ROUTINE = ["heartbeat", "repeat"]; // the kinds that are hidden at first
 const NEVER = -1;
 
 // Add values to the trial that drawing needs often.
@@ -32,7 +33,9 @@ function prepare(trial) {
     .filter((t) => t > 0)
     .sort((a, b) => a - b);
   trial.at = places(trial);
-  prepareHistory(trial);
+  trial.apart ??= []; // older pages have neither
+  trial.barred ??= [];
+  prepareOperations(trial);
   prepareChecks(trial);
   prepareFields(trial);
   prepareLogs(trial);
@@ -41,6 +44,7 @@ function prepare(trial) {
     stretches: trial.stretches.filter((s) => s[0] === server),
     down: trial.down.filter((s) => s[0] === server),
     cut: trial.cut.filter((s) => s[0] === server),
+    apart: trial.apart.filter((s) => s[0] === server),
     marks: [...k.n.keys()].filter((i) => k.server[i] === server),
   }));
   prepareTracks(trial);
@@ -86,24 +90,29 @@ function places(trial) {
   return at;
 }
 
-// The network's mode over time, in words: [[from, to, words], ...]
+// The network's mode and its partitions over time: [[from, to, words, whether it is reliable], ...]
 function modes(trial) {
-  const now = { Reliable: true, LongReordering: false, LongDelays: false };
+  const changes = [...trial.network.map(([time]) => time), ...trial.apart.flatMap(([, begin, end]) => [begin, end])];
+  const times = [...new Set([trial.begin, ...changes, trial.end])].sort((a, b) => a - b);
   const found = [];
-  let since = trial.begin;
-  const close = (time) => {
-    const words = [now.Reliable ? "reliable" : "unreliable: delays, drops one in ten"];
-    if (now.LongReordering) words.push("long reordering");
-    if (time > since) found.push([since, time, words.join(", "), now.Reliable]);
-    since = time;
-  };
-  for (const [time, mode, yes] of trial.network) {
-    if (now[mode] === yes) continue;
-    if (mode !== "LongDelays") close(time);
-    now[mode] = yes;
+  for (const [k, begin] of times.slice(0, -1).entries()) {
+    const isOn = (name) => trial.network.findLast(([time, mode]) => time <= begin && mode === name)?.[2];
+    const isReliable = isOn("Reliable") ?? true;
+    const mode = isReliable ? "reliable" : "unreliable: delays, drops one in ten";
+    const words = [partitionAt(trial, begin), mode, isOn("LongReordering") && "long reordering"].filter(Boolean).join(", ");
+    if (found.at(-1)?.[2] === words) found.at(-1)[1] = times[k + 1];
+    else found.push([begin, times[k + 1], words, isReliable]);
   }
-  close(trial.end);
   return found;
+}
+
+// Such as "partition 0 2 3 | 1 4", or "" if there is none. A server that reaches both sides is on neither.
+function partitionAt({ apart }, time) {
+  const sides = new Map(); // by the servers that they cannot reach
+  for (const [server, begin, end, others] of apart) {
+    if (begin <= time && time < end) sides.set(others.join(), [...(sides.get(others.join()) ?? []), server]);
+  }
+  return sides.size ? `partition ${[...sides.values()].map((side) => side.join(" ")).join(" | ")}` : "";
 }
 
 // --- the state at a time -------------------------------------------------------------------------------------------
@@ -114,6 +123,7 @@ function spanAt(spans, time) {
 
 // All clients share the last lane.
 const isClients = (trial, lane) => Boolean(trial.has_clients) && lane === trial.servers - 1;
+const serversOf = (trial) => [...trial.lanes.keys()].filter((lane) => !isClients(trial, lane));
 const laneName = (trial, lane) => (isClients(trial, lane) ? "clients" : `server ${lane}`);
 
 // The sender of a message: "server 0" or "client 1". Older pages have only its lane.
@@ -124,16 +134,19 @@ const briefSender = (trial, i) => senderOf(trial, i).replace("server ", "");
 const methodOf = (trial, i) => trial.texts[trial.messages.method[i]].replace(/^.*\./, "");
 
 // The state of a server at a time, as far as the journal shows it.
-function serverAt(trial, server, time) {
+function serverAt(trial, server, moment) {
   const lane = trial.lanes[server];
-  const stretch = spanAt(lane.stretches, time) ?? (time >= trial.end ? lane.stretches.at(-1) : undefined);
+  const time = Math.min(moment, trial.end - 1); // all periods end with the trial
+  const stretch = spanAt(lane.stretches, time);
   const down = Boolean(spanAt(lane.down, time));
-  const latest = (kind) => lane.marks.findLast((i) => trial.marks.time[i] <= time && trial.marks.kind[i] === kind);
+  const latest = (kind) => lane.marks.findLast((i) => trial.marks.time[i] <= moment && trial.marks.kind[i] === kind);
   const applied = latest("applied");
   const restarted = lane.down.findLast(([, , end]) => end <= time && end < trial.end)?.[2];
   return {
     down,
     cut: Boolean(spanAt(lane.cut, time)),
+    apart: spanAt(lane.apart, time)?.[3] ?? [], // the servers on the other side of a partition
+    isRecorded: Boolean(stretch?.[6]), // whether role and term are those in its fields, and not inferred from messages
     role: down ? "crashed" : stretch ? stretch[3] : trial.isRaft ? "unknown" : "running",
     term: down || !stretch ? 0 : stretch[4],
     told: down || !stretch ? 0 : stretch[5],
@@ -141,6 +154,24 @@ function serverAt(trial, server, time) {
     applied: trial.marks.time[applied] < restarted ? undefined : applied, // since the last start
     saved: latest("saved"),
   };
+}
+
+// Whether a server that is partitioned from some others is left with no majority of its group.
+function isInMinority(trial, server, others) {
+  const size = trial.groupOf[server]?.servers.length ?? serversOf(trial).length;
+  return others.length > 0 && size - others.length <= size / 2;
+}
+
+const describeApart = (others) => `partitioned from ${others.join(", ")}`;
+const describeBarred = ([client, , , servers]) => `client ${client} cannot reach server${servers.length > 1 ? "s" : ""} ${servers.join(", ")}`;
+
+// How the network restricts a server, given its state; "" if it does not.
+const restrictionOf = ({ down, cut, apart }) => (down ? "" : cut ? "disconnected" : apart.length ? describeApart(apart) : "");
+
+// Such as "leader, term 2, partitioned from 3, 4".
+function stateWords(now) {
+  const role = now.role === "unknown" ? "role unknown" : now.role;
+  return [role, now.term && `term ${now.term}`, restrictionOf(now)].filter(Boolean).join(", ");
 }
 
 // The Calls of a server that have not returned at a time, and its handlers that are running.
@@ -174,6 +205,7 @@ function equalSteps(trial) {
     if (m.replies[i] !== NEVER) times.push(m.replies[i]);
     if (m.back[i] !== NEVER) times.push(m.back[i]);
   }
+  for (const { called, returned } of trial.shownOperations) times.push(called, returned);
   for (const [, time] of trial.story) times.push(time);
   for (const { begin, end } of trial.checks) times.push(begin, end);
   for (const [, begin] of trial.stretches) times.push(begin);
@@ -220,7 +252,7 @@ function fateOf(trial, i) {
         ? "It is still on its way when the trial ends."
         : "Its handler has not returned when the trial ends.",
     delivered: `Answered${took}.`,
-    disabled: `Lost: one of the two is disconnected or crashed. Call returned False${took}.`,
+    disabled: `Lost: a disconnection, a partition or a crash separates the two. Call returned False${took}.`,
     "request dropped": `Lost: the network dropped the request. Call returned False${took}.`,
     "reply dropped": `Lost: the handler ran, and the network dropped its reply. Call returned False${took}.`,
     "server gone": `Lost: the server crashed or was cut off before its reply left. Call returned False${took}.`,
@@ -258,7 +290,7 @@ function asText(trial) {
     });
   }
   trial.story.forEach(([n, time, text], i) => lines.push({ n, time, who: "", text, what: { story: i } }));
-  for (const line of [...trial.checks.flatMap(checkLines), ...trackLines(trial)]) lines.push(line);
+  for (const line of [...trial.checks.flatMap(checkLines), ...trackLines(trial), ...operationLines(trial)]) lines.push(line);
   for (const [server, time, , role, term, told] of trial.stretches) {
     const text =
       role === "unknown"

@@ -65,7 +65,7 @@ function showHead(trial, jump) {
 // The excerpts of the terminal's report. Without any, as in the journal of an earlier release, the recorded facts.
 function codeOf({ excerpts = [], recorded_facts = [] }) {
   if (!excerpts.length) return recorded_facts.map((fact) => make("li", {}, make("code", {}, fact)));
-  return excerpts.map(([title, code]) => make("li", { class: "excerpt" }, make("h3", {}, title), make("pre", {}, code)));
+  return excerpts.map(([title, code]) => make("li", { class: "excerpt" }, make("h3", {}, title), make("pre", { tabindex: 0 }, code)));
 }
 
 // For a trial that failed although the lab's test passed, by the kind of its first alarm.
@@ -101,49 +101,47 @@ function table(rows) {
 }
 
 // The fields of args or a reply, including those that were not sent because they hold their zero value.
-function fields(value, unsent = {}) {
+// `entries` has the name of the field with log entries, and the index of the first one.
+function fields(value, unsent = {}, entries = null) {
   if (value === null || typeof value !== "object" || Array.isArray(value))
     return make("p", {}, value === null ? "nothing" : JSON.stringify(value));
-  const entries = Object.entries({ ...unsent, ...value });
-  if (!entries.length) return make("p", { class: "quiet" }, "all zero");
-  return table(entries.map(([name, part]) => [name, Array.isArray(part) && part.length ? list(part) : worded(part)]));
+  const rows = Object.entries({ ...unsent, ...value });
+  if (!rows.length) return make("p", { class: "quiet" }, "all zero");
+  const numbering = (name) => (k) => (name === entries?.[0] ? `index ${entries[1] + k}` : `[${k}]`);
+  return table(rows.map(([name, part]) => [name, Array.isArray(part) && part.length ? list(part, numbering(name)) : worded(part)]));
 }
 
 const worded = (value) => (typeof value === "string" && value ? value : JSON.stringify(value));
 
-function list(parts) {
-  return make(
-    "ol",
-    { class: "entries" },
-    ...parts.map((part) =>
-      make(
-        "li",
-        {},
-        part && typeof part === "object" && !Array.isArray(part)
-          ? Object.entries(part)
-              .map(([name, value]) => `${name} ${worded(value)}`)
-              .join(", ")
-          : worded(part),
-      ),
-    ),
-  );
+// A shortened list ends with a text such as "... of 30".
+function list(parts, numberOf) {
+  const item = (part, k) => {
+    const length = k === parts.length - 1 && k > 0 && typeof part === "string" && part.match(/^\.\.\. of (\d+)$/)?.[1];
+    if (length) return make("li", { class: "quiet" }, `and ${length - k} more, up to ${numberOf(length - 1)}`);
+    const isObject = part && typeof part === "object" && !Array.isArray(part);
+    const text = isObject ? Object.entries(part).map(([name, value]) => `${name} ${worded(value)}`).join(", ") : worded(part);
+    return make("li", {}, make("span", { class: "quiet" }, `${numberOf(k)}: `), text);
+  };
+  return make("ul", { class: "plain entries" }, ...parts.map(item));
 }
 
-function messageDetails(trial, i, go) {
+function messageDetails(trial, i, go, show) {
   const m = trial.messages;
   const since = (time) =>
     time === NEVER
       ? undefined
       : `${seconds(time, 6)}${time > m.sent[i] ? `  (+${((time - m.sent[i]) / 1000).toFixed(3)} ms)` : ""}`;
   const kind = KINDS[m.kindOf[i]];
+  const operation = trial.operations[m.operation[i]];
   const method = trial.texts[m.method[i]];
   const [ofArgs, ofReply] = Object.hasOwn(trial.unsent, method) ? trial.unsent[method] : [];
   return [
     make("h2", {}, make("span", { class: `sign ${kind}` }), method),
     make("p", { class: "route" }, `${senderOf(trial, i)} → server ${m.to[i]}`),
     make("p", {}, fateOf(trial, i)),
+    operation && make("p", {}, make("button", { onclick: () => show({ operation: operation.i }) }, `part of ${callOf(operation)}`)),
     make("h3", {}, "args"),
-    fields(trial.values[m.args[i]], ofArgs),
+    fields(trial.values[m.args[i]], ofArgs, m.entries?.[i]),
     make("h3", {}, "reply"),
     m.ended[i] === NEVER ? make("p", { class: "quiet" }, "none") : fields(trial.values[m.reply[i]], ofReply),
     make("h3", {}, "times"),
@@ -204,6 +202,9 @@ function alarmDetails(trial, i, show) {
     applied: "Different commands applied",
     history: "No order continues here",
   };
+  const suspects = (["failure", "history"].includes(alarm.kind) ? trial.suspects : []).map((operation) =>
+    make("li", {}, make("button", { onclick: () => show({ operation: operation.i }) }, nameOf(operation))),
+  );
   const named = alarm.shows.filter(({ n }, k) => alarm.shows.findIndex((place) => place.n === n) === k);
   const events = named.map((place) => {
     const what = trial.at.get(place.n);
@@ -226,6 +227,8 @@ function alarmDetails(trial, i, show) {
     alarm.detail && make("pre", {}, alarm.detail),
     events.length > 0 && make("h3", {}, alarm.kind === "race" ? "where" : "events that contradict each other"),
     events.length > 0 && make("ul", { class: "plain" }, ...events),
+    suspects.length > 0 && make("h3", {}, "follow an operation"),
+    suspects.length > 0 && make("ul", { class: "plain" }, ...suspects),
     ...(alarm.kind === "failure" ? threadsOf(trial) : []),
   ];
 }
@@ -249,13 +252,13 @@ const saidBy = (trial, i) => trial.texts[trial.messages.answer[i]] || trial.text
 function stateTable(trial, { server, time }) {
   const now = serverAt(trial, server, time);
   const k = trial.marks;
-  const network = ["network", now.down ? "" : now.cut ? "disconnected" : "connected"];
+  const network = ["network", now.down ? "" : restrictionOf(now) || "connected"];
   const restarted = ["restarted", now.restarted === undefined ? "" : seconds(now.restarted)];
   const saved = ["last save", now.saved === undefined ? "none" : `${trial.texts[k.text[now.saved]]}, ${seconds(k.time[now.saved])}`];
   if (!trial.isRaft) return table([["state", now.role], network, restarted, saved]);
   const election = trial.elections.findLast((e) => e.server === server && e.time <= time);
   return table([
-    ["role", now.role],
+    ["role", now.isRecorded || now.down || now.role === "unknown" ? now.role : `${now.role}, judging by its messages`],
     ["term", now.term ? `${now.term}` : "unknown"],
     ["told of", now.told ? `term ${now.told}` : ""],
     network,
@@ -264,6 +267,22 @@ function stateTable(trial, { server, time }) {
     saved,
     ["last candidacy", election ? `term ${election.term} at ${seconds(election.time)}: ${answers(election)}` : "none"],
   ]);
+}
+
+// A button for each server, with its state at a time.
+function serverList(trial, servers, time, show) {
+  const row = (server) => `server ${server}: ${stateWords(serverAt(trial, server, time))}`;
+  return make("ul", { class: "plain" }, ...servers.map((server) => make("li", {}, make("button", { onclick: () => show({ server, time }) }, row(server)))));
+}
+
+// The clients that may not reach all servers at a time.
+function barredList({ barred }, time) {
+  const now = barred.filter(([, begin, end]) => begin <= time && time < end);
+  return now.map((period) => make("p", {}, describeBarred(period)));
+}
+
+function momentDetails(trial, time, show) {
+  return [make("h2", {}, `at ${seconds(time)}`), serverList(trial, serversOf(trial), time, show), ...barredList(trial, time)];
 }
 
 function serverDetails(trial, moment, show) {
@@ -291,7 +310,7 @@ function serverDetails(trial, moment, show) {
   return [
     make("h2", {}, laneName(trial, server)),
     make("p", {}, `at ${seconds(time)}`),
-    ...(isClients(trial, server) ? [] : [stateTable(trial, moment), ...fieldDetails(trial, moment, show)]),
+    ...(isClients(trial, server) ? barredList(trial, time) : [stateTable(trial, moment), ...fieldDetails(trial, moment, show)]),
     calls.length > 0 && make("h3", {}, `its Calls in progress: ${calls.length}`),
     calls.length > 0 && listed(calls, m.sent),
     handlers.length > 0 && make("h3", {}, `its running handlers: ${handlers.length}`),
@@ -318,7 +337,7 @@ function tipFor(trial, what, time) {
       `${WORDS[trial.marks.kind[what.mark]] ?? ""}${trial.texts[trial.marks.text[what.mark]]}`,
       seconds(trial.marks.time[what.mark], 4),
     ];
-  if (what.operation !== undefined) return operationTip(trial, what.operation);
+  if (what.operation !== undefined) return operationTip(trial.operations[what.operation]);
   if (what.check !== undefined) return checkTip(trial.checks[what.check]);
   if (what.story !== undefined) return [trial.story[what.story][2], seconds(trial.story[what.story][1])];
   if (what.alarm !== undefined) return [`${SIGNS[trial.alarms[what.alarm].kind]} ${trial.alarms[what.alarm].text}`];
@@ -330,7 +349,7 @@ function tipFor(trial, what, time) {
     now.role === "candidate" &&
     trial.elections.findLast((e) => e.server === what.server && e.term === now.term && e.time <= time);
   return [
-    `server ${what.server}: ${now.role}${now.term ? `, term ${now.term}` : ""}${now.cut ? ", disconnected" : ""}`,
+    `server ${what.server}: ${stateWords(now)}`,
     now.told ? `told of term ${now.told}` : "",
     election ? answers(election) : "",
   ];
@@ -341,6 +360,7 @@ function tipFor(trial, what, time) {
 // Conditions for the rows that only some pictures have.
 const RAFT = (trial) => trial.isRaft;
 const GROUPS = (trial) => trial.groups.length > 0;
+const OPERATIONS = (trial) => trial.operations.length > 0;
 const RAFT_GROUPS = (trial) => RAFT(trial) && GROUPS(trial);
 const RAFT_CLIENTS = (trial) => RAFT(trial) && (GROUPS(trial) || trial.has_clients);
 
@@ -349,22 +369,27 @@ const HELP = [
   ["+ −, wheel", "zoom"],
   ["0", "all of the trial"],
   ["f", "the failure"],
+  ["c", "the likely cause", (trial) => trial.cause_period?.length],
   ["b", "the next broken rule, race or other alarm"],
   ["↑ ↓", "choose a server"],
   ["g", "open or fold its group", GROUPS],
   ["n p", "its next, previous message"],
+  [". ,", "the next, previous event of any kind"],
+  ["o O", "the next, previous operation of a client", OPERATIONS],
+  ["z", "zoom to the marked item"],
   ["e", "equal steps, or true time"],
   ["h", "heartbeats", RAFT],
   ["l", "the logs of all servers", RAFT],
   ["/", "search; Enter for the next"],
   ["Esc", "close this; nothing marked"],
+  ["Back", "the previous view; the address has the current one"],
 ];
 const LEGEND = [
   ["band leader", "leader: a high band", RAFT],
   ["band candidate", "candidate: striped", RAFT],
   ["band follower", "follower: a thin line", RAFT],
   ["band unknown", "unknown: dots. Nothing has shown its role since it was started, was told of a newer term, or may have stepped down", RAFT],
-  ["band cut", "disconnected: hatched"],
+  ["band cut", "hatched: disconnected, in the minority of a partition, or a client that cannot reach all servers"],
   ["sign vote", "RequestVote: broken line; a full dot where it returns: granted, an empty one: refused", RAFT],
   ["sign entries", "AppendEntries with entries", RAFT],
   ["sign heartbeat", "heartbeat: folded away at first", RAFT],
@@ -382,7 +407,8 @@ const LEGEND = [
   ["", "small tick under a server: it saved its state"],
   ["", "thin line under a server: a Call of its that has not returned yet"],
   ["", "line above a server: a handler of its that has not returned yet"],
-  ["", "lab 3: a box is an operation of a client, filled if it writes; the green line is the order that the checker found", RAFT],
+  ["", "a box: an operation of a client, filled if it writes, with a red frame if the failure is about it", OPERATIONS],
+  ["", "a green line through the boxes: the order that the checker found", (trial) => trial.history],
   ["", "✖ failure, ▲ data race"],
   ["", "◆ rule of the paper, ≠ applied differently, ✕ no order of the operations continues", RAFT],
 ];

@@ -1,16 +1,16 @@
-// Handle input: moving, zooming, filtering, selecting and searching. Draw at most once for each frame of the screen.
-
-const ROUTINE = ["heartbeat", "repeat"]; // the kinds of messages that are hidden at first
+// The view of the trial: its time range, its filters and the selected item. Draw at most once for each frame of the screen.
 
 class Picture {
   constructor(trial) {
     this.trial = trial;
     // message, mark, story, check, alarm, server, time, and the cursor's time; hover: a message; moment: the time of the
-    // fields and logs that are shown
+    // roles, fields and logs that are shown
     this.chosen = { moment: trial.failed ?? trial.end };
+    this.selected = null; // the last argument of `choose`
+    this.onDraw = () => {};
     this.filter = { kinds: new Set(KINDS.filter((kind) => !ROUTINE.includes(kind))), servers: new Set(), term: 0 };
     if (trial.walk && !trial.groups.length) this.filter.kinds.add("repeat"); // no server polls, and a retry may be the cause
-    const isAboutKey = markedTrack(trial) || trial.history?.verdict === "illegal";
+    const isAboutKey = markedTrack(trial) || trial.suspects.length > 0 || trial.history?.verdict === "illegal";
     this.filter.oneKey = Boolean(trial.hasCallsOfKey && isAboutKey && trial.message);
     this.view = { left: 0, scale: 1, axis: trueTime(trial) };
     this.canvas = byId("picture");
@@ -47,6 +47,7 @@ class Picture {
       this.width,
       this.room / this.view.scale,
     );
+    this.onDraw();
   }
 
   // The browser has changed its colour scheme.
@@ -132,25 +133,46 @@ class Picture {
     this.show(this.view.axis.first, this.view.axis.last);
   }
 
-  // Show the events of the likely cause. The panel describes the first alarm.
-  toCause() {
-    this.toFirstAlarm();
-    const [begin, end] = this.trial.cause_period ?? [];
-    if (begin === undefined || end < this.trial.begin) return;
-    const margin = Math.max((end - begin) * 0.2, end - begin > 1000 ? 10000 : 150000);
-    this.showTimes(begin - margin, end + margin);
-    // A walk checks its results long after the cause, when the logs agree again.
-    if (this.trial.walk && this.chosen.moment > end + margin) this.showState({ time: end });
+  get times() {
+    const { axis, left, scale } = this.view;
+    return [axis.back(left), axis.back(left + this.room / scale)];
   }
 
-  // Show the first broken rule of the paper, because later failures may follow from it. Without one, show the failure.
-  toFirstAlarm() {
-    const rule = this.trial.alarms.findIndex((alarm) => alarm.kind === "paper");
-    const history = this.trial.alarms.findIndex((alarm) => alarm.kind === "history");
-    if (rule < 0 && history >= 0) return this.toAlarm(history);
-    if (rule < 0) return this.toFailure();
-    this.showBefore(this.trial.alarms[rule].time);
-    this.choose({ alarm: rule });
+  // Show the period from the first to the last of some times, with a margin of at least `least` us.
+  showAround(times, least) {
+    const [first, last] = [Math.min(...times), Math.max(...times)];
+    const margin = Math.max((last - first) * 0.2, least);
+    this.showTimes(first - margin, last + margin * 1.5);
+  }
+
+  // Choose the first view. Later failures may follow from a broken rule of the paper, so that comes first.
+  open() {
+    const { trial } = this;
+    const rule = trial.alarms.findIndex((alarm) => alarm.kind === "paper");
+    if (rule < 0 && trial.suspects.length) return this.toSuspects();
+    if (rule < 0) this.toFailure();
+    else {
+      this.showBefore(trial.alarms[rule].time);
+      this.choose({ alarm: rule });
+    }
+    return this.toCause();
+  }
+
+  // Show the operations that conflict, or the one that hangs.
+  toSuspects() {
+    const { suspects, order } = this.trial;
+    const before = suspects.every(({ isCandidate }) => isCandidate) ? order.slice(-1) : []; // which they cannot follow
+    this.choose({ operation: suspects[0].i });
+    this.showAround([...suspects, ...before].flatMap(({ called, returned }) => [called, returned]), 1000);
+  }
+
+  // Show the events of the likely cause. If the selected moment lies elsewhere, select the end of these events.
+  toCause() {
+    const [begin, end] = this.trial.cause_period ?? [];
+    if (begin === undefined || end < this.trial.begin) return;
+    this.showAround([begin, end], end - begin > 1000 ? 10000 : 150000);
+    const [from, to] = this.times;
+    if (this.chosen.moment < from || this.chosen.moment > to) this.choose({ server: serverOfCause(this.trial), time: end });
   }
 
   toFailure() {
@@ -169,7 +191,7 @@ class Picture {
     const leads = trial.stretches.filter(([server, begin, , role]) => role === "leader" && begin < end && !isFolded(trial, server));
     const isLed = leads.some(([server]) => {
       const now = serverAt(trial, server, end - 1);
-      return now.role === "leader" && !now.cut;
+      return now.role === "leader" && !now.cut && !isInMinority(trial, server, now.apart);
     });
     const vain = isLed ? Infinity : leads.reduce((latest, [, begin]) => Math.max(latest, begin), -1); // from then on
     const first = elections.find((e) => e.time > vain || terms.includes(e.term))?.time ?? Math.max(trial.begin, end - 2e6);
@@ -185,19 +207,27 @@ class Picture {
   // An alarm and the events that it names, near enough to tell them apart.
   toAlarm(i) {
     const alarm = this.trial.alarms[i];
-    const times = [alarm.time, ...alarm.shows.map((place) => place.time)];
-    if (alarm.kind === "history") times.push(...aroundError(this.trial.history));
-    const [first, last] = [Math.min(...times), Math.max(...times)];
-    const margin = Math.max((last - first) * 0.3, 5000);
+    const operations = alarm.kind === "history" ? this.trial.suspects : [];
     this.choose({ alarm: i });
-    this.showTimes(first - margin, last + margin * 1.5);
+    this.showAround([alarm.time, ...alarm.shows.map(({ time }) => time), ...operations.map(({ called }) => called)], 5000);
+  }
+
+  zoomToChosen() {
+    const { trial, chosen } = this;
+    const m = trial.messages;
+    const operation = trial.operations[chosen.operation];
+    const check = trial.checks[chosen.check];
+    if (operation) this.showAround([operation.called, operation.returned], 500);
+    else if (check) this.showAround([check.begin, check.end], 500);
+    else if (chosen.message !== undefined) this.showAround([m.sent[chosen.message], m.endOf[chosen.message]], 500);
+    else this.showAround([chosen.moment], 20000);
   }
 
   // Bring a time into view, if it is not.
   reveal(time) {
     const place = this.view.axis.of(time);
     const shown = this.room / this.view.scale;
-    if (place < this.view.left + shown * 0.05 || place > this.view.left + shown * 0.95) {
+    if (place < this.view.left || place > this.view.left + shown) {
       this.view.left = place - shown / 2;
       this.limit();
     }
@@ -206,9 +236,7 @@ class Picture {
 
   setSteps(on) {
     const middle = this.view.axis.back(this.view.left + this.room / this.view.scale / 2);
-    const [from, to] = [this.view.left, this.view.left + this.room / this.view.scale].map((place) =>
-      this.view.axis.back(place),
-    );
+    const [from, to] = this.times;
     this.view.axis = on ? { ...equalSteps(this.trial), step: true } : trueTime(this.trial);
     placeMessages(this.trial, this.view.axis);
     this.remakeOverview();
@@ -234,6 +262,7 @@ class Picture {
       m.shown[i] = isWanted && kinds.has(KINDS[m.kindOf[i]]) && !isFoldedAway(this.trial, i);
       m.isTick[i] = isWanted && !m.shown[i] && m.kind[i] === "repeat";
     }
+    filterOperations(this.trial, oneKey);
     if (this.view.axis.step) this.setSteps(true);
     placeMessages(this.trial, this.view.axis);
     this.redraw();
@@ -247,12 +276,20 @@ class Picture {
 
   toggleOneKey() {
     this.filter.oneKey = !this.filter.oneKey;
+    if (this.filter.oneKey && this.isHiddenByKey(this.chosen)) this.choose(null);
     this.applyFilter();
     this.showFilter();
+    this.resize(); // other clients have rows now
+  }
+
+  isHiddenByKey({ operation }) {
+    const { operations, suspects, key } = this.trial;
+    return operation !== undefined && operations[operation].key !== key && !suspects.includes(operations[operation]);
   }
 
   showFilter() {
     byId("one-key").setAttribute("aria-pressed", String(this.filter.oneKey));
+    byId("term").value = String(this.filter.term);
     for (const button of document.querySelectorAll("[data-kind]"))
       button.setAttribute("aria-pressed", String(this.filter.kinds.has(button.dataset.kind)));
     for (const button of document.querySelectorAll("[data-server]"))
@@ -285,73 +322,91 @@ class Picture {
 
   // --- marking ---
 
-  // Select an item that Painter.find returned, or nothing for null, and show its details.
+  // Select an item that Painter.find returned, a moment {time}, or nothing for null. All panels then show its time.
   choose(what) {
     const { trial } = this;
+    if (what && this.filter.oneKey && this.isHiddenByKey(what)) this.toggleOneKey();
     for (const hidden of what ? serversToShow(trial, what) : []) this.setOpen(trial.groupOf[hidden], true);
-    const server = what?.server ?? this.chosen.server;
-    this.chosen = { ...what, server, cursor: this.chosen.cursor, moment: this.chosen.moment };
-    const show = (found) => this.choose(found);
-    const panel = byId("panel");
-    if (!what) {
-      panel.replaceChildren(make("p", { class: "quiet" }, "Nothing is marked. Click an arrow, a mark or a lane."));
-    } else if (what.message !== undefined) {
-      const m = trial.messages;
-      this.chosen.time = m.sent[what.message];
-      if (server === undefined || (server !== m.server[what.message] && server !== m.to[what.message]))
-        this.chosen.server = m.server[what.message];
-      panel.replaceChildren(...messageDetails(trial, what.message, (of, by) => this.step(of, by)));
-      this.reveal(this.chosen.time);
-    } else if (what.mark !== undefined) {
-      this.chosen.time = trial.marks.time[what.mark];
-      this.chosen.server = trial.marks.server[what.mark];
-      panel.replaceChildren(...markDetails(trial, what.mark));
-      this.reveal(this.chosen.time);
-    } else if (what.operation !== undefined) {
-      this.chosen.time = trial.history.all[what.operation].called;
-      panel.replaceChildren(...operationDetails(trial, what.operation, show));
-      this.reveal(this.chosen.time);
-    } else if (what.check !== undefined) {
-      const check = trial.checks[what.check];
-      this.chosen.time = check.end;
-      const threads = check.verdict === "unfinished" ? threadsOf(trial).filter(Boolean) : [];
-      panel.replaceChildren(...checkDetails(check), ...threads);
-      if (check.end < this.painter.begin || check.begin > this.painter.end) this.reveal(check.end);
-    } else if (what.story !== undefined) {
-      this.chosen.time = trial.story[what.story][1];
-      panel.replaceChildren(...storyDetails(trial, what.story));
-      this.reveal(this.chosen.time);
-    } else if (what.alarm !== undefined) {
-      this.chosen.time = trial.alarms[what.alarm].time;
-      panel.replaceChildren(...alarmDetails(trial, what.alarm, show).filter(Boolean));
-      this.reveal(this.chosen.time);
-    } else if (what.track !== undefined) {
-      panel.replaceChildren(...trackDetails(trial, what, show));
-      this.reveal(what.time);
-    } else if (what.group !== undefined) {
-      panel.replaceChildren(...groupDetails(trial, trial.groups[what.group], what.time, show));
-    } else {
-      this.setOpen(trial.groupOf[what.server], true);
-      panel.replaceChildren(...serverDetails(trial, what, show).filter(Boolean));
-      this.reveal(what.time);
+    this.selected = what;
+    this.chosen = { ...what, server: what?.server ?? this.chosen.server, cursor: this.chosen.cursor, moment: this.chosen.moment };
+    if (!what) this.fillPanel([make("p", { class: "quiet" }, "Nothing is marked. Click an arrow, a mark or a lane.")]);
+    else {
+      const details = this.locate(what);
+      const server = this.serverWithFields(what);
+      const show = (found) => this.choose(found);
+      const fields = trial.fields && server !== undefined ? fieldDetails(trial, { server, time: this.chosen.moment }, show) : [];
+      this.fillPanel([...details, ...fields]);
+      fillLogs(trial, this.chosen, show);
+      this.reveal(this.chosen.moment);
     }
-    if (what) this.showState(what);
     this.redraw();
   }
 
-  // Show the logs at the time of a selected item. If the item is on a lane, show the fields of that server below it.
-  showState(what) {
+  // Select an item from a link in the panel. An operation may be far too short to be seen at the current scale.
+  follow(what) {
+    this.choose(what);
+    if (what.operation !== undefined) this.zoomToChosen();
+  }
+
+  // Set the time, the moment and the server of a selected item, and return its details.
+  locate(what) {
     const { trial, chosen } = this;
-    const m = trial.messages;
-    const isHandled = what.message !== undefined && chosen.server === m.to[what.message] && m.ended[what.message] !== NEVER;
-    chosen.moment = what.time ?? (isHandled ? m.ended[what.message] : chosen.time);
-    const show = (found) => this.choose(found);
-    const server = what.server ?? (what.alarm === undefined ? chosen.server : undefined);
-    if (trial.fields && server !== undefined && (what.message ?? what.mark ?? what.alarm) !== undefined)
-      byId("panel").append(...fieldDetails(trial, { server, time: chosen.moment }, show));
-    const marked = byId("panel").querySelector(".marked");
-    if (marked) byId("panel").scrollTop += marked.getBoundingClientRect().top - byId("panel").getBoundingClientRect().top - 100;
-    fillLogs(trial, chosen, show);
+    const { messages: m, marks } = trial;
+    const show = (found) => this.follow(found);
+    const at = (time, moment = time) => Object.assign(chosen, { time, moment: Math.round(moment) });
+    if (what.message !== undefined) {
+      const i = what.message;
+      if (chosen.server !== m.server[i] && chosen.server !== m.to[i]) chosen.server = m.server[i];
+      at(m.sent[i], chosen.server === m.to[i] && m.ended[i] !== NEVER ? m.ended[i] : m.sent[i]);
+      return messageDetails(trial, i, (of, by) => this.step(of, by), show);
+    }
+    if (what.mark !== undefined) {
+      at(marks.time[what.mark]);
+      chosen.server = marks.server[what.mark];
+      return markDetails(trial, what.mark);
+    }
+    if (what.operation !== undefined) {
+      const operation = trial.operations[what.operation];
+      at(operation.called, operation.returned);
+      chosen.server = m.to[answerTo(trial, operation)];
+      return operationDetails(trial, operation, this);
+    }
+    if (what.check !== undefined) {
+      const check = trial.checks[what.check];
+      at(check.end);
+      return [...checkDetails(check), ...(check.verdict === "unfinished" ? threadsOf(trial) : [])];
+    }
+    if (what.story !== undefined) {
+      at(trial.story[what.story][1]);
+      return storyDetails(trial, what.story);
+    }
+    if (what.alarm !== undefined) {
+      at(trial.alarms[what.alarm].time);
+      return alarmDetails(trial, what.alarm, show);
+    }
+    at(Math.round(what.time));
+    if (what.track !== undefined) return trackDetails(trial, { ...what, time: chosen.time }, show);
+    if (what.group !== undefined) return groupDetails(trial, trial.groups[what.group], chosen.time, show);
+    if (what.server === undefined) return momentDetails(trial, chosen.time, show);
+    this.setOpen(trial.groupOf[what.server], true);
+    return serverDetails(trial, { ...what, time: chosen.time }, show);
+  }
+
+  // The server whose fields the panel adds to the details of an item, if there is one.
+  serverWithFields(what) {
+    if (what.alarm !== undefined) return what.server;
+    return (what.message ?? what.mark ?? what.operation) === undefined ? undefined : this.chosen.server;
+  }
+
+  // Show details from their top, or from a marked entry. The keyboard's focus stays in the panel.
+  fillPanel(details) {
+    const panel = byId("panel");
+    const hadFocus = panel.contains(document.activeElement);
+    panel.replaceChildren(...details.filter(Boolean));
+    panel.scrollTop = 0;
+    const marked = panel.querySelector(".marked");
+    if (marked) panel.scrollTop = marked.getBoundingClientRect().top - panel.getBoundingClientRect().top - 100;
+    if (hadFocus) panel.focus({ preventScroll: true });
   }
 
   setLogs(on) {
@@ -371,6 +426,18 @@ class Picture {
     if (i >= 0 && i < m.count) this.choose({ message: i, server });
   }
 
+  // The next (1) or previous (-1) of the events that the filters show, and for which `isWanted` holds.
+  stepEvent(by, isWanted = () => true) {
+    const { trial, selected, chosen } = this;
+    const isShown = (what) => trial.messages.shown[what.message] !== 0 && !(this.filter.oneKey && this.isHiddenByKey(what));
+    const lines = (this.lines ??= asText(trial)).filter(({ what }) => isWanted(what) && isShown(what));
+    const now = lines.findIndex(({ what }) => what === selected);
+    const from = chosen.time ?? this.times[0];
+    const nearest = by > 0 ? lines.find(({ time }) => time > from) : lines.findLast(({ time }) => time < from);
+    const next = now < 0 ? nearest : lines[now + by];
+    if (next) this.choose(next.what);
+  }
+
   nextAlarm() {
     const { alarms } = this.trial;
     if (!alarms.length) return;
@@ -387,10 +454,7 @@ class Picture {
     this.choose({
       server,
       group: isFolded(this.trial, server) ? this.trial.groupOf[server].index : undefined,
-      time:
-        this.chosen.time ??
-        this.trial.failed ??
-        this.view.axis.back(this.view.left + this.room / this.view.scale / 2),
+      time: this.chosen.moment,
     });
   }
 
@@ -417,8 +481,7 @@ class Picture {
     this.filter.kinds.add(KINDS[this.trial.messages.kindOf[i]]);
     this.filter.servers.clear();
     this.filter.term = 0;
-    this.filter.oneKey &&= !this.trial.messages.isOfOtherKey[i];
-    byId("term").value = "0";
+    if (this.filter.oneKey && this.trial.messages.isOfOtherKey[i]) this.toggleOneKey();
     this.applyFilter();
     this.showFilter();
   }
@@ -429,219 +492,3 @@ function firstToSee({ alarms }) {
   const failure = alarms.findIndex((alarm) => alarm.kind === "failure");
   return alarms.length ? { alarm: Math.max(failure, 0) } : null;
 }
-
-// --- the page's controls ---
-
-function connectTools(picture) {
-  const { trial } = picture;
-  const click = (id, act) => byId(id).addEventListener("click", act);
-  click("fit", () => picture.fitAll());
-  click("failure", () => picture.toFailure());
-  click("in", () => picture.zoom(1.6));
-  click("out", () => picture.zoom(1 / 1.6));
-  click("steps", () => picture.setSteps(!picture.view.axis.step));
-  click("show-logs", () => picture.setLogs(byId("logs").hidden));
-  byId("show-logs").hidden = !trial.fields?.log;
-  click("one-key", () => picture.toggleOneKey());
-  byId("one-key").hidden = !trial.hasCallsOfKey;
-  if (trial.hasCallsOfKey) byId("one-key").textContent = `only key ${quoted(trial.history.key)}`;
-  byId("failure").hidden = !trial.alarms.length;
-  const names = { vote: "votes", entries: "entries", heartbeat: "heartbeats", snapshot: "snapshots", other: "other" };
-  Object.assign(names, { repeat: "repeated", client: "client calls", between: "between groups" });
-  for (const kind of KINDS) {
-    const count = trial.messages.kind.filter((k) => k === kind).length;
-    if (!count) continue;
-    byId("kinds").append(
-      make(
-        "button",
-        { "data-kind": kind, onclick: () => picture.toggle(picture.filter.kinds, kind), title: `${count} of them` },
-        make("span", { class: `sign ${kind}` }),
-        names[kind] ?? methodOf(trial, trial.messages.kind.indexOf(kind)),
-      ),
-    );
-  }
-  for (let server = 0; server < trial.servers; server++) {
-    byId("servers").append(
-      make(
-        "button",
-        {
-          "data-server": server,
-          onclick: () => picture.toggle(picture.filter.servers, server),
-          title: `only messages of ${laneName(trial, server)}`,
-          "aria-label": `only messages of ${laneName(trial, server)}`,
-        },
-        isClients(trial, server) ? "clients" : `${server}`,
-      ),
-    );
-  }
-  byId("term").parentElement.hidden = !trial.isRaft;
-  byId("term").append(
-    make("option", { value: "0" }, "all"),
-    ...trial.terms.map((term) => make("option", { value: `${term}` }, `${term}`)),
-  );
-  byId("term").addEventListener("change", (event) => {
-    picture.filter.term = Number(event.target.value);
-    picture.applyFilter();
-  });
-  picture.showFilter();
-  click("help", toggleHelp);
-  byId("text").addEventListener("toggle", () => byId("lines").childElementCount || fillText(trial));
-}
-
-function toggleHelp() {
-  const keys = byId("keys");
-  keys.hidden = !keys.hidden;
-  byId("help").setAttribute("aria-expanded", String(!keys.hidden));
-}
-
-function connectSearch(picture) {
-  const box = byId("search");
-  box.addEventListener("input", () => picture.search(box.value));
-  box.addEventListener("keydown", (event) => {
-    if (event.key === "Enter") picture.nextMatch(event.shiftKey ? -1 : 1);
-    if (event.key === "Escape") picture.canvas.focus();
-  });
-}
-
-function connectKeys(picture) {
-  const acts = {
-    ArrowLeft: (event) => picture.pan(-picture.room * (event.shiftKey ? 0.8 : 0.15)),
-    ArrowRight: (event) => picture.pan(picture.room * (event.shiftKey ? 0.8 : 0.15)),
-    ArrowUp: () => picture.chooseServer(-1),
-    ArrowDown: () => picture.chooseServer(1),
-    "+": () => picture.zoom(1.6),
-    "=": () => picture.zoom(1.6),
-    "-": () => picture.zoom(1 / 1.6),
-    0: () => picture.fitAll(),
-    f: () => picture.toFailure(),
-    b: () => picture.nextAlarm(),
-    e: () => picture.setSteps(!picture.view.axis.step),
-    n: () => picture.step(picture.chosen.server ?? 0, 1),
-    p: () => picture.step(picture.chosen.server ?? 0, -1),
-    g: () => picture.toggleGroup(picture.trial.groupOf[picture.chosen.server ?? 0]),
-    h: () => picture.toggle(picture.filter.kinds, "heartbeat"),
-    l: () => picture.trial.fields?.log && picture.setLogs(byId("logs").hidden),
-    "/": () => byId("search").focus(),
-    "?": toggleHelp,
-    Escape: () => (byId("keys").hidden ? picture.choose(null) : toggleHelp()),
-  };
-  document.addEventListener("keydown", (event) => {
-    const inField = event.target.matches("input, select, textarea");
-    const moves = event.key.startsWith("Arrow");
-    if (inField || event.ctrlKey || event.metaKey || event.altKey || !(event.key in acts)) return;
-    if (moves && event.target !== picture.canvas && event.target !== document.body) return;
-    event.preventDefault();
-    acts[event.key](event);
-  });
-}
-
-function connectPointer(picture) {
-  const { canvas } = picture;
-  const tip = byId("tip");
-  const pointers = new Map();
-  let moved = 0;
-  const at = (event) => {
-    const box = canvas.getBoundingClientRect();
-    return [event.clientX - box.left, event.clientY - box.top];
-  };
-  canvas.addEventListener("pointerdown", (event) => {
-    pointers.set(event.pointerId, at(event));
-    canvas.setPointerCapture(event.pointerId);
-    moved = 0;
-  });
-  canvas.addEventListener("pointermove", (event) => {
-    const [x, y] = at(event);
-    const before = pointers.get(event.pointerId);
-    if (!before) return hover(picture, tip, x, y);
-    moved += Math.abs(x - before[0]) + Math.abs(y - before[1]);
-    if (pointers.size === 2) {
-      const other = [...pointers].find(([id]) => id !== event.pointerId)[1];
-      picture.zoom(
-        Math.max(0.5, Math.min(2, Math.abs(x - other[0]) / Math.max(8, Math.abs(before[0] - other[0])))),
-        (x + other[0]) / 2,
-      );
-    } else if (moved > 3) {
-      tip.hidden = true;
-      picture.pan(before[0] - x);
-    }
-    pointers.set(event.pointerId, [x, y]);
-  });
-  canvas.addEventListener("pointerup", (event) => {
-    if (pointers.delete(event.pointerId) && moved <= 3) picture.click(...at(event));
-  });
-  canvas.addEventListener("pointercancel", (event) => pointers.delete(event.pointerId));
-  canvas.addEventListener("pointerleave", () => {
-    tip.hidden = true;
-    picture.chosen.hover = picture.chosen.cursor = undefined;
-    picture.redraw();
-  });
-  canvas.addEventListener(
-    "wheel",
-    (event) => {
-      event.preventDefault();
-      const sideways = event.shiftKey ? event.deltaY || event.deltaX : event.deltaX;
-      if (Math.abs(sideways) > Math.abs(event.shiftKey ? 0 : event.deltaY)) return picture.pan(sideways);
-      return picture.zoom(Math.exp(-event.deltaY * (event.deltaMode ? 0.05 : 0.002)), at(event)[0]);
-    },
-    { passive: false },
-  );
-  connectOverview(picture);
-}
-
-// Describe the item at the pointer in a tip, and highlight it if it is a message.
-function hover(picture, tip, x, y) {
-  const { painter, trial, chosen } = picture;
-  const time = picture.view.axis.back(picture.view.left + (x - painter.layout.gutter) / picture.view.scale);
-  const what = painter.find(x, y);
-  chosen.cursor = x > painter.layout.gutter ? time : undefined;
-  chosen.hover = what?.message;
-  tip.hidden = !what;
-  if (what) {
-    const [first, ...rest] = tipFor(trial, what, time);
-    tip.replaceChildren(make("b", {}, first), ...rest.filter(Boolean).map((text) => make("div", {}, text)));
-    const right = x > picture.width * 0.6;
-    tip.style.left = right ? "" : `${x + 14}px`;
-    tip.style.right = right ? `${picture.width - x + 14}px` : "";
-    tip.style.top = `${y + 14}px`;
-  }
-  picture.redraw();
-}
-
-function connectOverview(picture) {
-  const overview = byId("overview");
-  const go = (event) => {
-    const { axis, scale } = picture.view;
-    const place = axis.first + (event.offsetX / picture.width) * (axis.last - axis.first);
-    picture.view.left = place - picture.room / scale / 2;
-    picture.limit();
-    picture.redraw();
-  };
-  overview.addEventListener("pointerdown", (event) => {
-    overview.setPointerCapture(event.pointerId);
-    go(event);
-  });
-  overview.addEventListener("pointermove", (event) => event.buttons && go(event));
-}
-
-async function start() {
-  const trial = prepare(JSON.parse(await unpacked("data")));
-  fillHelp(trial);
-  const picture = new Picture(trial);
-  showHead(trial, (alarm) => {
-    picture.toAlarm(alarm);
-    picture.canvas.focus({ preventScroll: true });
-  });
-  connectTools(picture);
-  connectSearch(picture);
-  connectKeys(picture);
-  connectPointer(picture);
-  picture.toCause();
-  picture.setLogs(Boolean(trial.fields?.log?.indices.length)); // resizes, too: the header has its height now
-  if (trial.groups.length && !trial.walk && picture.painter.layout.lane < LANE.roomy) picture.setLogs(false);
-  picture.toCause();
-  picture.drawNow();
-  picture.drawn = performance.now(); // ms since the page was asked for
-  return picture;
-}
-
-globalThis.ready = start(); // resolves to the picture when the page is drawn, for scripts that control the page

@@ -18,7 +18,7 @@ from labwatch.state.values import ABSENT, Key, Object, Opaque, Value
 from labwatch.views.narrator import LogLayout
 
 FIELD = "log"
-TERM = "Term"
+TERM, COMMAND = "Term", "Command"
 STAND_IN = Line("", 0, "the stand-in for Raft")  # shown in place of the line that has added an entry
 MAX_CHANGES = 200_000  # more than a page holds. A submission may have written the journal, with any indices
 UNKNOWN_COMMAND = "?"  # the journal has dropped its Start
@@ -43,7 +43,7 @@ class StandInLogs:
     @property
     def layout(self) -> LogLayout:
         indices = [(entry, index) for (_, index, _), entry in self._entries.items()]
-        return LogLayout((FIELD,), TERM, has_placeholder=False, indices=indices)
+        return LogLayout((FIELD,), TERM, COMMAND, has_placeholder=False, indices=indices)
 
     def added_to(self, recording: Recording | None) -> Recording:
         """Return the recording with the logs, and without the private fields of the stand-ins."""
@@ -90,7 +90,7 @@ class StandInLogs:
         key = self._first_of_group.get(server, 0), index, term
         if key not in self._entries:
             command = Opaque(self._commands.get(key, UNKNOWN_COMMAND))
-            self._entries[key] = Object("Entry", {TERM: term, "Command": command})
+            self._entries[key] = Object("Entry", {TERM: term, COMMAND: command})
         return self._entries[key]
 
 

@@ -1,10 +1,10 @@
-"""The narrator for a trial with several groups of servers, made from a narrator that knows one group."""
+"""The narrator for a trial with clients or with several groups of servers, made from one that knows one group."""
 
 from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from labwatch import journal as j
@@ -18,22 +18,13 @@ MIN_SERIALS = 20  # distinct values of a field that numbers the requests of a me
 MAX_PAUSE = 2.0  # s between a Call and its repetition
 
 
-def narrate(narrator: type[Narrator[Any]], events: Sequence[j.Event], groups: Iterable[range]) -> Narrator[Any]:
-    """Return the narration of a trial with these groups of servers."""
-    groups = list(groups)
-    if len(groups) <= 1 or narrator is PlainNarrator or not events:
+def narrate(narrator: type[Narrator[Any]], events: Sequence[j.Event], groups: Sequence[range]) -> Narrator[Any]:
+    """Return the narration of all Calls in a trial with these groups of servers. One group needs no entry."""
+    has_outer_calls = len(groups) > 1 or any(type(event) is j.Sent and event.server < 0 for event in events)
+    if narrator is PlainNarrator or not (events and has_outer_calls):
         return narrator(events)
-    return GroupedNarrator(narrator, events, groups)
-
-
-def narrate_with_clients(
-    narrator: type[Narrator[Any]], events: Sequence[j.Event], groups: Sequence[range]
-) -> Narrator[Any]:
-    """Like `narrate`, but include the clients' Calls even if the trial has one group. `groups` may then be empty."""
-    if len(groups) > 1 or narrator is PlainNarrator or not events:
-        return narrate(narrator, events, groups)
-    last_server = max((event.server for event in events if isinstance(event, j.OfServer)), default=0)
-    return GroupedNarrator(narrator, events, [range(last_server + 1)])
+    servers = max((event.server + 1 for event in events if isinstance(event, j.OfServer)), default=0)
+    return GroupedNarrator(narrator, events, groups or [range(max(servers, 1))])
 
 
 class GroupedNarrator(Narrator[Call]):

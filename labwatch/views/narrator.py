@@ -27,6 +27,7 @@ class Arrow(NamedTuple):
     style: str  # one of KINDS in picture/model.js
     label: str
     term: int = 0  # by which the reader can filter; 0: none
+    entries: tuple[str, int] | None = None  # the field of the args that has log entries, and the index of the first one
 
 
 class LogLayout(NamedTuple):
@@ -34,6 +35,7 @@ class LogLayout(NamedTuple):
 
     path: Path  # from the server to the list or dict
     term: str | Key  # from an entry to its term
+    command: str | Key | None  # from an entry to its command; None if no part is known to be it
     has_placeholder: bool  # whether the log begins with an item that stands for index 0 or for the snapshot
     indices: list[tuple[Value, int]]  # entries as they were made, with their indices
 

@@ -122,7 +122,8 @@ def columns(
     """
     events = journal.events
     servers = max((e.server + 1 for e in events if isinstance(e, j.OfServer)), default=0)
-    narration = narrate(narrator, events, journal.groups)
+    # The retries of one group's clerks would push the Rafts' messages out of the last lines.
+    narration = narrate(narrator, events, list(journal.groups)) if len(journal.groups) > 1 else narrator(events)
     has_clients = any(call.sent.server < 0 for call in narration.calls.values())
     rows = [row for row in _RowBuilder(events, servers, narration, changes).rows if row.text]
     rows += [_Row(mark.time, None, f"{mark.kind}: {mark.text}", alarm=mark.kind) for mark in marks]

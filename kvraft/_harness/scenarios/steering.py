@@ -143,7 +143,7 @@ class ServiceSteering(Steering):
         client = self._make_client()
         client.number = -1 - self.numbers_of(client)[0]  # as the log of `cfg.delays` calls it
         if avoiding is not None:
-            self._cfg.net.Enable(client.ends[avoiding], False)
+            self._cfg._allow(client.ends[avoiding], False)
             self._avoided_ends.append(client.ends[avoiding])
         return client
 
@@ -223,7 +223,7 @@ class ServiceSteering(Steering):
         """Call `heal`, let each clerk reach all servers, and check that the pending operations return."""
         self.heal()
         while self._avoided_ends:
-            self._cfg.net.Enable(self._avoided_ends.pop(), True)
+            self._cfg._allow(self._avoided_ends.pop(), True)
         for client, thread in self._open.items():
             self._cfg.wait_for_client(thread, client)
 

@@ -67,7 +67,7 @@ class Explaining:
     """Decides which hidden runs a verdict needs, and adds their journal and recording to `result`."""
 
     def __init__(self, lab_item: LabItem, verdict: Verdict) -> None:
-        self.result = verdict.result
+        self.result = verdict.result.without_plain_recording()
         self._lab_item = lab_item
         self._item = lab_item.item
         self._settings = lab_item.settings

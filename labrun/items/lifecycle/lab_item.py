@@ -113,7 +113,7 @@ class LabItem:
             race_share=settings.race_share,
             keep_journal=settings.trials == 1 or settings.sim_check or settings.columns,
             sim_check=settings.sim_check,
-            window=Window() if settings.watch or settings.picture else None,
+            window=Window(only_changes=not settings.watch) if settings.watch or settings.picture else None,
             ends_floods=self.item.get_closest_marker("hunt") is not None,
         )
 

@@ -38,7 +38,7 @@ class Election(msgspec.Struct):
 
 
 class RaftNarrator(Narrator[RaftCall]):
-    """Describes the Calls between Rafts. The Calls of clerks are left out, because the history shows their results."""
+    """Describes the Calls between Rafts. `narrate` adds those of clerks, and those between groups."""
 
     protocol = "raft"
     delivered = "ok"
@@ -63,7 +63,9 @@ class RaftNarrator(Narrator[RaftCall]):
             label += f", commit {call.commit}"
         if to_itself and style == "heartbeat":
             style = "other"  # it is likely to be a mistake, and a picture hides heartbeats at first
-        return Arrow(style, label, term)
+        if not call.entries or call.previous is None:
+            return Arrow(style, label, term)
+        return Arrow(style, label, term, (str(call.method.args.keys["entries"]), call.previous + 1))
 
     def counted_as(self, call: RaftCall) -> str:
         if call.kind != "append" or self.news(call.sent):

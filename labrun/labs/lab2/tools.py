@@ -40,6 +40,11 @@ class RaftTools(Tools):
 
         return RaftNarrator
 
+    def for_picture(self, trial: Any) -> dict[str, Any]:
+        from labrun.labs.lab2.recorded_roles import recorded_roles
+
+        return {"roles": recorded_roles([trial])}
+
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab2.hunt.parts import PLANS
 

@@ -152,10 +152,7 @@ class ServiceIndex:
 
     def in_journal(self, call: ClerkCall) -> Call | None:
         """Return the journal's events of a clerk's Call, unless the journal has dropped them."""
-        for candidate in self._calls_in_journal[-1 - call.clerk, call.server]:
-            if _is_same_call(call, candidate):
-                return candidate
-        return None
+        return self.trial.evidence.all_calls.get(call.request.number)
 
     def handling_period(self, call: ClerkCall) -> tuple[float, float]:
         """Return the times (s) at which a Call's handler began and ended. The network may delay request and reply."""
@@ -163,14 +160,6 @@ class ServiceIndex:
         if events and events.began and events.ended:
             return events.began.time, events.ended.time
         return call.sent, call.ended
-
-    @functools.cached_property
-    def _calls_in_journal(self) -> dict[tuple[int, int], list[Call]]:
-        """The Calls by sender and receiver."""
-        by_link = defaultdict(list)
-        for call in self.trial.evidence.all_calls.values():
-            by_link[call.sent.server, call.sent.to].append(call)
-        return by_link
 
     def handler(self, operation: AnyOperation) -> list[Line]:
         """Return the functions of the server that handle the requests for an operation."""
@@ -203,7 +192,7 @@ class ServiceIndex:
         for entry in self._all_entries:
             if not _waits_during(call, entry.took):
                 continue
-            is_of_handler = entry.request is not None and _is_same_call(call, entry.request)
+            is_of_handler = entry.request is not None and entry.request is self.in_journal(call)
             if is_of_handler or entry in self.entries(call.operation):
                 own.append(entry)
             elif entry.request is None:
@@ -243,7 +232,7 @@ class ServiceIndex:
         command = _words(took.command)
 
         def is_in_handler(call: ClerkCall) -> bool:
-            return request is not None and _is_same_call(call, request)
+            return request is not None and request is self.in_journal(call)
 
         def likelihood(call: ClerkCall) -> tuple[float, ...]:
             has_kind = _words(call.operation.kind) in command
@@ -358,13 +347,6 @@ def _flatten(name: str, value: Any) -> Iterator[tuple[str, Any]]:
 def _words(value: object) -> str:
     """The words of a value between spaces, so that `in` compares whole words."""
     return f" {' '.join(re.findall('[0-9a-z]+', str(value).lower()))} "
-
-
-def _is_same_call(call: ClerkCall, in_journal: Call) -> bool:
-    sent = in_journal.sent
-    if abs(sent.time - call.sent) > CLOCK_SKEW:
-        return False
-    return (sent.server, sent.to) == (-1 - call.clerk, call.server) and sent.request.args == call.args
 
 
 def _waits_during(call: ClerkCall, took: j.Took) -> bool:

@@ -34,6 +34,11 @@ class ServiceTools(RaftTools):
         faults = [event.time for event in journal.events if isinstance(event, Connect | Crash | Partition | Start)]
         return max([float(operation.called), *faults])
 
+    def for_picture(self, trial: Any) -> dict[str, Any]:
+        from labrun.labs.lab3.operation_ways import describe_operations
+
+        return super().for_picture(trial) | describe_operations([trial.service], trial)
+
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab3.hunt.parts import PLANS
 

@@ -1,54 +1,28 @@
-"""The owner of each shard over time, as tracks for the picture (schema: labwatch.journal).
+"""The configurations that a trial has had, each with the owner of each shard.
 
 The harness sees when a Join, Leave or Move returns, but only the controller knows the new configuration. A Query for
-the picture would change the trial. So the configurations come from the Queries that the trial has made anyway: from
+a report would change the trial. So the configurations come from the Queries that the trial has made anyway: from
 the results of the test's own, and from the controller's replies to all others, whatever their methods are called.
-A configuration that is in none of these is shown as unknown.
+A configuration that is in none of these has no gids.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 import labgob
 from labwatch import journal as j
-from shardkv.api import NShards, key2shard
+from shardkv.api import NShards
 
 if TYPE_CHECKING:
     from shardctrler._harness.client import ControllerOperation
-    from shardkv.config import Trial
 
-TITLE = "the owner of each shard in the controller's newest configuration; the shard's data may still be elsewhere"
 MAX_DEPTH = 3  # of a configuration within a reply
 
 # A time (s) at which a configuration existed, its number, and its gids
 KnownConfiguration = tuple[float, int, Sequence[int]]
-
-
-def describe_ownership(trial: Trial, journal: j.Journal, evidence: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a row with the configurations' numbers, and a row for each shard. Mark the shard of a key in question."""
-    controller = next(iter(journal.groups), range(0))
-    configs = configurations(trial.controller_history, configs_in_replies(journal.events, controller))
-    key = _key_in_question(trial, evidence["history"])
-    rows = [{"name": "configuration", "values": [(time, str(number)) for time, number, _ in configs]}]
-    for shard in range(NShards):
-        owners = [(time, _name_of(gids[shard]) if gids else "unknown") for time, _, gids in configs]
-        note = f"key {key!r}" if key is not None and key2shard(key) == shard else ""
-        rows.append({"name": f"shard {shard}", "note": note, "values": owners})
-    return {"title": TITLE, "rows": rows}
-
-
-def _key_in_question(trial: Trial, history: Mapping[str, Any]) -> str | None:
-    """Return the key of the operation that hangs, or of a wrong history."""
-    if trial.hang and trial.hang.operation:
-        return trial.hang.operation.key
-    return history["key"] if history.get("verdict") == "illegal" else None
-
-
-def _name_of(gid: int) -> str:
-    return f"group {gid}" if gid else "no group"
 
 
 def configurations(

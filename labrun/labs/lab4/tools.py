@@ -11,7 +11,6 @@ from labrun.trials.tools import Diagnostics
 if TYPE_CHECKING:
     from labrun.hunt.plan import Plan
     from labrun.isolated.judge.judge import Judge
-    from labwatch import Journal
 
 
 class ControllerTools(ServiceTools):
@@ -22,6 +21,13 @@ class ControllerTools(ServiceTools):
         from labrun.labs.lab4.diagnoses.sharded_model import ShardedModel
 
         return Diagnostics[ShardedModel](ShardedModel, DETECTORS, INSPECTIONS, suspects_a_raft)
+
+    def for_picture(self, trial: Any) -> dict[str, Any]:
+        from labrun.labs.lab2.recorded_roles import recorded_roles
+        from labrun.labs.lab3.operation_ways import describe_operations
+
+        groups = list(trial.of_groups.values())
+        return {"roles": recorded_roles(groups)} | describe_operations([group.service for group in groups], trial)
 
     def hunts(self) -> Mapping[str, Plan]:
         from labrun.labs.lab4.hunt.parts import PLANS
@@ -37,10 +43,11 @@ class ControllerTools(ServiceTools):
 class ShardTools(ControllerTools):
     """The tools of part 4B."""
 
-    def tracks(self, trial: Any, journal: Journal, evidence: Mapping[str, Any]) -> dict[str, Any]:
-        from labrun.labs.lab4.ownership import describe_ownership
+    def for_picture(self, trial: Any) -> dict[str, Any]:
+        from labrun.labs.lab4.shard_tracks import describe_shards
 
-        return describe_ownership(trial, journal, evidence)
+        fields = super().for_picture(trial)
+        return fields | describe_shards(trial, fields["operations"], fields["suspects"])
 
     def judge(self) -> type[Judge]:
         from labrun.labs.lab4.isolated.judge import ShardJudge

@@ -40,6 +40,32 @@ os.dup2(gone, 4)
 os.execvp(sys.argv[3], sys.argv[3:])
 """
 
+TEXT_NODES = """(() => {
+  const nodes = [], walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+  while (walker.nextNode()) nodes.push(walker.currentNode);
+  return nodes.filter((node) => node.data.trim() && node.parentElement.checkVisibility());
+})()"""
+# The contrast of each text as WCAG 2 defines it. A canvas blends the backgrounds.
+CONTRASTS = f"""(() => {{
+  const canvas = new OffscreenCanvas(1, 1).getContext("2d", {{ willReadFrequently: true }});
+  const linear = (c) => (c <= 0.04045 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4);
+  const paint = (colour) => {{
+    canvas.fillStyle = colour;
+    canvas.fillRect(0, 0, 1, 1);
+    const [r, g, b] = Array.from(canvas.getImageData(0, 0, 1, 1).data, (c) => linear(c / 255));
+    return 0.2126 * r + 0.7152 * g + 0.0722 * b + 0.05;
+  }};
+  const behind = (e) => (e.parentElement && behind(e.parentElement), paint(getComputedStyle(e).backgroundColor));
+  const contrast = (e, pseudo) => {{
+    const back = behind(e), front = paint(getComputedStyle(e, pseudo)[e instanceof SVGElement ? "fill" : "color"]);
+    return Math.max(back / front, front / back);
+  }};
+  return [
+    ...{TEXT_NODES}.map((node) => [contrast(node.parentElement), node.data.slice(0, 40)]),
+    ...Array.from(document.querySelectorAll("input"), (e) => [contrast(e, "::placeholder"), e.placeholder]),
+  ];
+}})()"""
+
 MISSING = f"there is no headless Chromium here: none of {', '.join(NAMES)} on PATH"
 
 
@@ -144,7 +170,16 @@ class Browser:
             page.tell(f"{domain}.enable")
         return page
 
-    def open(self, path: Path, width: int = 1400, height: int = 900, *, dark: bool = False, says: bool = True) -> Page:
+    def open(
+        self,
+        path: Path,
+        width: int = 1400,
+        height: int = 900,
+        *,
+        dark: bool = False,
+        says: bool = True,
+        fragment: str = "",
+    ) -> Page:
         """Open a file. Wait until its script is ready, or just until it is loaded if `says` is false.
 
         The file replaces the previous one, because a new page would start another process.
@@ -158,7 +193,9 @@ class Browser:
             "Emulation.setEmulatedMedia",
             features=[{"name": "prefers-color-scheme", "value": "dark" if dark else "light"}],
         )
-        page.tell("Page.navigate", url=path.as_uri())
+        if fragment:  # the browser would not load the same file again
+            page.tell("Page.navigate", url="about:blank")
+        page.tell("Page.navigate", url=path.as_uri() + fragment)
         until = time.monotonic() + PATIENCE
         begun = "typeof ready !== 'undefined'" if says else "location.protocol === 'file:'"
         while not page.value(f"!globalThis.isReplaced && document.readyState === 'complete' && {begun}"):
@@ -230,6 +267,14 @@ class Page:
         for kind in ("mouseMoved", "mousePressed", "mouseReleased"):
             self.tell("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
         self.settle()
+
+    def click_on(self, selector: str, text: str = "") -> None:
+        """Scroll to the first element that matches a selector and contains a text, and click on it."""
+        find = f"[...document.querySelectorAll({selector!r})].find((e) => e.textContent.includes({text!r}))"
+        self.value(f"{find}.scrollIntoView({{ block: 'nearest' }})")
+        self.click(
+            *self.value(f"((box) => [box.x + box.width / 2, box.y + box.height / 2])({find}.getClientRects()[0])")
+        )
 
     def picture(self, path: Path) -> None:
         self.settle()

@@ -7,19 +7,23 @@ import json
 import re
 import zlib
 from collections.abc import Iterable
+from pathlib import Path
 from typing import Any
 
 import msgspec
 
+from conftest import REPOSITORY
 from labrpc import Loss, Request
 from labrpc.harness.trial import Note
 from labrun.labs.lab2.model.server_roles import Stretch
 from labrun.labs.lab2.narrator import RaftNarrator
 from labwatch.journal import Event
-from labwatch.picture.data import Head, PictureData
+from labwatch.picture.data import PictureData
+from labwatch.picture.header import Head
 from labwatch.stored_journal import read_events
 from support.browser import Page
 from support.fake_trial import FakeTrial
+from support.fork_server import run_module
 from support.observed_trial import ObservedTrial
 
 UNSENT = {"Raft.AppendEntries": [{"PrevLogIndex": 0, "Entries": []}, {}]}
@@ -182,3 +186,44 @@ def evaluate(page: Page, expression: str) -> Any:
 def panel(page: Page) -> str:
     text: str = page.value("document.getElementById('panel').innerText")
     return text
+
+
+def click_at(page: Page, point: str) -> None:
+    """Click on the drawing. `point` is an expression for `evaluate`, which gives [x, y] in px of the canvas."""
+    x, y = evaluate(page, point)
+    left, top = evaluate(page, "(({ left, top }) => [left, top])(picture.canvas.getBoundingClientRect())")
+    page.click(left + x, top + y)
+
+
+def drawn_texts(page: Page) -> list[tuple[str, float]]:
+    """Return each text on the canvas, with its contrast to the most common colour behind it (WCAG 2)."""
+    return [(text, contrast) for text, contrast in evaluate(page, f"({DRAW_AND_LIST_TEXTS})(picture)")]
+
+
+DRAW_AND_LIST_TEXTS = """(picture) => {
+  const { c } = picture.painter, texts = [];
+  const linear = (byte) => (byte <= 10 ? byte / 3294.6 : ((byte / 255 + 0.055) / 1.055) ** 2.4);
+  const luminance = ([r, g, b]) => 0.2126 * linear(r) + 0.7152 * linear(g) + 0.0722 * linear(b) + 0.05;
+  c.fillText = (text, x, y) => {
+    const counts = new Map();
+    const pixels = new Uint32Array(c.getImageData(x, y - 4, c.measureText(text).width + 1, 8).data.buffer);
+    for (const pixel of pixels) if (pixel) counts.set(pixel, (counts.get(pixel) ?? 0) + 1);
+    const [back] = [...counts].sort((a, b) => b[1] - a[1])[0] ?? [];
+    const front = luminance(c.fillStyle.match(/\\w\\w/g).map((byte) => parseInt(byte, 16)));
+    const ratio = front / luminance([back & 255, (back >> 8) & 255, (back >> 16) & 255]);
+    if (text && back) texts.push([text, Math.max(ratio, 1 / ratio)]);
+    CanvasRenderingContext2D.prototype.fillText.call(c, text, x, y);
+  };
+  picture.drawNow();
+  delete c.fillText;
+  return texts;
+}"""
+
+
+def picture_of_run(folder: Path, *options: object) -> Path:
+    """Run one of the lab's tests with seed 1 as a student does, and return its picture."""
+    common = ["--sim", "--seed", 1, "--picture", "--report", folder, "-p", "no:cacheprovider"]
+    run = run_module("pytest", *options, *common, cwd=REPOSITORY)
+    pictures = list(folder.glob("pictures/*.html"))
+    assert len(pictures) == 1, run.stdout + run.stderr
+    return pictures[0]

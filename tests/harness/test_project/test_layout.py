@@ -57,7 +57,7 @@ FOLDERS = {
         "places narrator",
         "invariants",
         "rules diagnoses scenarios isolated",
-        "hunt",
+        "hunt recorded_roles",
         "tools",
     ],
     "labgrade": [

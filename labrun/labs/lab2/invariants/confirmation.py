@@ -6,7 +6,7 @@ If `variables` has only guessed a field's meaning, use the field to explain fail
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from labrpc.harness.wording import joined
@@ -59,10 +59,16 @@ class Reading:
     """A choice of fields for the paper's variables, and the instances of a trial with the tracks of these fields.
 
     Without a confirmed term, there are no instances. A field in `assumed` takes the place of the fields with the
-    variable's usual names; it must still agree with the messages.
+    variable's usual names; it must still agree with the messages. Only the `wanted` variables get a field.
     """
 
-    def __init__(self, state: StateIndex[RaftCall], history: History, assumed: Variables | None = None) -> None:
+    def __init__(
+        self,
+        state: StateIndex[RaftCall],
+        history: History,
+        assumed: Variables | None = None,
+        wanted: Container[Name] = USUAL_NAMES,
+    ) -> None:
         self.state = state
         self.history = history
         self.variables: Variables = dict.fromkeys(USUAL_NAMES, ())  # the chosen fields; all instances share this dict
@@ -71,7 +77,7 @@ class Reading:
         self._disagreeing: dict[Name, Mismatch | None] = {}  # the variables whose candidates all clearly disagree
         self._doubts: dict[Name, str] = {}  # for the variables without a field: `Verdict.doubt` of a candidate
 
-        self._candidates = {name: self._fields.named(name) for name in USUAL_NAMES}
+        self._candidates = {name: self._fields.named(name) if name in wanted else [] for name in USUAL_NAMES}
         for name, field in self._assumed.items():
             self._candidates[name] = [field]
 

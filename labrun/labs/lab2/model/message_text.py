@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import functools
 from typing import Any
+
+import msgspec
 
 from labrun.labs.lab2.model.cluster import RaftCall
 from labrun.labs.lab2.model.message_fields.fields import parts_of_entry, plain_entry
 from labrun.labs.lab2.model.message_fields.names import meaning_of
 from labwatch.messages import shown_length
 from labwatch.views.narrator import method_name
+
+MAX_CACHED_ENTRIES = 10_000
 
 
 def describe_request(call: RaftCall) -> str:
@@ -52,7 +57,11 @@ def describe_reply(call: RaftCall) -> str:
 
 def field_of_entry(call: RaftCall, place: int, name: str) -> Any:
     """Return the "term" or "command" of an entry in AppendEntries, or None. The entry needs no class."""
-    parts, fields = parts_of_entry(call.entries[place]), call.method.args.entry
+    return _field_in(parts_of_entry(call.entries[place]), call, name)
+
+
+def _field_in(parts: dict[Any, Any], call: RaftCall, name: str) -> Any:
+    fields = call.method.args.entry
     if fields is not None and fields.has(name):
         return parts.get(fields.keys[name], fields.defaults.get(fields.keys[name]))
     return next((value for key, value in parts.items() if meaning_of(key, "entry") == name), None)
@@ -66,11 +75,18 @@ def _describe_entries(call: RaftCall) -> str:
         places = "entry" if count == 1 else f"{count} entries"
     else:
         places = f"entry {previous + 1}" if count == 1 else f"entries {previous + 1} to {previous + count}"
-    ends = (field_of_entry(call, place, "term") for place in (0, -1 if count == kept else max(0, kept - 2)))
-    terms = sorted({term for term in ends if type(term) is int and term > 0})
+    found = (_field_in(_decoded(entry), call, "term") for entry in map(bytes, call.entries))
+    terms = sorted({term for term in found if type(term) is int and term > 0})
+    if terms and count != kept:
+        return f"{places} from term {terms[0]} on"
     if len(terms) > 1:
-        return f"{places} of terms {terms[0]} to {terms[1]}"
+        return f"{places} of terms {terms[0]} to {terms[-1]}"
     return f"{places}{_of_term(terms[0] if terms else 0)}"
+
+
+@functools.lru_cache(maxsize=MAX_CACHED_ENTRIES)  # a leader may send hundreds of entries again and again
+def _decoded(entry: bytes) -> dict[Any, Any]:
+    return parts_of_entry(msgspec.Raw(entry))
 
 
 def _of_term(term: int | None) -> str:

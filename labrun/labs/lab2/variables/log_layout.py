@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
+from labrun.labs.lab2.model.message_fields.names import meaning_of
 from labwatch import journal as j
 from labwatch.state.recording import Change, by_owner, fields_after
 from labwatch.state.values import ABSENT, Key, Object, Path, Value, parts_of
@@ -46,7 +47,16 @@ def find_log(changes: Sequence[Change], accepted: Sequence[j.Took], first_event:
         numbers = sorted(start.index or 0 for start in starts[key] if start.number > found[0].origin.event)
         entries = (change.new if change.start is None else change.new[0] for change in found)
         indices += zip(entries, numbers, strict=False)
-    return LogLayout(*best, not _is_ever_empty(changes, best[0]), indices)
+    command = _step_to_command(indices[0][0], best[1]) if indices else None
+    return LogLayout(*best, command, not _is_ever_empty(changes, best[0]), indices)
+
+
+def _step_to_command(entry: Value, term: str | Key) -> str | Key | None:
+    """Return the part of an entry that is named like a command, or else the only one beside the term."""
+    steps = [step for step in parts_of(entry) if step != term]
+    named = [step for step in steps if meaning_of(str(getattr(step, "value", step)), "entry") == "command"]
+    candidates = named or steps
+    return candidates[0] if len(candidates) == 1 else None
 
 
 def _is_ever_empty(changes: Sequence[Change], path: Path) -> bool:

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from kvraft._harness.operation import Operation
 from labrun.labs.lab3.service_model import fields_of, looks_refused
 from labrun.labs.lab4.diagnoses.sharded_model import GroupModel, ShardedModel
-from labrun.labs.lab4.ownership import configs_in_replies, configurations
+from labrun.labs.lab4.ownership import configs_in_replies
 from labwatch.findings.finding import Finding
 from labwatch.messages import sent_fields
 from labwatch.trial_model import Call, quote_sent, request_fields
@@ -83,12 +83,10 @@ class ShardWay:
         self.knows_replies = any(configs_in_replies(trial.evidence.events, self._controller))
 
     def _find_moves(self) -> None:
-        evidence = self._trial.evidence
         by_name = {group.name: group for group in self._trial.shard_groups}
-        replies = configs_in_replies(evidence.events, self._controller)
         old = None
         last_known = 0
-        for time, number, gids in configurations(evidence.harness.controller_history, replies):
+        for time, number, gids in self._trial.configurations:
             new = by_name.get(f"group {gids[self.shard]}") if gids else None
             if old and new and new is not old:
                 self.moves.append(Move(self.shard, number, time, old, new, is_certain=number == last_known + 1))
@@ -136,12 +134,11 @@ class ShardWay:
 
     def calls_of(self, *groups: GroupModel, since: float = 0.0) -> list[Call]:
         """The Calls from one group to another in which all of `groups` take part."""
-        calls = []
-        for call in self._trial.calls.values():
-            ends = {self._groups.get(call.sent.server), self._groups.get(call.sent.to)} - {None}
-            if len(ends) == 2 and ends.issuperset(groups) and call.sent.time >= since:
-                calls.append(call)
-        return calls
+        return [
+            call
+            for call in self._trial.calls_between_groups
+            if call.sent.time >= since and {self._groups[call.sent.server], self._groups[call.sent.to]} >= set(groups)
+        ]
 
     @functools.cached_property
     def _messages(self) -> list[Transfer]:

@@ -14,7 +14,7 @@ from labrun.labs.lab3.diagnoses.without_messages import has_stand_ins, latest_el
 from labrun.labs.lab3.diagnoses.wrong_result import WrongResult, wrong_get
 from labrun.labs.lab3.service_model import ServiceIndex, ServiceModel
 from labrun.labs.lab4.diagnoses.controller import ControllerIndex, configurations_in, wrong_query
-from labrun.labs.lab4.ownership import configs_in_replies, configurations
+from labrun.labs.lab4.ownership import KnownConfiguration, configs_in_replies, configurations
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import Scene
 from labwatch.findings.fact import Fact
@@ -26,6 +26,7 @@ from labwatch.journal import Sent
 from labwatch.source import Line, Source
 from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Key
+from labwatch.trial_model import Call
 from shardctrler._harness.invariants import Violation, violations
 from shardkv.api import key2shard
 
@@ -197,6 +198,22 @@ class ShardedModel(GroupedModel[GroupModel]):
         around = self.source.around(statement) if statement else ()
         return any(isinstance(node, ast.While | ast.For) for node in around)
 
+    @functools.cached_property
+    def configurations(self) -> list[KnownConfiguration]:
+        replies = configs_in_replies(self.evidence.events, self.controller.numbers)
+        return configurations(self.evidence.harness.controller_history, replies)
+
+    @functools.cached_property
+    def calls_between_groups(self) -> list[Call]:
+        """The Calls from one group that serves shards to another."""
+        groups = {server: group for group in self.shard_groups for server in group.numbers}
+        between = []
+        for call in self.calls.values():
+            caller, called = groups.get(call.sent.server), groups.get(call.sent.to)
+            if caller and called and caller is not called:
+                between.append(call)
+        return between
+
     def group_with(self, server: int) -> GroupModel:
         return self.of_groups[self.group_of(server)]
 
@@ -235,10 +252,9 @@ class ShardedModel(GroupedModel[GroupModel]):
 
     def _bystanders(self, result: WrongResult) -> frozenset[int]:
         """Return the servers of the groups that have neither owned the shard of a wrong Get nor given an answer."""
-        replies = configs_in_replies(self.evidence.events, self.controller.numbers)
         answers = (result.answer(operation) for operation in (result.read, result.write) if operation)
         involved = {self.name_of_group(answer.server) for answer in answers if answer}
-        for _, _, gids in configurations(self.evidence.harness.controller_history, replies):
+        for _, _, gids in self.configurations:
             if not gids:
                 return frozenset()  # any group may have owned the shard in this configuration
             involved.add(f"group {gids[key2shard(result.read.key)]}")

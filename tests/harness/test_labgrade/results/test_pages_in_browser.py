@@ -12,12 +12,12 @@ import pytest
 
 from labgrade.base.policy import Grading
 from labgrade.results.agenda import Agenda
-from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade
+from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade, _count_warnings
 from labgrade.results.pages import feedback_page, write_class_pages
 from labrun.scoring import Counted
 from labwatch import picture
 from support import browser
-from support.browser import Browser, Page
+from support.browser import CONTRASTS, TEXT_NODES, Browser, Page
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not browser.found(), reason=browser.MISSING)]
 
@@ -28,37 +28,12 @@ REPEAT = "pytest -m 2A -k TestReElection2A --raft raft/raft.py --isolate --sim -
 PICTURE = picture.ours(picture.page([]), "Åsa's trial")
 FILES = {"logs/x.log": ("a long line of the log " * 20 + "\n").encode() * 99, "pictures/x.html": PICTURE.encode()}
 
-TEXT_NODES = """(() => {
-  const nodes = [], walker = document.createTreeWalker(document.querySelector("main"), NodeFilter.SHOW_TEXT);
-  while (walker.nextNode()) nodes.push(walker.currentNode);
-  return nodes.filter((node) => node.data.trim() && node.parentElement.checkVisibility());
-})()"""
 BROKEN_WORDS = rf"""{TEXT_NODES}.flatMap((node) => [...node.data.matchAll(/-*[\w.]+/g)].filter((word) => {{
   const range = new Range();
   range.setStart(node, word.index);
   range.setEnd(node, word.index + word[0].length);
   return range.getClientRects().length > 1;
 }}).map((word) => word[0]))"""
-# The contrast of each text as WCAG 2 defines it. A canvas blends the backgrounds.
-CONTRASTS = f"""(() => {{
-  const canvas = new OffscreenCanvas(1, 1).getContext("2d", {{ willReadFrequently: true }});
-  const linear = (c) => (c <= 0.04045 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4);
-  const paint = (colour) => {{
-    canvas.fillStyle = colour;
-    canvas.fillRect(0, 0, 1, 1);
-    const [r, g, b] = Array.from(canvas.getImageData(0, 0, 1, 1).data, (c) => linear(c / 255));
-    return 0.2126 * r + 0.7152 * g + 0.0722 * b + 0.05;
-  }};
-  const behind = (e) => (e.parentElement && behind(e.parentElement), paint(getComputedStyle(e).backgroundColor));
-  const contrast = (e, pseudo) => {{
-    const back = behind(e), front = paint(getComputedStyle(e, pseudo)[e instanceof SVGElement ? "fill" : "color"]);
-    return Math.max(back / front, front / back);
-  }};
-  return [
-    ...{TEXT_NODES}.map((node) => [contrast(node.parentElement), node.data.slice(0, 40)]),
-    ...Array.from(document.querySelectorAll("input"), (e) => [contrast(e, "::placeholder"), e.placeholder]),
-  ];
-}})()"""
 
 
 @pytest.fixture(scope="module")
@@ -135,6 +110,17 @@ def test_long_messages_end_with_a_whole_word(chromium: Browser, out: Path) -> No
     click(page, "first failure")
     assert column(page, 7)[-1].endswith(" AppendEntriesReply.ConflictIndex ...")
     assert page.value("failures.rows[1].cells[1].innerText").endswith(" AppendEntriesReply.ConflictIndex ...")
+
+
+def test_long_warning_and_log_are_cut_between_words(chromium: Browser, tmp_path: Path) -> None:
+    grade = make_grade("ada", 3)
+    grade.tests[1].warnings = _count_warnings([(MESSAGE,)])
+    (tmp_path / FEEDBACK).write_bytes(feedback_page(grade, Grading(), {"logs/x.log": MESSAGE.encode() * 99}))
+    page = chromium.open(tmp_path / FEEDBACK, says=False)
+    click(page, "Log of one trial")
+    assert "ConflictIndex ... (in 1 trial" in page.value("document.querySelector('p.part').innerText")
+    first, _, last = page.value("document.querySelector('details pre').innerText").splitlines()
+    assert set(f"{first} {last}".split()) == set(MESSAGE.split())
 
 
 @pytest.mark.parametrize(("file", "width"), [(FEEDBACK, 360), (FEEDBACK, 800), (INDEX, 360), (INDEX, 800)])

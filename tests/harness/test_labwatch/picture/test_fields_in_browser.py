@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import random
-from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -52,12 +51,6 @@ def TestPut3A(make_config):
 """
 
 pytestmark = pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
-
-
-@pytest.fixture(scope="module")
-def chromium() -> Iterator[Browser]:
-    with Browser.start() as started:
-        yield started
 
 
 def open_trial(chromium: Browser, folder: Path, raft: Path, test: str) -> Page:
@@ -180,7 +173,7 @@ def test_lanes_and_logs_fit_into_a_laptops_window_beside_a_long_explanation(
     shown = chromium.open(tmp_path / "page.html", 1366, 900)
     shown.press("l")
     assert figure(shown) == ["1"] * (1 + servers)
-    assert evaluate(shown, "trial.history?.clients.length ?? 0") == clients
+    assert evaluate(shown, "trial.clients.length") == clients
     assert shown.value("document.querySelector('#logs tr:last-child').getBoundingClientRect().bottom + scrollY") <= 900
     assert shown.value(f"document.querySelector('{place} #causes').getBoundingClientRect().bottom") <= 900
     assert shown.complaints == []
@@ -268,7 +261,7 @@ def test_log_is_what_start_adds_to_whatever_its_names(placeholder):
         change(2, ("book", "rows"), (item(4),), (), start=count, length=count + 1, event=5),
     ]
     layout = find_log(changes, [Took(6, 0.0, 0, 1, "x", index=31, term=4, leads=True)], first_event=1)
-    assert layout == (("book", "rows"), "epoch", bool(placeholder), [(item(4), 31)])
+    assert layout == (("book", "rows"), "epoch", "serial", bool(placeholder), [(item(4), 31)])
 
 
 def test_page_says_how_to_get_fields_that_were_not_recorded(chromium, tmp_path):

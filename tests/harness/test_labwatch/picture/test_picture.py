@@ -143,7 +143,7 @@ def test_role_is_unknown_after_a_restart():
     fake.state(1, 3, False)
     fake.journal.ended_trial()
     assert fake.roles(0) == ["unknown 0", "leader 3", "unknown 0"]
-    assert fake.data().lanes[0].down == [[7000, 9000]]
+    assert page_data(page(fake.lines()))["down"] == [[0, 7000, 9000]]
 
 
 def test_lost_reply_reveals_role_unless_server_crashed():
@@ -180,10 +180,10 @@ def test_drawn_leaders_of_reference_raft_match_getstate(test):
     w = observe_trial(RAFT, test, 3)
     trial = trial_of(w.journal.lines())
     leads: dict[int, set[int]] = {}
-    for lane in trial.lanes:
-        for s in stretches(trial, lane.server):
+    for server in range(trial.servers):
+        for s in stretches(trial, server):
             if s.role == "leader":
-                leads.setdefault(s.term, set()).add(lane.server)
+                leads.setdefault(s.term, set()).add(server)
     assert leads
     assert all(len(servers) == 1 for servers in leads.values())
     said = [e for e in w.journal.events if isinstance(e, (Said, Took)) and e.leads]
@@ -223,7 +223,7 @@ def test_vote_in_an_unknown_field_is_not_a_refusal():
         ("AppendEntries", {"Term": 3, "LeaderCommit": 7}, "heartbeat", "heartbeat, term 3, commit 7"),
         ("AppendEntries", {"Term": 3, "PrevLogIndex": 4, "Entries": [{"Term": 2}]}, "entries", "entry 5 of term 2"),
         ("append_entries", {"entries": [{"term": 1}, {"term": 3}]}, "entries", "2 entries of terms 1 to 3"),
-        ("AppendEntries", {"Entries": [{"Term": 1}] * 500}, "entries", "entries 1 to 500 of term 1"),
+        ("AppendEntries", {"Entries": [{"Term": 1}] * 500}, "entries", "entries 1 to 500 from term 1 on"),
         ("InstallSnapshot", {"Term": 3, "LastIncludedIndex": 9}, "snapshot", "snapshot up to 9, term 3"),
         ("InstallSnapshot", {"Term": 3, "Index": 9}, "snapshot", "snapshot, term 3"),
         ("PreVote", {"Term": 3}, "other", "PreVote"),
@@ -438,8 +438,8 @@ def test_content_security_policy_allows_only_the_pages_code():
     assert not [a for _, a in parsed.tags if "src" in a or "href" in a or "style" in a]
 
 
-def test_page_without_data_has_at_most_60_kb():
-    assert len(page([]).encode()) <= 60_000
+def test_page_without_data_has_at_most_70_kb():
+    assert len(page([]).encode()) <= 70_000
 
 
 def test_too_large_trial_loses_its_earliest_events(monkeypatch):

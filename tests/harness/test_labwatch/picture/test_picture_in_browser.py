@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import json
 import zlib
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -14,7 +13,7 @@ from kvraft._harness.history import Operation, describe
 from labrpc.harness.trial import Note
 from labwatch.picture import ours, page, write
 from support import browser
-from support.browser import Browser, Page
+from support.browser import Page
 from support.observed_trial import observe_trial
 from support.paths import BROKEN
 from support.pictures import (
@@ -32,12 +31,6 @@ from support.pictures import (
 RULE = "server 1 voted for 0 and for 2, both in term 4"
 
 pytestmark = pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
-
-
-@pytest.fixture(scope="module")
-def chromium() -> Iterator[Browser]:
-    with Browser.start() as started:
-        yield started
 
 
 @pytest.fixture(scope="module")

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import math
 import sys
-from types import SimpleNamespace
 
 import pytest
 
 from conftest import Lab
-from labrun.labs.lab4.ownership import describe_ownership
+from labrun.labs.lab4.ownership import configs_in_replies, configurations
+from labrun.labs.lab4.shard_tracks import describe_owners
 from shardctrler._harness.client import ControllerOperation
 from shardctrler.api import Config
 from support.pictures import PictureTrial, page_data
@@ -40,7 +40,7 @@ def TestMoves(make_config):
 
 
 def owners(fake: PictureTrial, history: list[ControllerOperation], row: str) -> list[tuple[float, str]]:
-    tracks = describe_ownership(SimpleNamespace(controller_history=history, hang=None), fake.journal, {"history": {}})
+    tracks = describe_owners(configurations(history, configs_in_replies(fake.journal.events, range(3))), None)
     return [(round(time, 1), value) for time, value in next(r for r in tracks["rows"] if r["name"] == row)["values"]]
 
 

@@ -1,0 +1,147 @@
+"""Tests of following a client's operation in the picture, and of the network that it meets."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from labwatch.picture import page, write
+from support.paths import SOLUTIONS
+from support.pictures import PictureTrial, click_at, drawn_texts, evaluate, page_data, panel, picture_of_run
+
+pytestmark = pytest.mark.slow
+
+
+def click_on_operation(shown, condition):
+    """Click on the box of the first operation `o` for which a JavaScript condition holds."""
+    shown.click_on("#fit")
+    middle = "[painter.x((o.called + o.returned) / 2), rowOf(painter, o.client)]"
+    click_at(shown, f"((o) => {middle})(trial.operations.find((o) => {condition}))")
+
+
+def way(shown):
+    """Return the steps in the panel, without their times."""
+    steps = shown.value("[...document.querySelectorAll('.way li')].map((step) => step.textContent)")
+    return [step.partition(" s ")[2] for step in steps]
+
+
+def assert_in_order(steps, *patterns):
+    rest = iter(steps)
+    for pattern in patterns:
+        assert any(re.search(pattern, step) for step in rest), f"{pattern} is missing from {steps}"
+
+
+def test_operation_of_a_test_has_its_calls_its_entry_and_the_server_that_answered(chromium, tmp_path):
+    shown = chromium.open(picture_of_run(tmp_path, "-k", "TestOnePartition3A"))
+    click_on_operation(shown, "o.client === 2")
+    assert "client 2: Put('1', '15')" in panel(shown)
+    assert_in_order(
+        way(shown),
+        r"server 1 accepts Start\(<Op Put 1 15 .*index 3, term 1. No server applies this entry",
+        r"PutAppend to server 3 → \(Err='OK'\)",
+        r"server 3 accepts Start\(<Op Put 1 15 .*term 2$",
+        "server 3 applies it",
+        r"it returns with the answer of server 3 \(leader, term 2\)",
+    )
+    assert len([step for step in way(shown) if "applies it" in step]) == 5
+
+    shown.click_on(".way button", "it returns")
+    assert "client 2 → server 3" in panel(shown)
+    shown.click_on("#panel button", "part of Put('1', '15')")
+    assert way(shown)
+    assert shown.complaints == []
+
+
+def test_partition_and_the_reach_of_clients_are_drawn(chromium, minority_answers):
+    shown = chromium.open(minority_answers, height=1100)
+    shown.click_on("#fit")
+    texts = [text for text, _ in drawn_texts(shown)]
+    assert texts.count("partitioned from 0, 2, 3") == 2
+    assert "partition 0 2 3 | 1 4, reliable" in texts
+
+    click_at(shown, "[painter.x(1.5e6), painter.laneY(4)]")
+    assert "network\npartitioned from 0, 2, 3" in panel(shown)
+    click_at(shown, "[painter.x(0.3e6), painter.laneY(4)]")
+    assert "network\nconnected" in panel(shown)
+
+    click_on_operation(shown, "o.client === 2")
+    assert "client 2 cannot reach servers 0, 2, 3" in panel(shown)
+    assert_in_order(way(shown), "No server applies this entry", r"answer of server 1 \(.*partitioned from 0, 2, 3\)")
+
+
+def test_connect_joins_a_server_to_both_sides_and_a_client_gets_its_servers_back():
+    fake = PictureTrial(servers=3)
+    fake.connect_ends(-1, [0, 1, 2])
+    fake.journal.partitioned([0], [1, 2])
+    for server in (0, 1, 2):
+        fake.journal.connected(server, True)
+    fake.journal.allowed(fake.sends(-1, 2, "Get").endname, False)
+    fake.now += 1
+    fake.journal.connected(1, True)
+    fake.journal.allowed(fake.sends(-1, 2, "Get").endname, True)
+    fake.now += 1
+    fake.journal.ended_trial()
+    data = page_data(page(fake.lines()))
+
+    def in_seconds(rows):
+        return [(subject, round(begin / 1e6), round(end / 1e6), others) for subject, begin, end, others in rows]
+
+    assert in_seconds(data["apart"]) == [(0, 0, 1, [1, 2]), (0, 1, 2, [2]), (1, 0, 1, [0]), (2, 0, 2, [0])]
+    assert in_seconds(data["barred"]) == [(0, 0, 1, [2])]
+    assert data["cut"] == []
+
+
+@pytest.mark.release
+def test_wrong_history_opens_on_the_operations_that_conflict_and_follows_the_shard(chromium, tmp_path):
+    service = SOLUTIONS / "broken_shards/shard_travels_without_its_table.py"
+    shown = chromium.open(picture_of_run(tmp_path, "-m", "4B", "-k", "TestUnreliable2", "--shardkv", service))
+    assert re.match(r"client \d+: Get", panel(shown))
+    in_view = "trial.suspects.map((o) => o.called > painter.begin && o.returned < painter.end)"
+    assert evaluate(shown, in_view) == [True, True]
+    shown.click_on("#panel button", "Append(")
+    accepts = r"accepts Start\(<PutAppendArgs"
+    assert_in_order(way(shown), accepts, r"configuration \d+ moves shard", "calls InstallShards", accepts, "it returns")
+
+
+def test_operation_of_part_4b_has_the_refusal_of_the_wrong_group_and_the_move(chromium, tmp_path):
+    shown = chromium.open(picture_of_run(tmp_path, "-m", "4B", "-k", "TestJoinLeave"))
+    shown.press("/")
+    shown.type("ErrWrongGroup")
+    shown.press("Enter", shift=True)
+    shown.click_on("#panel button", "part of")
+    assert_in_order(
+        way(shown),
+        r"configuration \d moves shard \d from group 10\d to group 10\d",
+        r"to server \d+ of group 10\d → \(Err='ErrWrongGroup'",
+        "Query to server . of the controller",
+        r"it returns with the answer of server \d+ of group 10\d",
+    )
+    assert any("calls InstallShards" in step for step in way(shown))
+
+
+def test_page_opens_on_the_operation_that_hangs(chromium, tmp_path):
+    service = SOLUTIONS / "broken_services/waits_for_ever.py"
+    shown = chromium.open(picture_of_run(tmp_path, "-k", "TestOnePartition3A", "--service", service))
+    assert "it has not returned" in panel(shown)
+    assert_in_order(way(shown), "to server 1 → its handler has not returned", "No server applies this entry")
+
+
+def test_operation_of_the_controller_can_be_followed(chromium, tmp_path):
+    shown = chromium.open(picture_of_run(tmp_path, "-m", "4A", "-k", "TestBasic"))
+    shown.press("/")
+    shown.type("Leave([1]),")
+    shown.press("Enter")
+    assert_in_order(way(shown), "Leave to server", "accepts Start", "applies it", "it returns with the answer")
+
+
+def test_invalid_operations_in_a_header_give_a_page(chromium, tmp_path):
+    operation = {"client": 0, "clerk": 7, "kind": "<b>", "key": None, "value": "", "called": -1e99, "returned": None}
+    way_of_it = {"calls": [99], "starts": [1, 99], "shard": 3}
+    move = {"shard": 3, "t": 1e99, "text": "moves", "calls": [99]}
+    fake = PictureTrial(message="wrong", operations=[operation | way_of_it], suspects=[5, 0, -1], moves=[move])
+    fake.journal.ended_trial()
+    write(tmp_path / "page.html", page(fake.lines()))
+    shown = chromium.open(tmp_path / "page.html")
+    assert panel(shown).startswith("client 0: <b>")
+    assert shown.complaints == []
