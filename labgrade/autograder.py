@@ -43,7 +43,7 @@ from labgrade.handout.lab_copy import TEMPLATES, copy_files, write_autograder
 from labgrade.results.grades import grade
 from labgrade.results.gradescope_results import gradescope_results
 from labgrade.running.batch import open_batch
-from labgrade.running.block_runner import Runner
+from labgrade.running.block_runner import BlockRunner
 from labgrade.students.autograder_timing import note_on_deadlines, timing_on_gradescope
 from labgrade.submissions.submission import look
 
@@ -128,7 +128,10 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
         batch = open_batch(out, [submission], policy, tests, has_secrets=False)
         print(*batch.news(), sep="\n", flush=True)
         batch.run(
-            Runner(batch.processes, side_by_side=SIDE_BY_SIDE), lambda: None, ["trials"], lambda: time.monotonic() > end
+            BlockRunner(batch.processes, side_by_side=SIDE_BY_SIDE),
+            lambda: None,
+            ["trials"],
+            lambda: time.monotonic() > end,
         )
         (graded,) = batch.graded_class
         g = grade(batch.graded_class, graded, lateness)

@@ -22,7 +22,7 @@ from typing import Any, Literal, NamedTuple, get_args
 import msgspec
 import pytest
 
-from labrun.stored_finding import (
+from labrun.report.stored_finding import (
     NO_FAILURE,
     Excerpt,
     FoundBy,
@@ -32,7 +32,7 @@ from labrun.stored_finding import (
     printed_warning,
     warning_of,
 )
-from labrun.trial_id import Key
+from labrun.run.trial_id import TrialKey
 
 SCHEMA = 2
 MAX_FACTS = 20_000  # characters
@@ -73,7 +73,7 @@ class Record:
     """One trial of one lab test."""
 
     nodeid: str  # as pytest names the test
-    test: str  # its name (labrun.trial_id), such as "TestReElection2A"
+    test: str  # its name (labrun.run.trial_id), such as "TestReElection2A"
     trial: int  # from 0 on
     seed: int  # of this trial
     mode: Mode
@@ -96,7 +96,7 @@ class Record:
     warnings: tuple[str, ...] = ()  # LabgobWarning, LeakWarning, and those of the paper's rules if the trial passed
     story: str = ""  # the scenario that a hunt has found, as a file with a lab test
     log: str | None = None  # the file of the failure's log, relative to the report
-    lab: str = ""  # the lab's version, with a digest of its files (labrun.version)
+    lab: str = ""  # the lab's version, with a digest of its files (labrun.installation.version)
     solution: str = ""  # a digest of the solution's files
     picture: str | None = None  # its file, relative to the report; an absolute path without a report
     journal: str | None = None  # its file, like `picture`; a .txt file beside it has columns
@@ -197,8 +197,8 @@ class Record:
         )
 
     @property
-    def key(self) -> Key:
-        return Key(self.test, self.trial)
+    def key(self) -> TrialKey:
+        return TrialKey(self.test, self.trial)
 
     @property
     def file_name(self) -> str:

@@ -6,15 +6,9 @@ from types import FrameType
 
 Place = tuple[str, int, str]  # file, line and function
 
-SelfDeadlock = tuple[str, str, Place, Place]
-"""A thread that waits for a lock which it holds itself: the thread, the lock, where the thread waits, and the current
-place of the function that took the lock."""
-
 
 class SimulationError(Exception):
     """Base class of the errors below. Raised itself when a world is used wrongly, for instance after it was left."""
-
-    self_deadlocks: tuple[SelfDeadlock, ...] = ()  # of Deadlock, Endless and Stuck
 
 
 class Deadlock(SimulationError):

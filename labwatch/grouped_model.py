@@ -20,7 +20,7 @@ from itertools import islice, repeat
 from typing import Generic, TypeVar
 
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_model import AnyModel, Passing, PlainModel, Result
+from labwatch.findings.examined_model import AnyModel, CallResult, Passing, PlainModel
 from labwatch.findings.finding import Detector, Finding
 from labwatch.findings.locate import functions_of, locate
 from labwatch.groups import GroupView, in_group
@@ -47,11 +47,11 @@ class GroupedModel(PlainModel, Generic[OfGroup]):
     def unchecked_steps(self) -> list[str]:
         return list(dict.fromkeys(line for model in self.of_groups.values() for line in model.unchecked_steps()))
 
-    def explain_result(self, result: Result) -> str:
+    def explain_result(self, result: CallResult) -> str:
         sentences = (model.explain_result(result) for model in self.of_groups.values())
         return next(filter(None, sentences), "")
 
-    def passing_of(self, result: Result) -> Passing | None:
+    def passing_of(self, result: CallResult) -> Passing | None:
         passings = (model.passing_of(result) for model in self.of_groups.values())
         return next(filter(None, passings), None)
 

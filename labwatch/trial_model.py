@@ -48,7 +48,7 @@ class Call(msgspec.Struct, eq=False):
 
 
 @dataclass
-class Server:
+class ServerEvents:
     """The events of one server, in all its incarnations."""
 
     starts: list[j.Start] = field(default_factory=list)
@@ -71,7 +71,7 @@ class Server:
 
 
 CallType = TypeVar("CallType", bound=Call)
-ServerType = TypeVar("ServerType", bound=Server)
+ServerType = TypeVar("ServerType", bound=ServerEvents)
 
 
 class TrialModel(ABC, Generic[CallType, ServerType]):
@@ -200,11 +200,11 @@ class TrialModel(ABC, Generic[CallType, ServerType]):
         return call
 
 
-class CallModel(TrialModel[Call, Server]):
+class CallModel(TrialModel[Call, ServerEvents]):
     """The model of a finished trial with all its Calls, and without the meaning of any message."""
 
     def __init__(self, events: Iterable[j.Event]) -> None:
-        super().__init__(Server, keeps_calls=True)
+        super().__init__(ServerEvents, keeps_calls=True)
         self.read(events)
 
     def new_call(self, e: j.Sent) -> Call | None:

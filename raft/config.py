@@ -36,11 +36,11 @@ from typing import Any, Self
 
 import labrpc
 from labrpc.harness import config as shared
-from labrpc.harness.check_events import Check
+from labrpc.harness.check_events import RunningCheck
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
-from labrpc.harness.observer import Observer
+from labrpc.harness.observer import TrialObserver
 from labrpc.harness.persister import Persister
 from labrpc.harness.stacks.leaks import LeakWarning
 from labrpc.harness.trial import Host, Makers, maker_attribute
@@ -197,7 +197,7 @@ class Config(shared.Config, RaftGroup):
         with self._checks.begin(f"one({describe_command(cmd)}) on {expectedServers} servers") as check:
             return self._agree(cmd, expectedServers, retry, check)
 
-    def _agree(self, cmd: Any, expectedServers: int, retry: bool, check: Check) -> int:
+    def _agree(self, cmd: Any, expectedServers: int, retry: bool, check: RunningCheck) -> int:
         begun = time.monotonic()
         starts, index, leader = 0, -1, -1
         while time.monotonic() - begun < 10 and not self._finished:
@@ -359,7 +359,7 @@ class Trial(shared.Trial):
         make: MakeRaft,
         seed: str,
         out: Callable[[str], None],
-        observer: Observer | None = None,
+        observer: TrialObserver | None = None,
         host: Host | None = None,
     ) -> None:
         super().__init__({"raft": make}, seed, out, observer, host)
@@ -370,7 +370,7 @@ class Trial(shared.Trial):
         makers: Makers,
         seed: str,
         out: Callable[[str], None],
-        observer: Observer | None = None,
+        observer: TrialObserver | None = None,
         *,
         virtual: bool = False,
         host: Host | None = None,

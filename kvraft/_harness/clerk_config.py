@@ -20,7 +20,7 @@ from labrpc import Request
 from labrpc.harness.cluster import Cluster
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
-from labrpc.harness.observer import Observer
+from labrpc.harness.observer import TrialObserver
 from labrpc.harness.stacks.leaks import threads_using
 from labrpc.harness.trial import Host, Makers
 from labrpc.harness.without_kill import threads_of
@@ -54,7 +54,7 @@ class ClerkTrial(raft.config.Trial):
         makers: Makers,
         seed: str,
         out: Callable[[str], None],
-        observer: Observer | None = None,
+        observer: TrialObserver | None = None,
         virtual: bool = False,
         host: Host | None = None,
     ) -> None:
@@ -76,7 +76,7 @@ class ClerkTrial(raft.config.Trial):
         makers: Makers,
         seed: str,
         out: Callable[[str], None],
-        observer: Observer | None = None,
+        observer: TrialObserver | None = None,
         *,
         virtual: bool = False,
         host: Host | None = None,

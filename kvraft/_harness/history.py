@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from kvraft._harness.contradictions import Contradiction, find_contradiction, first_contradiction
-from kvraft._harness.linearizability import MAX_STEPS, Result, check
+from kvraft._harness.linearizability import MAX_STEPS, SearchResult, check
 from kvraft._harness.operation import Operation, by_key
 from labrpc.harness.wording import MAX_VALUE
 
@@ -41,7 +41,7 @@ class Judgement:
     key: str = ""
     explanation: str = ""
     operations: Sequence[Operation] = ()  # of this key
-    result: Result | None = None
+    result: SearchResult | None = None
 
 
 def judge(
@@ -55,7 +55,7 @@ def judge(
         operations = undecided[contradiction.get.key]
         result = _search(operations, short, pause)  # a picture shows how far an order gets
         return Judgement("illegal", contradiction.get.key, str(contradiction), operations, result)
-    results: dict[str, Result] = {}
+    results: dict[str, SearchResult] = {}
     for steps in sorted({short, max_steps}):
         for key, operations in list(undecided.items()):
             result = results[key] = _search(operations, steps, pause)
@@ -69,7 +69,9 @@ def judge(
     return Judgement("ok")
 
 
-def _search(operations: Sequence[Operation], max_steps: int, pause: Callable[[], object] = lambda: None) -> Result:
+def _search(
+    operations: Sequence[Operation], max_steps: int, pause: Callable[[], object] = lambda: None
+) -> SearchResult:
     return check(operations, _Store(operations), max_steps, pause)
 
 
@@ -163,7 +165,7 @@ class _Store:
         return (length + len(value), first, end) if first < end else self.UNSEEN
 
 
-def _explain(operations: Sequence[Operation], result: Result) -> str:
+def _explain(operations: Sequence[Operation], result: SearchResult) -> str:
     """Say in a sentence why no order of the operations on one key is possible."""
     if not result.candidates:
         return "no order of the operations explains the results"

@@ -23,7 +23,7 @@ from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
 from typing import Literal, Protocol, TypeVar
 
-__all__ = ["MAX_STEPS", "Model", "Result", "Timed", "check"]
+__all__ = ["MAX_STEPS", "Model", "SearchResult", "TimedOperation", "check"]
 
 MAX_STEPS = 10_000_000
 """About ten seconds of CPU time."""
@@ -32,7 +32,7 @@ STEPS_WITHOUT_PAUSE = 10_000
 """After so many steps, a search calls its `pause`."""
 
 
-class Timed(Protocol):
+class TimedOperation(Protocol):
     """The times of an operation, in any unit. Only the model uses the other attributes."""
 
     @property
@@ -42,7 +42,7 @@ class Timed(Protocol):
     def returned(self) -> float: ...
 
 
-Operation = TypeVar("Operation", bound=Timed, contravariant=True)
+Operation = TypeVar("Operation", bound=TimedOperation, contravariant=True)
 State = TypeVar("State", bound=Hashable)
 
 
@@ -57,7 +57,7 @@ class Model(Protocol[Operation, State]):
 
 
 @dataclass(frozen=True)
-class Result:
+class SearchResult:
     """The verdict on a history, and the longest order that the search found.
 
     Operations are given by their positions in the history. If the verdict is "ok", `order` contains all of them. If it
@@ -75,7 +75,7 @@ def check(
     model: Model[Operation, State],
     max_steps: int = MAX_STEPS,
     pause: Callable[[], object] = lambda: None,
-) -> Result:
+) -> SearchResult:
     """Search for a linear order of the operations that respects their times and that the model accepts.
 
     `pause` is called now and then, and can let other threads run.
@@ -99,7 +99,7 @@ def check(
         if steps % STEPS_WITHOUT_PAUSE == 0:
             pause()
         if steps > max_steps:
-            return Result("unknown", max(longest, _operations(events, ordered), key=len), (), steps)
+            return SearchResult("unknown", max(longest, _operations(events, ordered), key=len), (), steps)
         if events.is_call(event):
             number = events.number(event)
             after = model.step(state, operations[events.by_call[number]])
@@ -121,11 +121,11 @@ def check(
                 longest = _operations(events, ordered)
                 candidates = events.called_before(event)
             if not ordered:
-                return Result("illegal", longest, candidates, steps)
+                return SearchResult("illegal", longest, candidates, steps)
             number, first, ahead, state = ordered.pop()
             events.put_back(number)
             event = events.next[events.call(number)]
-    return Result("ok", _operations(events, ordered), (), steps)
+    return SearchResult("ok", _operations(events, ordered), (), steps)
 
 
 _HEAD = 0
@@ -142,7 +142,7 @@ class _Events:
     of time, from 1. The list begins and ends with _HEAD.
     """
 
-    def __init__(self, operations: Sequence[Timed]) -> None:
+    def __init__(self, operations: Sequence[TimedOperation]) -> None:
         n = len(operations)
         # By number: the operation's position in the history.
         self.by_call = sorted(range(n), key=lambda i: (operations[i].called, operations[i].returned))

@@ -16,8 +16,8 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labrpc.harness.wording import joined, shown_path
 from labrun import HOME
-from labrun.catalog.description import Piece
-from labrun.lab_files import SOLUTIONS, harness_files
+from labrun.installation.lab_files import SOLUTIONS, harness_files
+from labrun.labs.description import Piece
 from labrun.solution.locate import Solution, SolutionError, find
 
 

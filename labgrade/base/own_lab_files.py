@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
-from labrun.catalog.description import Lab
-from labrun.catalog.own import FILE_NAME
+from labrun.labs.description import Lab
+from labrun.labs.own import FILE_NAME
 from labrun.solution.locate import find
 
 

@@ -1,34 +1,47 @@
 """Tell the files of this project's packages from stray files beside them, such as a backup of a solution.
 
 No pattern of names can do that, and neither git nor pip can: an unpacked archive has no history, and a wheel contains
-the stray files of its checkout. So package_files.txt lists the project's files, and a test keeps the list complete.
+the stray files of its checkout. So a file belongs to the project if the project names it, directly or not: a module
+by its dotted name, and any other file by its name in quotes. A test checks that this finds each file of the repository.
+The built-in policies stay behind, because a handout and an autograder get their own.
 """
 
 from __future__ import annotations
 
+import itertools
 import os
-from collections.abc import Iterable, Iterator
+import posixpath
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
-from labrun.lab_files import HOME, PACKAGES, SOLUTIONS
+from labrun.installation.lab_files import HOME, PACKAGES, SOLUTIONS, STUDENT_PACKAGES, module_of
+from labrun.labs import LABS
 from labrun.solution.needed_files import files_on_path, imported_by, with_data
 
-LIST = Path(__file__).with_suffix(".txt")
 ALL_PACKAGES = (*PACKAGES, "labgrade")
 ONLY_IN_WHEEL = ("labrun/lab", "labgrade/docs", "labgrade/harness_tests")  # a checkout has them outside the packages
+ROOTS = re.compile(  # the files that code finds by their places, and not by their names
+    r"\w+/(__init__\.py|__main__\.py|py\.typed)|labrun/labs/\w+/description\.py|.*/(diagnoses|detectors)/\w+\.py"
+)
+_TOP = "|".join(ALL_PACKAGES)
+MODULE = re.compile(rf"\b(?:{_TOP})(?:\.\w+)+")
+FROM_IMPORT = re.compile(rf"from ((?:{_TOP})[\w.]*) import (\([^)]*\)|.*)")
+QUOTED = re.compile(r'"([\w.-]+)"')
 
 
 def package_files(course_files: Iterable[Path] = ()) -> dict[str, Path]:
     """Return the files of the packages that may be copied, by their paths from HOME. The solutions are not among them.
 
-    A course may have added files to the packages. These count if a listed module or one of `course_files` needs them.
+    A course may have added files to the packages. These count if the project or one of `course_files` needs them.
     """
     files = _existing_files()
-    listed_names = set(LIST.read_text(encoding="utf-8").splitlines())
-    strays = {file for name, file in files.items() if name not in listed_names}
+    own_names = _names_in_project(files)
+    strays = {file for name, file in files.items() if name not in own_names}
     if strays:
-        listed_files = set(files.values()) - strays
-        strays -= _needed_among(strays, listed_files, course_files)
+        own_files = set(files.values()) - strays
+        strays -= _needed_among(strays, own_files, course_files)
     return {name: file for name, file in files.items() if file not in strays}
 
 
@@ -39,7 +52,44 @@ def stray_files(course_files: Iterable[Path] = ()) -> list[str]:
 
 def _existing_files() -> dict[str, Path]:
     names = [name for package in ALL_PACKAGES for name in _names_below(package)]
-    return {name: HOME / name for name in sorted(names) if name not in SOLUTIONS}
+    return {name: HOME / name for name in sorted(names) if name not in SOLUTIONS and not _is_built_in_policy(name)}
+
+
+def _is_built_in_policy(name: str) -> bool:
+    return re.fullmatch(r"labrun/labs/\w+/policies/\w+\.toml", name) is not None
+
+
+def _names_in_project(files: Mapping[str, Path]) -> set[str]:
+    """Return the files that the project needs. Parsing all of them would take seconds, so this searches their text."""
+    data = defaultdict(list)  # the files outside the students' packages, by the name with which code would open them
+    for name in files:
+        if not name.startswith(tuple(f"{package}/" for package in STUDENT_PACKAGES)):
+            for spelling in {posixpath.basename(name), posixpath.basename(name).removesuffix(".in")}:
+                data[spelling].append(name)
+    modules = {*(module for lab in LABS for module in lab.harness_modules), *map(module_of, SOLUTIONS.values())}
+    harness = (name for module in modules for name in _files_of_module(module))
+    waiting = [*filter(ROOTS.fullmatch, files), *harness]
+    found = set()
+    while waiting:
+        name = waiting.pop()
+        if name in found or name not in files:
+            continue
+        found.add(name)
+        text = files[name].read_text(encoding="utf-8", errors="replace")
+        modules = set(MODULE.findall(text))
+        for package, imported in FROM_IMPORT.findall(text):
+            modules.update(f"{package}.{word}" for word in re.findall(r"\w+", imported))
+        for module in (*modules, module_of(posixpath.dirname(name))):
+            waiting += _files_of_module(module)
+        for word in set(QUOTED.findall(text)):
+            waiting += [other for other in data.get(word, ()) if other.startswith(f"{posixpath.dirname(name)}/")]
+    return found
+
+
+def _files_of_module(module: str) -> Iterator[str]:
+    """Yield the files that importing a dotted name may execute."""
+    for path in itertools.accumulate(module.split("."), posixpath.join):
+        yield from (f"{path}.py", f"{path}/__init__.py")
 
 
 def _names_below(folder: str) -> Iterator[str]:
@@ -54,10 +104,10 @@ def _names_below(folder: str) -> Iterator[str]:
                 yield name
 
 
-def _needed_among(candidates: set[Path], listed_files: set[Path], course_files: Iterable[Path]) -> set[Path]:
+def _needed_among(candidates: set[Path], own_files: set[Path], course_files: Iterable[Path]) -> set[Path]:
     """Return the candidates that the other files import, directly or not, and the data of the course's modules."""
     course_modules = [file for file in course_files if file.suffix == ".py"]
-    importers = course_modules + [file for file in listed_files if file.suffix == ".py"]
+    importers = course_modules + [file for file in own_files if file.suffix == ".py"]
     unseen = {file for file in candidates if file.suffix == ".py"}
     module_names = {file.parent.name if file.stem == "__init__" else file.stem for file in unseen}
     while importers and unseen:

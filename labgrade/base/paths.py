@@ -11,8 +11,8 @@ import os
 import site
 from pathlib import Path
 
-from labrun import HOME, TESTS
-from labrun.isolated.library_folders import library_folders
+from labrun import HOME, TESTS, labs
+from labrun.run.isolated.library_folders import library_folders
 
 _IN_CHECKOUT = (HOME / "pyproject.toml").exists() and (HOME / "tests" / "harness").is_dir()
 
@@ -20,7 +20,7 @@ DOCS = (HOME if _IN_CHECKOUT else HOME / "labgrade") / "docs"  # the manual
 HARNESS_TESTS = HOME / ("tests/harness" if _IN_CHECKOUT else "labgrade/harness_tests")
 STAFF_FOLDERS = [HOME / "labgrade", HARNESS_TESTS] if _IN_CHECKOUT else [HOME / "labgrade"]
 GALLERY = HARNESS_TESTS / "staff" / "solutions" / "broken"
-BUILT_IN_POLICIES = HOME / "labgrade" / "policies"  # the built-in policies, each in a file NAME.toml
+BUILT_IN_POLICIES = dict(sorted((file.stem, file) for file in labs.FOLDER.glob("*/policies/*.toml")))
 
 
 def lab_tests() -> list[Path]:

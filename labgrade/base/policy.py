@@ -55,16 +55,16 @@ from labgrade.base.syllabus import Syllabus
 from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted
 from labrun import PACKAGES
-from labrun.catalog import DEFAULT_LAB
-from labrun.catalog.description import Lab, Piece
-from labrun.catalog.own import FILE_NAME, LabError, own_lab_around
 from labrun.hunt.search import MAX_SHRINK_RUNS
-from labrun.lab_files import MANIFEST, TOOLS
-from labrun.scoring import DEFAULT_PAPER, NotRun, PaperRules, Policy, Rule, Scoring
+from labrun.installation.lab_files import MANIFEST, TOOLS
+from labrun.installation.version import running_python
+from labrun.labs import DEFAULT_LAB
+from labrun.labs.description import Lab, Piece
+from labrun.labs.own import FILE_NAME, LabError, own_lab_around
+from labrun.report.scoring import DEFAULT_PAPER, NotRun, PaperRules, Policy, Rule, Scoring
 from labrun.solution.lab_of_tests import lab_of_name
 from labrun.solution.locate import SolutionError, find
-from labrun.toml_text import parse_toml
-from labrun.version import running_python
+from labrun.solution.toml_text import parse_toml
 
 Mode = Literal["real", "sim", "race"]
 Kind = Literal["auto", "bwrap", "user", "none"]  # of sandbox (labgrade.sandbox)
@@ -97,7 +97,7 @@ class Grading:
     sandbox: Kind = "auto"  # around each process that runs a submission (labgrade.sandbox)
     give_up: Count = 3  # costly failures of a test in a row before its other trials are given up; 0 for never
     rule: Rule = "all"  # points only if all trials pass, or the share of those that pass
-    points: dict[str, Amount] = field(default_factory=dict)  # by test; labrun.scoring.POINTS for unlisted tests
+    points: dict[str, Amount] = field(default_factory=dict)  # by test; labrun.report.scoring.POINTS for unlisted tests
     warning_cost: Share = 0.0  # the share of a test's points that it loses if a trial passed with a warning
     hunt: Count = 0  # walks in each part with a passed test (labrun.hunt); 0 for no hunt
     hunt_cost: Share = 0.0  # the share of its part's points that a failing scenario costs; 0 only lists it

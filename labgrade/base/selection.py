@@ -19,9 +19,9 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
 from labrun import HOME
-from labrun.catalog.description import Lab
+from labrun.check.worker.exchange import CollectedTests, worker_arguments
+from labrun.labs.description import Lab
 from labrun.solution.lab_of_tests import notes_on_file, replaces_lab
-from labrun.worker.exchange import Listing, worker_arguments
 
 MAX_OUTPUT = 1000  # characters of pytest's, in an error
 EXCEPTION = re.compile(r"^(?:INTERNALERROR> )?(\w+Error: .*)", re.MULTILINE)  # the last line of a traceback
@@ -125,7 +125,7 @@ def _advice_on_parts(syllabus: Syllabus) -> str:
     return f'{advice}. For another part, set `parts`, such as "{first} or {others[0]}"' if others else advice
 
 
-def _list_tests(g: Grading) -> Listing:
+def _list_tests(g: Grading) -> CollectedTests:
     """Let a worker collect the tests. Raises GradingError if it fails, or finds none."""
     command = [sys.executable, "-P", "-m", "pytest", *pytest_arguments(g), "--trials=1", "--collect-only"]
     lab, piece = g.syllabus.first, g.syllabus.piece
@@ -137,7 +137,7 @@ def _list_tests(g: Grading) -> Listing:
             command += worker_arguments(folder)
             done = subprocess.run(command, capture_output=True, text=True, env=environment)
             if done.returncode == pytest.ExitCode.OK:
-                return Listing.read(folder)
+                return CollectedTests.read(folder)
     except OSError as e:
         raise GradingError(f"the tests cannot be listed: {e}") from None
     output = (done.stderr or done.stdout)[-MAX_OUTPUT:].strip()

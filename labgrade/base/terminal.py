@@ -8,7 +8,7 @@ import sys
 from typing import TextIO
 
 from labgrade.base.program import PROGRAM
-from labrun.layout.wrapping import wrap
+from labrun.report.sentences import wrap
 
 # The texts that people copy: a command in backticks or on a line of its own, and the line for a policy
 PASTED = re.compile(rf'`[^`\n]*`|{re.escape(PROGRAM)} [^`\n]*|due = "[^"\n]*"')

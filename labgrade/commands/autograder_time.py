@@ -18,7 +18,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.commands.verify import SOLUTION, assemble
 from labgrade.running.batch import open_batch
-from labgrade.running.block_runner import JUDGE_START, Runner
+from labgrade.running.block_runner import JUDGE_START, BlockRunner
 from labrpc.harness.wording import counted
 from labrun.record import Record
 
@@ -50,7 +50,7 @@ def run_sample(grading: Grading, tests: Mapping[str, str], seconds: float) -> li
             has_round = len(graded.tally["trials"].verdicts) == len(tests)
             return time.monotonic() - began > (MAX_TIMING_SECONDS if has_round else seconds)
 
-        batch.run(Runner(batch.processes), lambda: None, ["trials"], is_over)
+        batch.run(BlockRunner(batch.processes), lambda: None, ["trials"], is_over)
         if graded.trouble:
             raise GradingError(f"the solution cannot be timed: {graded.trouble}")
         return list(graded.records()["trials"].values())

@@ -14,7 +14,7 @@ from labgrade.commands.folder import for_changing, save_and_publish
 from labgrade.platforms.common import NOT_HANDED_IN
 from labgrade.platforms.gradescope import Submitter
 from labgrade.results.class_results import ClassResults, Doubts
-from labgrade.results.upload_rules import Entry
+from labgrade.results.upload_rules import GradebookEntry
 from labgrade.store.course import Course
 from labgrade.store.decisions import DIGITS, Assign, Confirm, Keep, Late, OnTime, Remove, Replace, Sender
 from labgrade.students.lookup import Lookup
@@ -64,7 +64,7 @@ def accept(options: argparse.Namespace) -> None:
         save_and_publish(course, news, about={*confirmed, *(each.submission for each in entries)})
 
 
-def _named_answers(results: ClassResults, texts: Sequence[str]) -> tuple[list[str], list[Entry]]:
+def _named_answers(results: ClassResults, texts: Sequence[str]) -> tuple[list[str], list[GradebookEntry]]:
     """Return the submissions whose question `accept` answers, and the grades that it replaces."""
     course = results.course
     confirmed, entries = [], []
@@ -104,7 +104,7 @@ def keep(options: argparse.Namespace) -> None:
         save_and_publish(results.course, news or ["there are no open questions about grades"], about)
 
 
-def _entries_to_keep(results: ClassResults, text: str) -> list[Entry]:
+def _entries_to_keep(results: ClassResults, text: str) -> list[GradebookEntry]:
     course = results.course
     name = course.find(text).name
     if question := results.questions.get(name):
@@ -118,11 +118,11 @@ def _entries_to_keep(results: ClassResults, text: str) -> list[Entry]:
     return [each for each in own if each.state == "open"] or own
 
 
-def _listed_entries(results: ClassResults) -> list[Entry]:
+def _listed_entries(results: ClassResults) -> list[GradebookEntry]:
     return [each for each in results.all_entries if each.state == "open" and not each.why_by_name]
 
 
-def _entries_called(results: ClassResults, text: str) -> list[Entry]:
+def _entries_called(results: ClassResults, text: str) -> list[GradebookEntry]:
     """Return the entries of a submission, or only one member's if the text names a member."""
     course = results.course
     entries = results.entries.get(course.find(text).name, [])

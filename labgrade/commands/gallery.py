@@ -49,15 +49,15 @@ from labgrade.store.grades_folder import disk_errors
 from labgrade.store.trial_results import Graded
 from labgrade.submissions.submission import Submission
 from labrpc.harness.stacks.source_files import parse
-from labrun.catalog import PARTS, lab_of_part
-from labrun.catalog.description import Piece
-from labrun.command_line.options import Amount
+from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
-from labrun.hunt.search import Found, Hunt
+from labrun.hunt.search import Hunt, HuntFinding
+from labrun.labs import PARTS, lab_of_part
+from labrun.labs.description import Piece
 from labrun.record import Record, without_numbers
+from labrun.report.trials_table import table
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
-from labrun.trials_table import table
 
 IMPROBABLE = 0.01  # a result that is less probable than this contradicts the docstring
 SELDOM = 0.05  # the share of a test's trials that may fail although the docstring says `Caught by: nothing`
@@ -299,11 +299,11 @@ def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> N
     print("\n".join(table(rows, left=2)))
 
 
-def _hunt(bug: Bug, seeds: Sequence[int]) -> list[Found | None]:
+def _hunt(bug: Bug, seeds: Sequence[int]) -> list[HuntFinding | None]:
     lab = lab_of_part(bug.part)
     references = [locate.find(piece.default, lab.home, piece) for piece in lab.pieces[:-1]]
     target = Target(Solutions.of(*references, _locate(bug, lab.subject)), bug.part)
-    hunts: list[Found | None] = []
+    hunts: list[HuntFinding | None] = []
     said = io.StringIO()
     with warnings.catch_warnings(action="ignore"), redirect_stdout(said), redirect_stderr(said):
         for seed in seeds:

@@ -22,7 +22,7 @@ from labgrade.store.corrections import choose_files, notes_on_edits
 from labgrade.store.course import Course
 from labgrade.store.decisions import Column, Correct, Restore, Status
 from labgrade.store.graded_class import GradedClass
-from labgrade.store.grades_folder import SETTINGS, GradesFolder, Settings, read_settings
+from labgrade.store.grades_folder import SETTINGS, FolderSettings, GradesFolder, read_settings
 from labgrade.store.intake import add_submissions
 from labgrade.students.meanings import Meanings
 from labgrade.students.roster_columns import title_key
@@ -81,7 +81,7 @@ def return_grades(options: argparse.Namespace) -> None:
             save_and_publish(course, [*notes, *news.values()])
 
 
-def _refuse_further_parts(before: Settings, settings: Settings, out: Path) -> None:
+def _refuse_further_parts(before: FolderSettings, settings: FolderSettings, out: Path) -> None:
     if added := sorted(set(settings.tests.values()) - set(before.tests.values())):
         raise GradingError(
             f"{settings.policy.syllabus.in_words(added)} would change the scores in {shown_path(out)}, which you may "

@@ -12,19 +12,21 @@ from labgrade.base import policy
 from labgrade.base.container import MAX_SECONDS, Container
 from labgrade.base.paths import BUILT_IN_POLICIES
 from labgrade.base.policy import Grading, Kind
-from labrun import scoring
-from labrun.catalog import DEFAULT_LAB
-from labrun.catalog.own import FILE_NAME
-from labrun.cores import usable_cores
-from labrun.version import RELEASE
+from labrun.installation.cores import usable_cores
+from labrun.installation.version import RELEASE
+from labrun.labs import DEFAULT_LAB
+from labrun.labs.own import FILE_NAME
+from labrun.report import scoring
 
 Commands: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"
 
 DEFAULTS = Grading()
 POLICY = "policy file keys, with example values (docs/grading.md lists the defaults):\n\n"
 POLICY += (policy.__doc__ or "").partition("\n\n")[2].partition("\n\n")[0]
-BUILT_IN = {file.stem: file for file in sorted(BUILT_IN_POLICIES.glob("*.toml"))}
-POLICY_FILE = f"the grading policy: a TOML file with the keys below, or a built-in policy: {', '.join(BUILT_IN)}"
+
+POLICY_FILE = (
+    f"the grading policy: a TOML file with the keys below, or a built-in policy: {', '.join(BUILT_IN_POLICIES)}"
+)
 OWN_LAB = (
     "the folder of your own lab; overrides the policy's `lab` key. If neither is set, the grader looks "
     f"for {FILE_NAME} in or above the policy's folder. Without a policy, it starts from the current folder"
@@ -377,7 +379,7 @@ def _gradescopes_seconds(text: str) -> int:
 
 def _policy_file(text: str) -> Path:
     """Resolve the value of --policy. An existing file takes precedence over a built-in policy of the same name."""
-    built_in = {name.lower(): file for name, file in BUILT_IN.items()}
+    built_in = {name.lower(): file for name, file in BUILT_IN_POLICIES.items()}
     return Path(text) if Path(text).is_file() else built_in.get(text.lower(), Path(text))
 
 

@@ -16,7 +16,7 @@ from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import take
 from labgrade.worker.run_folder import RunFolder
-from labrun.trial_id import Key
+from labrun.run.trial_id import TrialKey
 
 
 def repeat(options: argparse.Namespace) -> None:
@@ -35,14 +35,14 @@ def _repeat(course: Course, text: str, test: str, options: list[str]) -> None:
     failed = [key for key, record in graded.records()["trials"].items() if not record.passed and test in ("", key.test)]
     if not failed and not test:
         raise GradingError(f"no trial of {graded.name} has failed: specify a test to rerun its first trial")
-    test, trial = failed[0] if failed else Key(test, 0)
+    test, trial = failed[0] if failed else TrialKey(test, 0)
     if test in grading.hidden:
         print(f"Do not share this output with students: it has the details of the hidden {test}")
     grading = replace(grading, seed=grading.seed + trial)  # as trial 0, because pytest draws only a single trial
     folder = out / graded.name / "repeated"
     shutil.rmtree(folder, ignore_errors=True)
     processes = Processes(grading, out, course.folder.originals())
-    block = Block(Graded(submission, folder.parent), "trials", [Key(test, 0)], tests)
+    block = Block(Graded(submission, folder.parent), "trials", [TrialKey(test, 0)], tests)
     with scratch_folder() as copy:
         take(submission, copy)
         sys.stdout.flush()

@@ -13,14 +13,16 @@ from labgrade.base.course_solutions import find_solution, named_pieces
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import KEYS, Grading
 from labgrade.base.selection import collect, notes_on_tests, with_hidden_names
-from labgrade.store.grades_folder import Settings, draw_seed
+from labgrade.store.grades_folder import FolderSettings, draw_seed
 from labgrade.store.policy_file import describe_source
 from labgrade.submissions.similar_submissions import outlines_of_solution
 
 KEPT_KEYS = ("mode", "paper", "not_run")  # a folder keeps them if the policy omits them, even if a default changes
 
 
-def new_settings(options: argparse.Namespace, before: Settings | None, out: Path) -> tuple[Settings, list[str]]:
+def new_settings(
+    options: argparse.Namespace, before: FolderSettings | None, out: Path
+) -> tuple[FolderSettings, list[str]]:
     """Return the settings, and notes on them. Raises GradingError if they do not fit the folder's results."""
     grading = _read_policy(options, before.policy if before else None)
     check_python(grading)
@@ -29,7 +31,7 @@ def new_settings(options: argparse.Namespace, before: Settings | None, out: Path
     source = describe_source(options.policy, _policy_arguments(options), before.policy_file if before else None)
     if before:
         _check_fixed_settings(before.policy, grading, out)
-    settings = Settings(grading, collect(grading), source)
+    settings = FolderSettings(grading, collect(grading), source)
     return settings, [*notes_on_tests(grading), *notes, *(_describe_changes(before, settings, out) if before else ())]
 
 
@@ -108,7 +110,7 @@ def _check_fixed_settings(before: Grading, grading: Grading, out: Path) -> None:
             )
 
 
-def _describe_changes(before: Settings, now: Settings, out: Path) -> list[str]:
+def _describe_changes(before: FolderSettings, now: FolderSettings, out: Path) -> list[str]:
     """Return a line for each setting that changes. Raises GradingError if one part would take another's place."""
     old_parts, new_parts = set(before.tests.values()), set(now.tests.values())
     if old_parts - new_parts and new_parts - old_parts:

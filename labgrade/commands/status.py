@@ -18,7 +18,7 @@ from labgrade.store.grades_folder import DECISIONS
 from labgrade.store.trial_results import Graded
 from labgrade.worker.run_folder import RunFolder
 from labrpc.harness.wording import counted, shown_path
-from labrun.trials_table import table
+from labrun.report.trials_table import table
 
 
 def status(options: argparse.Namespace) -> None:

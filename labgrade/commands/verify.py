@@ -27,7 +27,7 @@ from labgrade.students.lateness import Lateness
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, shown_path
-from labrun.catalog.description import Piece
+from labrun.labs.description import Piece
 
 SOLUTION, SKELETON = "solution", "skeleton"  # the names of the submissions
 

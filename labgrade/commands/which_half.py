@@ -24,10 +24,10 @@ from labgrade.submissions.find_solution import Work
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import RunFolder
-from labrun.catalog.description import Piece
+from labrun.explain.which_half import TRIALS, compare_pieces
+from labrun.labs.description import Piece
+from labrun.run.trial_id import TrialKey
 from labrun.solution.locate import Solution
-from labrun.trial_id import Key
-from labrun.trials.which_half import TRIALS, compare_pieces
 
 
 def explain_halves(course: Course, graded: Graded, test: str = "") -> Iterator[str]:
@@ -35,7 +35,7 @@ def explain_halves(course: Course, graded: Graded, test: str = "") -> Iterator[s
     out, grading, tests = course.out, course.grading, course.folder.settings.tests
     name, submission = graded.name, graded.submission
     labs = {name: grading.lab_of(name, part) for name, part in tests.items()}
-    first_failures: dict[str, Key] = {}
+    first_failures: dict[str, TrialKey] = {}
     for key, record in sorted(graded.records()["trials"].items()):
         has_failed = not record.passed and record.cause != "not_run"
         if has_failed and test in ("", key.test) and key.test in labs and len(labs[key.test].pieces) > 1:
@@ -67,11 +67,11 @@ def _first_failure_of(
     submission: Submission,
     solutions: Sequence[Solution],
     tests: Mapping[str, str],
-    first: Key,
+    first: TrialKey,
     half: Piece,
 ) -> int | None:
     """Run trials from `first` on with one half of the submission. Return the first seed that fails, or None."""
-    keys = [Key(first.test, first.trial + k) for k in range(TRIALS)]
+    keys = [TrialKey(first.test, first.trial + k) for k in range(TRIALS)]
     with scratch_folder() as copy, scratch_folder() as results:
         take(submission, copy)
         others = set(processes.grading.lab_of(first.test, tests[first.test]).pieces) - {half}

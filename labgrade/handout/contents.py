@@ -32,15 +32,15 @@ from labgrade.base.syllabus import Syllabus
 from labgrade.handout import lab_copy, workflow_files
 from labgrade.handout.editor_settings import add_debug_test, write_editor_settings
 from labgrade.handout.handout_pages import for_handout
-from labgrade.handout.readme import README, Rules, readme_of_own_lab, readme_of_project
+from labgrade.handout.readme import README, CourseRules, readme_of_own_lab, readme_of_project
 from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manifest
 from labrpc.harness.wording import listed
-from labrun.catalog import LABS
-from labrun.catalog.description import Lab
-from labrun.catalog.own import FILE_NAME
-from labrun.command_line.handout import digests_of_apis
-from labrun.lab_files import MANIFEST, TESTS, TOOLS
-from labrun.version import digests_of_harness, digests_of_tests, lab_version, running_python
+from labrun.installation.lab_files import MANIFEST, TESTS, TOOLS
+from labrun.installation.version import digests_of_harness, digests_of_tests, lab_version, running_python
+from labrun.labs import LABS
+from labrun.labs.description import Lab
+from labrun.labs.own import FILE_NAME
+from labrun.session.command_line.handout import digests_of_apis
 
 GRADERS_DEPENDENCIES = ("jinja2", "pyyaml", "charset-normalizer", "dateparser")  # a handout does not need them
 TESTS_OF_HARNESS = {  # by their names in a handout. They need no helper, and pyproject.toml puts them into the wheel
@@ -173,7 +173,7 @@ class Handout:
         try:
             manifest = read_manifest(destination, self._manifest)
             stored = manifest.get("grading")
-            rules = Rules.from_stored(stored) if stored else Rules.in_readme(destination)
+            rules = CourseRules.from_stored(stored) if stored else CourseRules.in_readme(destination)
             manifest["files"] = workflow_files.unlisted_digests(destination, rules) | dict(manifest["files"])
             updated = self._keeping(destination, manifest["files"])
             if workflow_files.POLICY in manifest["files"]:
@@ -233,12 +233,12 @@ class Handout:
             kept=[lab for lab in LABS if f"{self._packages_folder}{lab.package}/api.py" in before],
         )
 
-    def _write(self, to: Path, earlier: Rules | None = None) -> None:
+    def _write(self, to: Path, earlier: CourseRules | None = None) -> None:
         """Write the handout. Without a policy, its README has the rules of an `earlier` one."""
         if self.grading:
-            rules = Rules.of(self.grading, self.names, self.container)
+            rules = CourseRules.of(self.grading, self.names, self.container)
         else:
-            rules = earlier or Rules(python=running_python())
+            rules = earlier or CourseRules(python=running_python())
         if lab := self.syllabus.own_lab:
             self._write_own_lab(to, self._up_to_last_part(lab))
             readme = readme_of_own_lab(self.syllabus, self.parts, rules, TOOLS)

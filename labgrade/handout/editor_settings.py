@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labgrade.base.scratch import replace_file
-from labrun.lab_files import MANIFEST, TOOLS
+from labrun.installation.lab_files import MANIFEST, TOOLS
 
 TOOL_FOLDERS = ("labrun", "labsim", "labwatch", "*/_harness")  # patterns for a handout of this project's labs
 GENERATED = ("**/__pycache__", "**/*.egg-info", ".pytest_cache", MANIFEST)

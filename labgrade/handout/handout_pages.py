@@ -16,7 +16,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
-from labrun.catalog import DEFAULT_LAB, PARTS, PIECES
+from labrun.labs import DEFAULT_LAB, PARTS, PIECES
 
 _OPTIONS = "|".join(piece.option for piece in PIECES)
 _MAIN_FILE, _USUAL_NAME = DEFAULT_LAB.subject.main_file, DEFAULT_LAB.subject.usual_files[0]

@@ -11,8 +11,8 @@ from string import Template
 from labgrade.base.package_files import package_files
 from labgrade.base.paths import lab_tests
 from labrun import PACKAGES, TESTS
-from labrun.catalog.description import Lab
-from labrun.version import RELEASE
+from labrun.installation.version import RELEASE
+from labrun.labs.description import Lab
 
 TEMPLATES = Path(__file__).parent / "templates"
 
@@ -31,7 +31,7 @@ def write_packages(to: Path, omitted: Collection[Lab], course_files: Iterable[Pa
     """Write the packages without the reference solutions, and without the packages and tools of the `omitted` labs."""
     unwanted = ["labgrade"]
     for lab in omitted:
-        unwanted += [lab.package, lab.tools_package]
+        unwanted += [lab.package, *lab.tools_packages]
     folders = tuple(package.replace(".", "/") + "/" for package in unwanted)
     files = package_files(course_files)
     copy_files({name: file for name, file in files.items() if not name.startswith(folders)}, to)

@@ -18,9 +18,9 @@ from labgrade.base.syllabus import Syllabus
 from labgrade.handout.handout_pages import only_parts
 from labgrade.handout.lab_copy import fill_in, template
 from labrpc.harness.wording import joined
-from labrun.catalog import with_parts
-from labrun.scoring import Policy, without_confirm
-from labrun.version import lab_version, version_numbers
+from labrun.installation.version import lab_version, version_numbers
+from labrun.labs import with_parts
+from labrun.report.scoring import Policy, without_confirm
 
 README = "README.md"
 GRADED = "## How you are graded"
@@ -46,7 +46,7 @@ ROW_OF_PAGE = re.compile(r"^\| \[[^]]+\]\(docs/(?P<page>[\w-]+\.md)\) \|.*\n", r
 
 
 @dataclass(frozen=True)
-class Rules:
+class CourseRules:
     """How a course grades, as its handout says."""
 
     text: str = ""  # the section of the README
@@ -56,7 +56,7 @@ class Rules:
     workflow_python: PythonVersion = WORKFLOW_PYTHON  # the version that GitHub installs
 
     @classmethod
-    def of(cls, g: Grading, tests: Mapping[str, str], container: Container | None) -> Rules:
+    def of(cls, g: Grading, tests: Mapping[str, str], container: Container | None) -> CourseRules:
         text = in_words(g, tests, container.in_words(g) if container else "")
         workflow_python = g.python or max(g.python_in_effect, WORKFLOW_PYTHON, key=version_numbers)
         public = {test: part for test, part in tests.items() if test not in g.hidden}
@@ -65,14 +65,14 @@ class Rules:
         return cls(text, list(public), policy, g.python_in_effect, workflow_python)
 
     @classmethod
-    def from_stored(cls, stored: dict[str, Any]) -> Rules:
+    def from_stored(cls, stored: dict[str, Any]) -> CourseRules:
         """Read the rules in the manifest of any release. Raises ValueError, KeyError and TypeError."""
         if policy := stored.get("policy"):
             stored = stored | {"policy": policy | {"scoring": without_confirm(policy["scoring"])}}
         return msgspec.convert(stored, cls)
 
     @classmethod
-    def in_readme(cls, folder: Path) -> Rules:
+    def in_readme(cls, folder: Path) -> CourseRules:
         """Read the rules from the README of an earlier release's handout, whose manifest lacks them."""
         text = _section_of(folder / README, GRADED) if (folder / README).is_file() else ""
         return cls(text, re.findall(r"^\| (Test\w+) \|", text, re.MULTILINE)) if text else cls()
@@ -87,7 +87,7 @@ class Rules:
         return f"\n{GRADED}\n\n{self.text}\n" if self.text else ""
 
 
-def readme_of_project(syllabus: Syllabus, parts: Sequence[str], rules: Rules, *, harness: bool) -> str:
+def readme_of_project(syllabus: Syllabus, parts: Sequence[str], rules: CourseRules, *, harness: bool) -> str:
     """Return the README for some parts of this project's labs. With `harness`, it mentions the harness's tests."""
     hand_in = [
         f" For {lab.name}, hand in the folders {joined(f'`{piece.package}`' for piece in lab.pieces)}."
@@ -100,7 +100,7 @@ def readme_of_project(syllabus: Syllabus, parts: Sequence[str], rules: Rules, *,
     return ROW_OF_PAGE.sub(lambda row: row[0] if row["page"] in pages else "", text)
 
 
-def readme_of_own_lab(syllabus: Syllabus, parts: Sequence[str], rules: Rules, tools: str) -> str:
+def readme_of_own_lab(syllabus: Syllabus, parts: Sequence[str], rules: CourseRules, tools: str) -> str:
     """Return the README for an instructor's own lab, whose handout has the packages in the folder `tools`.
 
     If the lab has a README among its pages, this text comes first.
@@ -132,7 +132,7 @@ def _section_of(page: Path, heading: str) -> str:
     return found[1] if found else ""
 
 
-def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: Rules) -> dict[str, str]:
+def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: CourseRules) -> dict[str, str]:
     """The values of a template for the versions, the table of parts, and the sentences that say which are graded."""
     rows = []
     for name in parts:
@@ -146,7 +146,7 @@ def _describe_parts(syllabus: Syllabus, parts: Sequence[str], rules: Rules) -> d
     }
 
 
-def _describe_graded_parts(syllabus: Syllabus, handout_parts: Sequence[str], rules: Rules) -> str:
+def _describe_graded_parts(syllabus: Syllabus, handout_parts: Sequence[str], rules: CourseRules) -> str:
     """Tell students which parts are graded, where to begin, and which graded tests their handout lacks."""
     if not syllabus.in_order(rules.parts):
         return "Your course tells you which parts are graded."

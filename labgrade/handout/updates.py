@@ -26,8 +26,8 @@ from labgrade.base.errors import GradingError
 from labgrade.base.scratch import replace_file
 from labgrade.handout.lab_copy import TEMPLATES
 from labrpc.harness.wording import listed
-from labrun.lab_files import install_command
-from labrun.version import lab_version
+from labrun.installation.lab_files import install_command
+from labrun.installation.version import lab_version
 
 
 def read_manifest(folder: Path, name: str) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from pathlib import Path
 from labgrade.base.policy import Grading
 from labgrade.base.selection import files_of_lab
 from labgrade.handout.lab_copy import copy_files
-from labgrade.handout.readme import Rules
+from labgrade.handout.readme import CourseRules
 from labgrade.handout.updates import digest_of
 
 WORKFLOW = Path(__file__).parent / "workflow"
@@ -58,7 +58,7 @@ def write_policy(folder: Path, tests_folder: str, grading: Grading, names: Mappi
     (folder / POLICY).write_text(json.dumps(policy, indent=1))
 
 
-def unlisted_digests(folder: Path, rules: Rules) -> dict[str, str]:
+def unlisted_digests(folder: Path, rules: CourseRules) -> dict[str, str]:
     """Return the entries for the workflow that an earlier release's manifest lacks. An edited file gets ""."""
     if not all((folder / name).is_file() for name in (*PROGRAMS, POLICY)):
         return {}
@@ -71,7 +71,7 @@ def unlisted_digests(folder: Path, rules: Rules) -> dict[str, str]:
     return digests
 
 
-def _agrees_with(file: Path, rules: Rules) -> bool:
+def _agrees_with(file: Path, rules: CourseRules) -> bool:
     """Whether the workflow's policy has the tests and settings that its handout has recorded."""
     expected: dict[str, object] = {}
     if recorded := rules.policy:

@@ -16,7 +16,7 @@ import msgspec
 from labgrade.base.scratch import keep_only, replace_file
 from labgrade.migration import settings, trials
 from labgrade.migration.lateness import lateness_decision
-from labgrade.migration.old_folder import DESCRIPTION, WAY_BACK, Attempt, OldFolder
+from labgrade.migration.old_folder import DESCRIPTION, WAY_BACK, OldAttempt, OldFolder
 from labgrade.migration.uploads import OldUploads
 from labgrade.migration.versions import OldSubmission
 from labgrade.platforms.gradescope import METADATA
@@ -204,13 +204,13 @@ class _Conversion:
         return notes
 
 
-def _attempts_of_first_release(old: OldFolder) -> dict[str, list[Attempt]]:
+def _attempts_of_first_release(old: OldFolder) -> dict[str, list[OldAttempt]]:
     """Version 1.0 stored the paths only with the grades."""
     attempts = {}
     for name, digest in old.settings.get("submissions", {}).items():
         if name in old.grades:
             path = old.located(old.grades[name].path, old.grades[name].path)
-            attempt = Attempt(path, old.root / name, release="1.0", digest=digest, decided=False)
+            attempt = OldAttempt(path, old.root / name, release="1.0", digest=digest, decided=False)
             attempts[name] = [msgspec.structs.replace(attempt, solution=path.name, called=path.name, how=path.name)]
     return attempts
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
-from labgrade.migration.old_folder import DESCRIPTION, Attempt
+from labgrade.migration.old_folder import DESCRIPTION, OldAttempt
 from labgrade.platforms.common import HandedInFile
 from labgrade.store.grades_folder import GradesFolder
 from labgrade.submissions.export_names import ReadName, plain_name
@@ -18,7 +18,7 @@ from labgrade.submissions.submission import Submission, examine, unexamined, wit
 STORED_FACTS = ("solution", "called", "how", "work", "imports", "skipped", "renamed", "notes", "doubts", "reason")
 
 
-class Found(NamedTuple):
+class ConvertedAttempt(NamedTuple):
     """An attempt in today's terms. Unless its files are on the disk, it has no date and no copy."""
 
     upload: Submission  # as `grade` finds it
@@ -26,7 +26,9 @@ class Found(NamedTuple):
     chosen: list[str]  # the main files that the staff has chosen or confirmed
 
 
-def find_files(name: str, old: Attempt, folder: GradesFolder, read: ReadName, *, is_replaced: bool) -> Found:
+def find_files(
+    name: str, old: OldAttempt, folder: GradesFolder, read: ReadName, *, is_replaced: bool
+) -> ConvertedAttempt:
     """`is_replaced` says that the staff has put other files in this attempt's place. Raises OSError."""
     if not (old.platform or old.release):  # the name may only look like one from Canvas
         read = plain_name
@@ -42,12 +44,12 @@ def find_files(name: str, old: Attempt, folder: GradesFolder, read: ReadName, *,
             if graded := _as_graded(old, upload.with_files_of(s)):
                 if old.rejected and old.release:  # these releases stored a choice only as the uploads that lost
                     chosen = [work.files[0] for work in graded.work.values() if work.files and work.others]
-                return Found(upload, graded, chosen)
+                return ConvertedAttempt(upload, graded, chosen)
         # The correction must name today's digest, or the next `grade` would take the same upload for a new one
         if is_replaced and old.release and old.folder and upload.date <= (old.folder / DESCRIPTION).stat().st_mtime:
-            return Found(upload, _as_stored(name, old, files, folder), [])
+            return ConvertedAttempt(upload, _as_stored(name, old, files, folder), [])
     stored = _as_stored(name, old, files, folder)
-    return Found(stored, stored, chosen)
+    return ConvertedAttempt(stored, stored, chosen)
 
 
 def _downloads(files: list[HandedInFile]) -> Iterator[list[HandedInFile]]:
@@ -57,7 +59,7 @@ def _downloads(files: list[HandedInFile]) -> Iterator[list[HandedInFile]]:
             yield download
 
 
-def _as_graded(old: Attempt, s: Submission) -> Submission | None:
+def _as_graded(old: OldAttempt, s: Submission) -> Submission | None:
     """Return today's copy with the old choice of files, or None if the old trials may have run other files."""
     mains = _main_files(old, s)
     if mains is None:
@@ -69,7 +71,7 @@ def _as_graded(old: Attempt, s: Submission) -> Submission | None:
     return s if graded.issuperset(mains) and bool(s.reason) == bool(old.reason) and not lacks_choice else None
 
 
-def _main_files(old: Attempt, s: Submission) -> list[str] | None:
+def _main_files(old: OldAttempt, s: Submission) -> list[str] | None:
     """Return the known main files of the old trials, by their names in today's copy. None if the copy lacks them."""
     if old.release == "1.0":
         return [] if _digest_of_first_release(s.path) == old.digest else None
@@ -88,7 +90,7 @@ def _main_files(old: Attempt, s: Submission) -> list[str] | None:
     return None
 
 
-def _is_only_file(copy: Path, name: str, old: Attempt) -> bool:
+def _is_only_file(copy: Path, name: str, old: OldAttempt) -> bool:
     digest = hashlib.sha256((copy / name if copy.is_dir() else copy).read_bytes())
     return old.digest == hashlib.sha256(b"\0" + digest.digest()).hexdigest() or old.only_file == digest.hexdigest()
 
@@ -101,7 +103,7 @@ def _digest_of_first_release(path: Path) -> str:
     return whole.hexdigest()
 
 
-def _as_stored(name: str, old: Attempt, files: list[HandedInFile], folder: GradesFolder) -> Submission:
+def _as_stored(name: str, old: OldAttempt, files: list[HandedInFile], folder: GradesFolder) -> Submission:
     content = (not old.release and old.content) or old.only_file or old.digest or old.content
     return replace(
         unexamined(name, files),

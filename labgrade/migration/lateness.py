@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labgrade.base.delay import HOUR, ON_TIME, UNKNOWN_DELAY, Delay
-from labgrade.migration.old_folder import Attempt
+from labgrade.migration.old_folder import OldAttempt
 from labgrade.results.attempts import Attempts
 from labgrade.results.late_work import LateWork
 from labgrade.store.course import Course
@@ -11,7 +11,7 @@ from labgrade.store.decisions import DIGITS, Decision, Late, OnTime
 from labgrade.submissions.export_names import parse_name, plain_name
 
 
-def lateness_decision(name: str, old: Attempt, course: Course, late_work: LateWork) -> Decision | None:
+def lateness_decision(name: str, old: OldAttempt, course: Course, late_work: LateWork) -> Decision | None:
     current, timing = course.everybody[name], old.known_timing
     matches = course.matches if name in course.counting else course.match([current.submission])
     attempts = [Attempts(course, current, student) for student in matches.students.get(name, ())]
@@ -31,13 +31,13 @@ def lateness_decision(name: str, old: Attempt, course: Course, late_work: LateWo
     return Late(name, files, hours, late_work.extension(current, attempts))
 
 
-def _is_decided(old: Attempt, today: Delay) -> bool:
+def _is_decided(old: OldAttempt, today: Delay) -> bool:
     if old.decided is None:  # the lateness is the staff's unless the file's name or the class list has told it
         return old.late not in ((parse_name if old.platform else plain_name)(old.path.name).late, today.is_late)
     return old.decided or bool(old.delay or (old.known_timing and old.known_timing.is_decided))
 
 
-def _is_lost_fact(old: Attempt, today: Delay, attempts: list[Attempts]) -> bool:
+def _is_lost_fact(old: OldAttempt, today: Delay, attempts: list[Attempts]) -> bool:
     """Whether the timing rests on a time or on an extension that only an earlier class list had."""
     timing = old.known_timing
     if timing is None or timing.late != old.late:

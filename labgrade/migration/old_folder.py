@@ -45,7 +45,7 @@ class LeftOut(Struct):
     is_original: bool = True
 
 
-class Attempt(Struct):
+class OldAttempt(Struct):
     """`NAME/submission.json`, or `NAME/earlier-K/submission.json`. labgrade.submissions.submission has most fields."""
 
     path: Path
@@ -133,7 +133,7 @@ class OldGrades(Struct):
     submissions: list[OldGrade] = []
 
 
-class Source(Struct):
+class NamedFile(Struct):
     """A file that an option has named."""
 
     path: str
@@ -142,7 +142,7 @@ class Source(Struct):
 
 
 class Sources(Struct):
-    files: dict[str, Source] = {}  # by option
+    files: dict[str, NamedFile] = {}  # by option
     options: dict[str, list[str]] = {}
 
 
@@ -163,7 +163,7 @@ class OldFolder:
         self.grades = {grade.name: grade for grade in self.written.submissions}
         self.former_path: str = self.settings.get("folder", "")
         self.damaged: list[str] = []  # submissions
-        self.attempts: dict[str, list[Attempt]] = {}  # by the submission's name; the current one is the last
+        self.attempts: dict[str, list[OldAttempt]] = {}  # by the submission's name; the current one is the last
         for file in sorted(self.root.glob(f"*/{DESCRIPTION}")):
             earlier = sorted(file.parent.glob(f"earlier-*/{DESCRIPTION}"), key=lambda path: (len(str(path)), path))
             if current := self._read_attempt(file):
@@ -194,7 +194,7 @@ class OldFolder:
         places = (Path(os.path.abspath(self.out / each)) for each in (from_out, *beside))
         return next(filter(os.path.exists, places), Path(path))
 
-    def _read_attempt(self, file: Path) -> Attempt | None:
+    def _read_attempt(self, file: Path) -> OldAttempt | None:
         try:
             fields = json.loads(file.read_bytes())
             encoded = [fields["path"], fields.get("from_out", fields["path"]), *fields.get("files", ())]
@@ -203,7 +203,7 @@ class OldFolder:
             fields |= {"path": now, "folder": file.parent, "files": [_moved_along(x, path, now) for x in files]}
             fields["export"] = (fields.get("receipt") or {}).get("export", 0)
             fields.setdefault("release", "1.2" if fields.get("by_old_rules", True) else "1.3")
-            attempt = msgspec.convert(fields, Attempt)
+            attempt = msgspec.convert(fields, OldAttempt)
         except (ValueError, TypeError, KeyError, AttributeError, msgspec.ValidationError):
             return None
         if attempt.left_out and attempt.left_out.path:

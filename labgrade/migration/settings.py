@@ -18,14 +18,14 @@ from labgrade.base.policy import Grading
 from labgrade.migration.old_folder import OldFolder
 from labgrade.store.class_lists import KeptList
 from labgrade.store.decisions import Column, Decision, Status
-from labgrade.store.grades_folder import GROUPS, ROSTER, SETTINGS, PolicyFile, Settings, follow_move
+from labgrade.store.grades_folder import GROUPS, ROSTER, SETTINGS, FolderSettings, PolicyFile, follow_move
 from labgrade.students.meanings import Meanings
 from labgrade.students.roster_columns import COLUMNS, IGNORE
-from labrun.catalog import with_parts
-from labrun.scoring import POINTS, without_confirm
+from labrun.labs import with_parts
+from labrun.report.scoring import POINTS, without_confirm
 
 
-def convert_settings(old: OldFolder) -> Settings:
+def convert_settings(old: OldFolder) -> FolderSettings:
     """Raises GradingError."""
     try:
         if "settings" in old.settings:
@@ -36,8 +36,8 @@ def convert_settings(old: OldFolder) -> Settings:
     except (KeyError, TypeError, msgspec.ValidationError):
         raise GradingError(f"{old.root / SETTINGS} is damaged: restore it from a backup. Nothing has changed") from None
     parts = with_parts(tests, old.settings.get("parts_of_tests", {}))
-    settings = follow_move(Settings(grading, parts, folder=old.former_path), old.out)
-    return Settings(settings.policy, parts, _policy_file(old), os.path.abspath(old.out))
+    settings = follow_move(FolderSettings(grading, parts, folder=old.former_path), old.out)
+    return FolderSettings(settings.policy, parts, _policy_file(old), os.path.abspath(old.out))
 
 
 def _of_first_release(old: OldFolder) -> tuple[dict[str, Any], list[str]]:

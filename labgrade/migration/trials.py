@@ -22,10 +22,10 @@ import msgspec
 
 from labgrade.base.policy import Grading
 from labgrade.migration.old_folder import OldGrade
-from labgrade.worker.run_folder import MAX_READ, Plan, RunFolder, opened
+from labgrade.worker.run_folder import MAX_READ, RunFolder, RunPlan, opened
 from labrun.record import Mode, Record, from_line, to_line
-from labrun.report import RECORDS
-from labrun.trial_id import Key
+from labrun.report.files import RECORDS
+from labrun.run.trial_id import TrialKey
 
 REPORTED, ENDED = f"box/report/{RECORDS}", "ended.jsonl"
 PYTHON_IN_REPORT = re.compile(rb'"versions":\s*\{\s*"python":\s*"(3\.\d\d)\.')
@@ -41,14 +41,14 @@ def copy_runs(old: Path, new: Path, g: Grading, confirm: int) -> None:
             fields = json.loads((run / "plan.json").read_bytes())
             confirms = fields["stage"] == "isolated"
             changes = {"stage": "trials"} if confirms else {}
-            plan = msgspec.convert(fields | changes | {"isolated": confirms or bool(fields.get("isolated"))}, Plan)
+            plan = msgspec.convert(fields | changes | {"isolated": confirms or bool(fields.get("isolated"))}, RunPlan)
             runs.append((run, plan, confirms, fields.get("forgives", False)))
             for test, trial in plan.todo if fields["stage"] == "trials" else ():
                 planned[test] = max(planned[test], trial + 1)
     plans = []
     for run, plan, confirms, forgives in runs:
         shifts = {test: planned[test] if confirms else 0 for test, _ in plan.todo}
-        todo = [Key(test, trial + shifts[test]) for test, trial in plan.todo]
+        todo = [TrialKey(test, trial + shifts[test]) for test, trial in plan.todo]
         python = plan.python or (_python_in_report(run) if plan.isolated else "")
         plans.append(replace(plan, todo=todo, seed=plan.seed - min(shifts.values(), default=0), python=python))
         files = RunFolder(run).packed()
@@ -59,7 +59,7 @@ def copy_runs(old: Path, new: Path, g: Grading, confirm: int) -> None:
         _settle_unconfirmed(new, g, confirm)
 
 
-def _write_run(runs: Path, plan: Plan, files: dict[str, bytes]) -> None:
+def _write_run(runs: Path, plan: RunPlan, files: dict[str, bytes]) -> None:
     number = len(list(runs.glob("*"))) + 1
     RunFolder(runs / f"{number:04}").unpack(files | {"plan.json": msgspec.json.encode(plan)})
 
@@ -89,7 +89,7 @@ def _converted_lines(run: Path, name: str, shifts: dict[str, int] | None, forgiv
 
 def _settle_unconfirmed(runs: Path, g: Grading, confirm: int) -> None:
     """Give up the tests that have lost their points without isolation. Let unconfirmed passes run again."""
-    verdicts: dict[bool, dict[Key, bool]] = {False: {}, True: {}}  # by isolation: whether each trial has passed
+    verdicts: dict[bool, dict[TrialKey, bool]] = {False: {}, True: {}}  # by isolation: whether each trial has passed
     unisolated = []
     for run in map(RunFolder, sorted(runs.glob("*"))):
         plan = run.plan()
@@ -103,7 +103,7 @@ def _settle_unconfirmed(runs: Path, g: Grading, confirm: int) -> None:
         passed = [has_passed for key, has_passed in verdicts[False].items() if key.test == test]
         has_no_share = not any(passed) and len(passed) >= g.trials - confirm
         if has_no_share or (g.rule == "all" and not all(passed)):
-            keys = (Key(test, trial) for trial in range(g.trials))
+            keys = (TrialKey(test, trial) for trial in range(g.trials))
             given_up += [key for key in keys if key not in verdicts[False] and key not in verdicts[True]]
         elif sum(key.test == test for key in verdicts[True]) < confirm:
             unconfirmed |= {key for key, has_passed in verdicts[False].items() if key.test == test and has_passed}
@@ -123,20 +123,20 @@ def write_first_release_run(old: Path, new: Path, grade: OldGrade, g: Grading) -
     for test in grade.tests:
         failures = {seed - g.seed: failure for failure in test.failures for seed in failure.seeds}
         passed = [trial for trial in range(g.trials) if trial not in failures][: test.passed]
-        records += [_record(Key(test.test, trial), mode) for trial in passed]
+        records += [_record(TrialKey(test.test, trial), mode) for trial in passed]
         for trial, failure in failures.items():
-            record = _record(Key(test.test, trial), mode, failure.message or "failed")
+            record = _record(TrialKey(test.test, trial), mode, failure.message or "failed")
             records.append(record.changed(repeat=failure.repeat, log=failure.log or None))
         for log in filter(None, (failure.log for failure in test.failures)):
             with contextlib.suppress(FileNotFoundError), opened(old, log) as file:
                 logs[f"box/report/{log}"] = file.read(MAX_READ)
-    _write_records(new, Plan("trials", mode, g.seed, "", "1.0.0", "", [r.key for r in records]), records, logs)
+    _write_records(new, RunPlan("trials", mode, g.seed, "", "1.0.0", "", [r.key for r in records]), records, logs)
 
 
-def _record(key: Key, mode: Mode, failure: str = "") -> Record:
+def _record(key: TrialKey, mode: Mode, failure: str = "") -> Record:
     passed = Record(nodeid="", test=key.test, trial=key.trial, seed=0, mode=mode, outcome="passed")
     return passed.changed(outcome="failed", cause="lab", message=failure) if failure else passed
 
 
-def _write_records(runs: Path, plan: Plan, records: Sequence[Record], logs: dict[str, bytes]) -> None:
+def _write_records(runs: Path, plan: RunPlan, records: Sequence[Record], logs: dict[str, bytes]) -> None:
     _write_run(runs, plan, logs | {ENDED: b"".join(to_line(record) + b"\n" for record in records)})

@@ -45,12 +45,12 @@ class Difference(Struct):
     is_repeated: bool = False  # whether the staff has answered for the same two numbers before
 
 
-class History(Struct):
+class UploadHistory(Struct):
     students: dict[str, StudentHistory] = {}  # by `_old_key`
     submissions: dict[str, list[float]] = {}  # offered without a platform's class list
     differences: dict[str, Difference] = {}
     assignment: str | None = None
-    other_assignments: dict[str, History] = {}
+    other_assignments: dict[str, UploadHistory] = {}
 
 
 class OldUploads:
@@ -63,7 +63,7 @@ class OldUploads:
         self._students = {_old_key(x): x for x in (course.roster.students if course.roster else ())}
         self._by_number: dict[str, list[float]] = {}  # the offers in canvas.csv and moodle.csv
         fields = old.read(UPLOADS, dict[str, Any])
-        self._history = _of_version_1_6(fields) if "last_scores" in fields else old.read(UPLOADS, History)
+        self._history = _of_version_1_6(fields) if "last_scores" in fields else old.read(UPLOADS, UploadHistory)
         if not fields:
             self._read_last_upload(old)
         for name, scores in self._history.submissions.items():
@@ -137,8 +137,8 @@ def _old_key(student: Student) -> str:
     return f"student {' '.join([*student.ids, student.email]).strip() or student.name}"
 
 
-def _of_version_1_6(fields: dict[str, Any]) -> History:
-    history = History()
+def _of_version_1_6(fields: dict[str, Any]) -> UploadHistory:
+    history = UploadHistory()
     for key, scores in fields["offered"].items():
         if key.startswith("submission "):
             history.submissions[key.removeprefix("submission ")] = scores

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from labgrade.migration.graded_files import Found, find_files
-from labgrade.migration.old_folder import Attempt
+from labgrade.migration.graded_files import ConvertedAttempt, find_files
+from labgrade.migration.old_folder import OldAttempt
 from labgrade.platforms.gradescope import FOLDER
 from labgrade.store.current_files import find_current
 from labgrade.store.decisions import DIGITS, Assign, Choose, Correct, Decision, Remove
@@ -23,10 +23,10 @@ from labrpc.harness.wording import listed, shown_path, whole_path
 class OldSubmission:
     """The attempts of one submission, with their files. `name` is its new name. Raises OSError."""
 
-    def __init__(self, name: str, attempts: Sequence[Attempt], folder: GradesFolder, read: NameReader) -> None:
+    def __init__(self, name: str, attempts: Sequence[OldAttempt], folder: GradesFolder, read: NameReader) -> None:
         self.name = name
         self.last = last = attempts[-1]
-        self.attempts: list[tuple[Attempt, Found]] = []
+        self.attempts: list[tuple[OldAttempt, ConvertedAttempt]] = []
         self.versions: list[Submission] = []  # the oldest first
         self.corrections: list[Submission] = []
         attempts = _with_left_out(attempts)
@@ -87,18 +87,20 @@ class OldSubmission:
             yield Remove(name, current.digest, until_submitted=bool(old.answered_status))
 
 
-def _with_left_out(attempts: Sequence[Attempt]) -> list[Attempt]:
+def _with_left_out(attempts: Sequence[OldAttempt]) -> list[OldAttempt]:
     """Add the files in whose place the graded ones count, unless they have been graded themselves."""
     last = attempts[-1]
     left_out = last.left_out
     if not left_out or any(old.content == left_out.content for old in attempts):
         return list(attempts)
     path = Path(left_out.path or last.path)
-    upload = Attempt(path, platform=last.platform, receipt=last.receipt, export=last.export, content=left_out.content)
+    upload = OldAttempt(
+        path, platform=last.platform, receipt=last.receipt, export=last.export, content=left_out.content
+    )
     return [upload, *attempts]
 
 
-def _is_correction(old: Attempt, first: Attempt) -> bool:
+def _is_correction(old: OldAttempt, first: OldAttempt) -> bool:
     """Whether the staff has put these files from elsewhere in the place of a student's upload."""
     if old.platform:
         return not readings(old.path.name)

@@ -14,7 +14,7 @@ from labgrade.results.decision_table import DecisionRow, list_decisions
 from labgrade.results.grades import Grade, could_not_be_graded, is_of_test_student, without_secrets
 from labgrade.results.notes import list_notes
 from labgrade.results.texts import first_failure, unchecked_rules
-from labgrade.results.upload_rules import Entry
+from labgrade.results.upload_rules import GradebookEntry
 from labgrade.students.matches import joined_names
 from labgrade.students.student import Student
 from labgrade.submissions.similar_submissions import alike
@@ -23,7 +23,7 @@ from labrpc.harness.wording import counted, listed, shown_path
 MAX_ABSENT = 10  # students that the terminal lists; the class page has all
 
 
-class Message(NamedTuple):
+class MessageToStudent(NamedTuple):
     """A message for the students of a submission, or for a student without one."""
 
     submission: str
@@ -41,8 +41,8 @@ class Agenda:
     questions: Sequence[str] = ()
     notes: Sequence[str] = ()
     replacements: Sequence[str] = ()  # the grades that the upload replaces by a decision
-    to_contact: Sequence[Message] = ()
-    missing: Sequence[Message] = ()
+    to_contact: Sequence[MessageToStudent] = ()
+    missing: Sequence[MessageToStudent] = ()
     similar: Sequence[Sequence[str]] = ()
     from_partners: Sequence[str] = ()  # scores that students get because of their group
     settled: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by submission: notes about chosen files
@@ -116,7 +116,7 @@ def _questions_about_grades(results: ClassResults) -> list[str]:
     return [_question_about([each for each in asked if each.why_by_name == reason], results) for reason in reasons]
 
 
-def _question_about(asked: Sequence[Entry], results: ClassResults) -> str:
+def _question_about(asked: Sequence[GradebookEntry], results: ClassResults) -> str:
     out, first = shlex.quote(shown_path(results.course.out)), asked[0]
     names = [_name_for_commands(each, results) for each in asked]
     who = " ".join(names) if first.why_by_name or len(asked) == 1 else "--listed"
@@ -136,20 +136,20 @@ def _question_about(asked: Sequence[Entry], results: ClassResults) -> str:
     return "\n".join(lines)
 
 
-def _name_for_commands(entry: Entry, results: ClassResults) -> str:
+def _name_for_commands(entry: GradebookEntry, results: ClassResults) -> str:
     """The name of a submission stands for all its students."""
     if entry.student is None or len(results.entries[entry.submission]) == 1:
         return entry.submission
     return shlex.quote(next(iter(entry.student.ids), entry.student.email or entry.student.name))
 
 
-def _message_about(g: Grade, results: ClassResults) -> Message:
+def _message_about(g: Grade, results: ClassResults) -> MessageToStudent:
     emails = tuple(student.email for student in results.course.matches.students.get(g.name, ()) if student.email)
     text = f"Your submission could not be graded: {(g.reason or first_failure(without_secrets(g))).rstrip('.')}."
-    return Message(g.name, g.names or g.student or g.name, emails, text)
+    return MessageToStudent(g.name, g.names or g.student or g.name, emails, text)
 
 
-def _missing_submissions(results: ClassResults) -> list[Message]:
+def _missing_submissions(results: ClassResults) -> list[MessageToStudent]:
     """The messages for the students to whom no submission can belong, and who are not excused."""
     course = results.course
     listed_already = {*course.matches.in_doubt, *(student.who for student in results.excused)}
@@ -158,7 +158,7 @@ def _missing_submissions(results: ClassResults) -> list[Message]:
     for x in course.roster.students if course.roster else ():
         if x.who not in listed_already and not course.matches.submissions.get(x.who):
             listed_already.add(x.who)
-            messages.append(Message("", x.label, (x.email,) if x.email else (), text))
+            messages.append(MessageToStudent("", x.label, (x.email,) if x.email else (), text))
     return messages
 
 

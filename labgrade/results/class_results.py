@@ -16,7 +16,7 @@ from labgrade.results import doubts
 from labgrade.results.attempts import Attempts
 from labgrade.results.grades import Grade, could_not_be_graded, grade, is_of_test_student
 from labgrade.results.late_work import LateWork
-from labgrade.results.upload_rules import Entry, UploadRules
+from labgrade.results.upload_rules import GradebookEntry, UploadRules
 from labgrade.store.course import Course
 from labgrade.store.graded_class import GradedClass
 from labgrade.students.matches import joined_names
@@ -113,7 +113,7 @@ class ClassResults(Doubts):
             self._conclude(g, self.entries[name])
 
     @property
-    def all_entries(self) -> list[Entry]:
+    def all_entries(self) -> list[GradebookEntry]:
         return [entry for entries in self.entries.values() for entry in entries]
 
     def _grade(self, name: str) -> Grade:
@@ -148,13 +148,15 @@ class ClassResults(Doubts):
                 if g.platform and g.id and counts[g.platform, g.id] > 1:
                     self._ask(g.name, Question(f"they have the same ID, {g.id}", (REMOVE_ONE,)))
 
-    def _entries(self, name: str) -> Iterator[Entry]:
+    def _entries(self, name: str) -> Iterator[GradebookEntry]:
         course, current, g = self.course, self.course.counting[name], self.grades[name]
         if name in self.questions or could_not_be_graded(g):
             return
         if not course.column:
             if g.platform and g.id and not is_of_test_student(g):
-                yield self.rules.judge(Entry(name, g.id, g.student or name, g.score), current, (), is_reopened=False)
+                yield self.rules.judge(
+                    GradebookEntry(name, g.id, g.student or name, g.score), current, (), is_reopened=False
+                )
             return
         is_reopened = doubts.is_waiting(course, current, self.attempts[name])
         for attempts in self.attempts[name]:
@@ -163,7 +165,7 @@ class ClassResults(Doubts):
                 course.matches.submissions[student.who]
             ):
                 continue
-            entry = Entry(
+            entry = GradebookEntry(
                 name, student.key, student.label, scaled(g.score, g.max_score, course.column.maximum(student)), student
             )
             yield self.rules.judge(entry, current, attempts.rows, is_reopened=is_reopened)
@@ -172,7 +174,7 @@ class ClassResults(Doubts):
     def _excused(self) -> set[Student]:
         return set(self.excused)
 
-    def _conclude(self, g: Grade, entries: list[Entry]) -> None:
+    def _conclude(self, g: Grade, entries: list[GradebookEntry]) -> None:
         """Fill in the score that counts, and tell the students if it is not the lab's."""
         students = self.course.matches.students.get(g.name, ())
         if g.name in self.uncounted:

@@ -1,7 +1,7 @@
 """Grades: the score of a submission and the reasons for it, from the records of its trials.
 
-labrun.scoring computes the points of a test from the numbers of passed trials. A submission that could not be graded
-has a `reason` and no points.
+labrun.report.scoring computes the points of a test from the numbers of passed trials. A submission that could not be
+graded has a `reason` and no points.
 
 `Grade` and the classes of its fields are also the schema of `grades.json`, where `final_score` is called `score`.
 """
@@ -25,13 +25,13 @@ from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted, listed, one_line, shown
-from labrun.catalog import part_in_name
-from labrun.catalog.description import Piece
-from labrun.mistakes import failures_by_mistake
+from labrun.labs import part_in_name
+from labrun.labs.description import Piece
 from labrun.record import Cause, Record, without_numbers
-from labrun.scoring import cost_of_hunt
-from labrun.trial_id import Key
-from labrun.trials_table import grouped
+from labrun.report.mistakes import failures_by_mistake
+from labrun.report.scoring import cost_of_hunt
+from labrun.report.trials_table import grouped
+from labrun.run.trial_id import TrialKey
 
 MAX_STAFF_NOTES = 10  # a grade lists this many, and only counts the rest
 MAX_FILES = 10  # that a grade names for one piece
@@ -158,7 +158,7 @@ def on_class_scale(g: Grade) -> Grade:
 
 def grade(graded_class: GradedClass, graded: Graded, lateness: Lateness) -> Grade:
     """Compute the grade of a submission. Raises OSError for trouble of the machine."""
-    known: dict[Stage, dict[Key, Record]] = {stage: {} for stage in STAGES}
+    known: dict[Stage, dict[TrialKey, Record]] = {stage: {} for stage in STAGES}
     with graded.errors_as_trouble():  # a submission can damage the files of its runs
         known |= graded.records()
     s, g = graded.submission, graded_class.grading
@@ -222,7 +222,9 @@ def _describe_files(s: Submission, graded: Mapping[Piece, Work]) -> str:
     return text
 
 
-def _grade_hunts(g: Grading, known: dict[Stage, dict[Key, Record]], tests: Sequence[TestGrade]) -> list[HuntResult]:
+def _grade_hunts(
+    g: Grading, known: dict[Stage, dict[TrialKey, Record]], tests: Sequence[TestGrade]
+) -> list[HuntResult]:
     """The failed hunts. A failing scenario costs a share of the points that the submission has earned in its part."""
     if not g.hunt:
         return []
@@ -317,7 +319,7 @@ def paper_summary(g: Grade) -> str:
 
 
 def _grade_test(
-    graded_class: GradedClass, graded: Graded, known: dict[Stage, dict[Key, Record]], test: str
+    graded_class: GradedClass, graded: Graded, known: dict[Stage, dict[TrialKey, Record]], test: str
 ) -> TestGrade:
     g, policy = graded_class.grading, graded_class.policy
     points, part = policy.points[test], policy.parts[test]

@@ -17,8 +17,8 @@ from labgrade.results.grades import (
     paper_summary,
 )
 from labrpc.harness.wording import counted, joined, shown_seeds
-from labrun.command_line import shell
-from labrun.trials_table import table
+from labrun.report.trials_table import table
+from labrun.session.command_line import shell
 
 MESSAGE = 200  # the most characters of a message in a table
 NAMES = 30  # the most characters of students' names in a table

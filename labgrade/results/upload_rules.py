@@ -37,7 +37,7 @@ D = TypeVar("D", Offer, Replace)
 
 
 @dataclass(frozen=True)
-class Entry:
+class GradebookEntry:
     """A student's score beside her grade in the gradebook. Both are on the gradebook's scale."""
 
     submission: str
@@ -116,7 +116,9 @@ class UploadRules:
         is_current = dated.class_list and self.list_date and dated.class_list >= self.list_date
         return msgspec.structs.replace(dated, class_list=self.list_date) if is_current else dated
 
-    def judge(self, entry: Entry, current: Current, rows: Sequence[Row], *, is_reopened: bool) -> Entry:
+    def judge(
+        self, entry: GradebookEntry, current: Current, rows: Sequence[Row], *, is_reopened: bool
+    ) -> GradebookEntry:
         """Complete an entry. `rows` are the student's in all class lists, the newest first."""
         keys = {entry.key, *(row.student.key for row in rows)}
         offers = [offer for key in keys for offer in self._offers.get(key, ())]
@@ -147,7 +149,7 @@ class UploadRules:
             is_unchanged = any(self._is_equal(each.grade, entry.score) for each in seen)
         return replace(entry, state="kept" if is_unchanged else "open")
 
-    def new_offers(self, entries: Sequence[Entry]) -> list[Offer]:
+    def new_offers(self, entries: Sequence[GradebookEntry]) -> list[Offer]:
         """Return an offer for each row of the upload, unless the folder already has it for this class list."""
         number = 1 + max((offer.upload for offer in self.earlier_offers), default=0)
         new: dict[str, Offer] = {}
@@ -159,7 +161,9 @@ class UploadRules:
                 new[entry.key] = offer
         return list(new.values())
 
-    def _apply_answer(self, entry: Entry, answer: AboutGrade, seen: Sequence[_Seen], is_reopened: bool) -> Entry | None:
+    def _apply_answer(
+        self, entry: GradebookEntry, answer: AboutGrade, seen: Sequence[_Seen], is_reopened: bool
+    ) -> GradebookEntry | None:
         """An answer holds while both numbers stay the same."""
         if isinstance(answer, Keep):
             if answer.score == entry.score and (answer.grade == entry.grade or is_reopened):
@@ -177,8 +181,8 @@ class UploadRules:
         return replace(entry, state="open" if entry.is_lowered and answer.class_list else "replaced")
 
     def _judge_empty(
-        self, entry: Entry, current: Current, offers: Sequence[Offer], seen: Sequence[_Seen], *, is_kept: bool
-    ) -> Entry:
+        self, entry: GradebookEntry, current: Current, offers: Sequence[Offer], seen: Sequence[_Seen], *, is_kept: bool
+    ) -> GradebookEntry:
         roster = self._course.roster
         is_new = roster and entry.student and roster.platform.is_attempt_ungraded(roster, entry.student.row)
         if seen and not is_new:
@@ -252,5 +256,5 @@ def _has_other_score(offers: Sequence[Offer], class_list: datetime | None, score
     return any(offer.class_list == class_list and offer.score != score for offer in offers)
 
 
-def _asked_again(entry: Entry) -> Entry:
+def _asked_again(entry: GradebookEntry) -> GradebookEntry:
     return replace(entry, state="open", why_by_name="the staff has kept this student's grade before")

@@ -12,7 +12,7 @@ from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import Platform, Score
 from labgrade.results import gradebooks
 from labgrade.results.class_results import ClassResults
-from labgrade.results.upload_rules import Entry
+from labgrade.results.upload_rules import GradebookEntry
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, OFFERED, PLATFORM_CSV, SCORES
 from labgrade.store.offers import write_offers
 from labrpc.harness.wording import counted, listed, shown_path
@@ -77,7 +77,7 @@ class Upload:
         self.notes += filter(None, [table.left_out])
         self.notes += platform.advice_on_zeros([score.student for score in scores if not score.points])
 
-    def _by_number(self, platform: Platform) -> Iterator[Entry]:
+    def _by_number(self, platform: Platform) -> Iterator[GradebookEntry]:
         roster, matches = self._course.roster, self._course.matches
         for entry in () if roster and roster.platform else self._rows:
             s = self._course.counting[entry.submission].submission

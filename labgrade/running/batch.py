@@ -27,22 +27,22 @@ from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from pathlib import Path
 
 from labgrade.base.policy import Grading
-from labgrade.running.block_runner import Runner
+from labgrade.running.block_runner import BlockRunner
 from labgrade.running.busy_machine_retries import run_with_retries
-from labgrade.running.cluster import Cluster
+from labgrade.running.cluster import ClusterRunner
 from labgrade.running.launch import Processes
 from labgrade.store.graded_class import Counts, GradedClass
 from labgrade.store.grades_folder import disk_errors
 from labgrade.store.trial_results import STAGES, Block, Graded
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
-from labrun.version import lab_version
+from labrun.installation.version import lab_version
 
 POLL = 0.5  # s between two updates of the progress line while no block ends
 BLOCK = 200  # virtual trials of each test that one process runs
 MAX_THREADS = 10_000  # one for each running block; a thread starts when it is needed
 
-Engine = Runner | Cluster
+Engine = BlockRunner | ClusterRunner
 
 
 class Batch:

@@ -1,8 +1,8 @@
 """Run blocks of trials. A block consists of trials of one submission and one stage.
 
-`Runner.run` starts a process for the block (labgrade.running.launch), and another one if trials are left when it ends.
-A trial has passed if its record says so; output and exit status do not count. A trial without a record is treated like
-this:
+`BlockRunner.run` starts a process for the block (labgrade.running.launch), and another one if trials are left when it
+ends. A trial has passed if its record says so; output and exit status do not count. A trial without a record is treated
+like this:
 
 - If the process ended during the trial, used too much memory, or made no progress for Grading.limit_of seconds, the
   trial has failed, and a new process continues with the next one. In virtual time these are seconds of CPU time,
@@ -48,7 +48,7 @@ JUDGE_START = 3.0  # s of CPU time, in addition, for a judge that prepares the s
 MIN_FREE = 1_000_000  # bytes on the disk; with less, a failure may not be the submission's fault
 
 
-class Runner:
+class BlockRunner:
     """Runs blocks of one grading on this machine, for several threads at once. Cluster has the same methods."""
 
     has_workers = True

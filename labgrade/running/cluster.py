@@ -38,7 +38,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.package_files import package_files
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
-from labgrade.running.block_runner import Runner
+from labgrade.running.block_runner import BlockRunner
 from labgrade.running.launch import Processes
 from labgrade.sandbox.process import SandboxError
 from labgrade.store.trial_results import Block, CostlyFailures, Graded
@@ -46,9 +46,9 @@ from labgrade.submissions.find_solution import Work
 from labgrade.submissions.safe_copy import make_folder
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import RunFolder, Stage
-from labrun.lab_files import install_command
-from labrun.trial_id import Key
-from labrun.version import lab_version
+from labrun.installation.lab_files import install_command
+from labrun.installation.version import lab_version
+from labrun.run.trial_id import TrialKey
 
 POLL = 0.5  # s between two checks whether the scheduler is lost
 SCHEDULER_TIMEOUT = 5.0  # s without an answer, after which the scheduler counts as lost
@@ -67,13 +67,13 @@ class RemoteBlock:
     submission: dict[str, Any]  # the fields of the Submission that a worker needs
     files: dict[bytes, bytes]  # the submission in copy/ and the course's files in tests/; a path may be no valid UTF-8
     stage: Stage
-    todo: list[Key]
+    todo: list[TrialKey]
     parts: dict[str, str]  # of the tests
     costly: dict[str, CostlyFailures]  # by test
 
 
 @dataclass(frozen=True)
-class Done:
+class RemoteResult:
     """The result of a RemoteBlock."""
 
     worker: str
@@ -95,13 +95,13 @@ def version() -> str:
     return f"{lab_version()}, grader {digest.hexdigest()[:12]}"
 
 
-class Cluster:
-    """Runs blocks of trials on a cluster, with the same methods as Runner. Raises GradingError.
+class ClusterRunner:
+    """Runs blocks of trials on a cluster, with the same methods as BlockRunner. Raises GradingError.
 
     `address` is the scheduler's address, or the path of its scheduler file.
     """
 
-    def __init__(self, address: str, runner: Runner) -> None:
+    def __init__(self, address: str, runner: BlockRunner) -> None:
         self._address = address
         self._runner = runner
         try:
@@ -174,7 +174,7 @@ class Cluster:
             elif time.monotonic() - self._last_answer > SCHEDULER_TIMEOUT:
                 raise self._gone(self._client.status)
         try:
-            found = msgspec.msgpack.decode(future.result(), type=Done)
+            found = msgspec.msgpack.decode(future.result(), type=RemoteResult)
         except self._lost_worker:
             return
         except (CancelledError, asyncio.CancelledError, OSError):
@@ -211,7 +211,7 @@ class Cluster:
 
 def run_block(data: bytes) -> bytes:
     """Run an encoded RemoteBlock and return an encoded Done. Run nothing if the grader has another version."""
-    done = Done(f"{os.uname().nodename}, process {os.getpid()}", version())
+    done = RemoteResult(f"{os.uname().nodename}, process {os.getpid()}", version())
     if msgspec.msgpack.decode(data)["version"] == version():
         try:
             done = _run(msgspec.msgpack.decode(data, type=RemoteBlock), done)
@@ -220,7 +220,7 @@ def run_block(data: bytes) -> bytes:
     return msgspec.msgpack.encode(done)
 
 
-def _run(job: RemoteBlock, done: Done) -> Done:
+def _run(job: RemoteBlock, done: RemoteResult) -> RemoteResult:
     if mismatch := job.grading.python_mismatch:
         return replace(done, error=mismatch)
     with scratch_folder() as scratch:
@@ -235,7 +235,7 @@ def _run(job: RemoteBlock, done: Done) -> Done:
         fields: dict[str, Any] = job.submission | {"work": msgspec.convert(job.submission["work"], dict[str, Work])}
         submission = Submission(path, piece=grading.syllabus.piece, kept_copy=path, **fields)
         graded = Graded(submission, results, costly=job.costly)
-        Runner(Processes(grading, results)).run(Block(graded, job.stage, job.todo, job.parts))
+        BlockRunner(Processes(grading, results)).run(Block(graded, job.stage, job.todo, job.parts))
         runs = [RunFolder(run).packed() for run in sorted(graded.runs.glob("*"))]
         trouble = results / "trouble.log"
         log = trouble.read_text(errors="replace") if trouble.exists() else ""

@@ -26,14 +26,14 @@ from labgrade.sandbox.servers import describe_servers
 from labgrade.store.trial_results import Block
 from labgrade.submissions.find_solution import Work, folder_of
 from labgrade.submissions.given_modules import add_modules
-from labgrade.worker.run_folder import Plan, RunFolder, Stage
+from labgrade.worker.run_folder import RunFolder, RunPlan, Stage
 from labrun import HOME, PACKAGES
-from labrun.catalog.description import Lab
-from labrun.lab_files import SOLUTIONS
+from labrun.check.worker.exchange import Task, worker_arguments
+from labrun.installation.lab_files import SOLUTIONS
+from labrun.installation.version import lab_version, running_python
+from labrun.labs.description import Lab
 from labrun.record import Mode
-from labrun.trial_id import Key
-from labrun.version import lab_version, running_python
-from labrun.worker.exchange import Task, worker_arguments
+from labrun.run.trial_id import TrialKey
 
 __all__ = ["Processes", "collect"]
 
@@ -80,13 +80,18 @@ class Processes:
         return min(limit, g.memory_in_all * MEGABYTE) if g.memory_in_all else limit
 
     def plan(
-        self, block: Block, run: RunFolder, trials: list[Key], copy: str = "", servers: dict[str, Any] | None = None
+        self,
+        block: Block,
+        run: RunFolder,
+        trials: list[TrialKey],
+        copy: str = "",
+        servers: dict[str, Any] | None = None,
     ) -> None:
         """Write the plan of a run into its folder. Raises OSError."""
         g, stage, submission = self.grading, block.stage, block.graded.submission
         isolated = g.isolated(stage)
         mode: Mode = "virtual" if g.virtual(stage) else "isolated" if isolated else "real"
-        plan = Plan(
+        plan = RunPlan(
             stage,
             mode,
             g.seed,

@@ -8,8 +8,8 @@ import time
 from contextlib import closing, nullcontext
 
 from labgrade.running.batch import Batch
-from labgrade.running.block_runner import Runner
-from labgrade.running.cluster import Cluster
+from labgrade.running.block_runner import BlockRunner
+from labgrade.running.cluster import ClusterRunner
 from labgrade.store.graded_class import Counts
 
 SHOWN = 3  # submissions that the line names
@@ -51,10 +51,10 @@ class Progress:
 
 def run(batch: Batch, processes: int, cluster: str | None = None) -> None:
     """Run a batch with a progress line."""
-    runner = Runner(batch.processes, processes)
+    runner = BlockRunner(batch.processes, processes)
     line = Progress(batch)
     try:
-        with closing(Cluster(cluster, runner)) if cluster else nullcontext(runner) as engine:
+        with closing(ClusterRunner(cluster, runner)) if cluster else nullcontext(runner) as engine:
             batch.run(engine, line.show)
     finally:
         line.show(last=True)

@@ -105,12 +105,12 @@ def enter(target: str, arguments: list[str], **rights: Any) -> None:
 
 
 def fork_from(target: str, arguments: list[str], **rights: Any) -> None:
-    """Run `target`, which forks processes. It gets a Forked, with which it confines them and removes their files."""
+    """Run `target`, which forks processes. It gets a ForkedSandbox, which confines them and removes their files."""
     original, submission = rights.get("copy", ("", ""))
     if original != submission:  # in bubblewrap, the submission's folder is still empty
         _enter_copy(original, submission)
     discard_excess_output()
-    sys.exit(_function(target, arguments)(Forked(rights)))
+    sys.exit(_function(target, arguments)(ForkedSandbox(rights)))
 
 
 def discard_excess_output() -> None:
@@ -139,12 +139,12 @@ def discard_excess_output() -> None:
     vars(io)["open"] = vars(builtins)["open"] = open_file
 
 
-def probe(forked: Forked) -> None:
+def probe(forked: ForkedSandbox) -> None:
     """A function for `fork_from` that finds out whether the sandbox works here. Raises OSError if not."""
     forked.confine()
 
 
-def find_readable(forked: Forked) -> None:
+def find_readable(forked: ForkedSandbox) -> None:
     """A function for `fork_from` that reads paths from its input, and prints the number of each that it can read."""
     paths = sys.stdin.buffer.read().split(b"\0")
     forked.confine()
@@ -158,7 +158,7 @@ def find_readable(forked: Forked) -> None:
             print(number)
 
 
-class Forked:
+class ForkedSandbox:
     """The sandbox of the processes that a fork server forks."""
 
     def __init__(self, rights: dict[str, Any]) -> None:

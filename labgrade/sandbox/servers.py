@@ -1,6 +1,6 @@
 """A pytest plugin that lets a judge start its server processes in the grader's sandbox.
 
-The grader describes the sandbox in the judge's task (labrun.worker.exchange). The judge itself has the grader's
+The grader describes the sandbox in the judge's task (labrun.check.worker.exchange). The judge itself has the grader's
 rights, because it executes no line of the submission.
 """
 
@@ -15,8 +15,8 @@ import pytest
 
 from labgrade.sandbox.kinds import Sandbox
 from labgrade.sandbox.process import Limits, SandboxError, SandboxJob
-from labrun.isolated.protocol.machine_errors import is_machine_error
-from labrun.worker.exchange import OPTION, Task
+from labrun.check.worker.exchange import OPTION, Task
+from labrun.run.isolated.protocol.machine_errors import is_machine_error
 
 
 def describe_servers(sandbox: Sandbox, limits: Limits) -> dict[str, Any]:
@@ -43,13 +43,13 @@ def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> Generator[None, py
 
 def start_servers_in_sandbox(submission: Path, servers: dict[str, Any]) -> None:
     """Start all later fork servers as Task.servers says. The judge calls this."""
-    from labrun.isolated.judge.launcher import Started  # not above: the grader needs neither
-    from labrun.isolated.judge.run import start_fork_servers_with
+    from labrun.run.isolated.judge.launcher import Started  # not above: the grader needs neither
+    from labrun.run.isolated.judge.run import start_fork_servers_with
 
     sandbox, limits = Sandbox(**servers["sandbox"]), Limits(**servers["limits"])
 
     def start(module: str, stdin: int) -> Started:
-        job = SandboxJob(f"labrun.isolated.server.{module}:main", copy=submission, limits=limits, forks=True)
+        job = SandboxJob(f"labrun.run.isolated.server.{module}:main", copy=submission, limits=limits, forks=True)
         try:
             fork_server = sandbox.run(job, stdin=stdin, stderr=2)
         except SandboxError as e:

@@ -31,7 +31,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.scratch import replace_file
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labrpc.harness.wording import one_line, shown_path
-from labrun.toml_text import parse_toml
+from labrun.solution.toml_text import parse_toml
 
 DIGITS = 12  # of a digest
 NO_EXTENSION = "none"

@@ -15,9 +15,9 @@ from labgrade.store.trial_results import STAGES, Graded
 from labgrade.submissions.installed_packages import packages_for
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
-from labrun.catalog.description import Piece
-from labrun.scoring import Counted, Policy
-from labrun.trial_id import Key, hunt_of
+from labrun.labs.description import Piece
+from labrun.report.scoring import Counted, Policy
+from labrun.run.trial_id import TrialKey, hunt_of
 
 DIGITS = 16  # of the name of a folder with results
 
@@ -90,16 +90,18 @@ class GradedClass:
             graded.log_trouble(s.log)
         return note
 
-    def missing_trials(self, graded: Graded, stage: Stage) -> list[Key]:
+    def missing_trials(self, graded: Graded, stage: Stage) -> list[TrialKey]:
         """The trials of a stage that have no record: first trial 0 of each test, then trial 1 of each, and so on."""
         if graded.trouble:
             return []
         g = self.grading
         if stage == "hunt":  # once in each part where it could cost points
             parts = {part for test, part in self.tests.items() if g.hunt and graded.count_trials(test, g).share > 0}
-            keys = [Key(hunt_of(part.name), 0) for lab in g.syllabus.labs for part in lab.parts if part.name in parts]
+            keys = [
+                TrialKey(hunt_of(part.name), 0) for lab in g.syllabus.labs for part in lab.parts if part.name in parts
+            ]
         else:
-            keys = [Key(test, trial) for trial in range(g.trials) for test in self.tests]
+            keys = [TrialKey(test, trial) for trial in range(g.trials) for test in self.tests]
         return [key for key in keys if key not in graded.tally[stage]]
 
     def counts(self, chosen: Sequence[Graded]) -> Counts:

@@ -69,7 +69,7 @@ class PolicyFile:
 
 
 @dataclass(frozen=True)
-class Settings:
+class FolderSettings:
     """The contents of `grading.json`."""
 
     policy: Grading
@@ -89,7 +89,7 @@ class _Inputs:
 class GradesFolder:
     """The inputs in the folder `out`. Raises GradingError if one is damaged, and OSError."""
 
-    def __init__(self, out: Path, settings: Settings) -> None:
+    def __init__(self, out: Path, settings: FolderSettings) -> None:
         self.out = out
         self.settings = settings
         inputs = _read_json(out / INPUTS, _Inputs) if (out / INPUTS).exists() else _Inputs()
@@ -165,13 +165,13 @@ def read_format(out: Path) -> int:
     return int(number)
 
 
-def read_settings(out: Path) -> Settings:
+def read_settings(out: Path) -> FolderSettings:
     """Read `grading.json`, with today's paths of the course's files. Raises GradingError and OSError."""
-    settings = _read_json(out / SETTINGS, Settings)
+    settings = _read_json(out / SETTINGS, FolderSettings)
     return follow_move(settings, out)
 
 
-def follow_move(settings: Settings, out: Path) -> Settings:
+def follow_move(settings: FolderSettings, out: Path) -> FolderSettings:
     """Find the course's own files after they were moved or copied together with the grades folder."""
 
     def moved(path: str) -> str:

@@ -14,7 +14,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.scratch import update_file
 from labrpc.harness.stacks.source_files import parse
 from labrpc.harness.wording import listed
-from labrun.catalog.own import FILE_NAME
+from labrun.labs.own import FILE_NAME
 
 CONDITIONS = "conditions.json"
 DOCUMENTS = (".md", ".rst", ".html", ".pdf", ".png", ".jpg", ".svg")  # among the pages of a lab

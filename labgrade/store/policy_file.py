@@ -12,7 +12,7 @@ from labgrade.base import policy
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import BUILT_IN_POLICIES
 from labgrade.base.program import PROGRAM
-from labgrade.store.grades_folder import PolicyFile, Settings
+from labgrade.store.grades_folder import FolderSettings, PolicyFile
 from labrpc.harness.wording import listed, shown_path, whole_path
 
 FIXED_KEYS = {"seed", "mode", "timeout", "memory", "give_up", "paper"}  # Grading.fixed_settings
@@ -24,7 +24,7 @@ def describe_source(
 ) -> PolicyFile | None:
     """Describe the policy and the options of `grade`. As in the settings, a file drops the earlier options."""
     if file:
-        can_change = file.is_file() and file.parent != BUILT_IN_POLICIES  # a pipe cannot be read again
+        can_change = file.is_file() and file not in BUILT_IN_POLICIES.values()  # a pipe cannot be read again
         return PolicyFile(os.path.abspath(file), _values(file), dict(options)) if can_change else None
     if before is None:
         return None
@@ -34,7 +34,7 @@ def describe_source(
     return PolicyFile(before.path, before.values, merged)
 
 
-def note_on_edited_policy(settings: Settings, out: Path) -> str:
+def note_on_edited_policy(settings: FolderSettings, out: Path) -> str:
     """Return "" if the file is gone, or has the applied values."""
     source = settings.policy_file
     if source is None or not os.path.isfile(source.path):

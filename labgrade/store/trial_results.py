@@ -19,12 +19,12 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission
-from labgrade.worker.run_folder import Plan, RunFolder, Stage
+from labgrade.worker.run_folder import RunFolder, RunPlan, Stage
 from labrpc.harness.wording import shown
-from labrun.isolated.protocol.machine_errors import is_machine_error
 from labrun.record import COSTLY, Record
-from labrun.tally import Tally
-from labrun.trial_id import Key
+from labrun.report.tally import Tally
+from labrun.run.isolated.protocol.machine_errors import is_machine_error
+from labrun.run.trial_id import TrialKey
 
 STAGES: tuple[Stage, ...] = ("trials", "hunt")
 
@@ -92,7 +92,7 @@ class Graded:
         """How often the machine was too busy to judge a trial of a test."""
         return sum(tally.unjudged.get(test, 0) for tally in self.tally.values())
 
-    def _read(self) -> Iterator[tuple[Plan, Record]]:
+    def _read(self) -> Iterator[tuple[RunPlan, Record]]:
         """Read all records of the submission's runs."""
         for folder in sorted(self.runs.glob("*")):
             run = RunFolder(folder)
@@ -108,7 +108,7 @@ class Graded:
         """All trials on record count, also if the policy asks for fewer by now."""
         tally = self.tally["trials"]
         counted = tally.count(test)
-        missing = sum(Key(test, trial) not in tally for trial in range(g.trials))
+        missing = sum(TrialKey(test, trial) not in tally for trial in range(g.trials))
         wanted = counted.known + missing
         return TrialCounts(wanted, missing, counted.passed, replace(g.scoring, trials=wanted).share(counted))
 
@@ -117,10 +117,10 @@ class Graded:
         names = (self.folder / f"earlier-{number}" for number in itertools.count(1))
         self.runs.rename(next(name for name in names if not name.exists()))
 
-    def records(self) -> dict[Stage, dict[Key, Record]]:
+    def records(self) -> dict[Stage, dict[TrialKey, Record]]:
         """Read the first verdict of each of the submission's trials, with the failures that were excused before it."""
-        verdicts: dict[Stage, dict[Key, Record]] = defaultdict(dict)
-        excused: dict[tuple[Stage, Key], tuple[str, ...]] = defaultdict(tuple)
+        verdicts: dict[Stage, dict[TrialKey, Record]] = defaultdict(dict)
+        excused: dict[tuple[Stage, TrialKey], tuple[str, ...]] = defaultdict(tuple)
         for plan, record in self._read():
             if record.cause == "load":
                 excused[plan.stage, record.key] += record.excused
@@ -157,12 +157,12 @@ class Block:
 
     graded: Graded
     stage: Stage
-    trials: Sequence[Key]
+    trials: Sequence[TrialKey]
     parts: Mapping[str, str] = field(default_factory=dict)  # of the tests, by their names
-    busy: set[Key] = field(default_factory=set)  # trials that the machine was too busy to judge
+    busy: set[TrialKey] = field(default_factory=set)  # trials that the machine was too busy to judge
 
     @property
-    def left(self) -> list[Key]:
+    def left(self) -> list[TrialKey]:
         """The trials without a record, except those for which the machine was too busy."""
         tally = self.graded.tally[self.stage]
         return [key for key in self.trials if key not in tally and key not in self.busy]

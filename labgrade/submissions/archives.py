@@ -26,13 +26,13 @@ from labgrade.submissions.safe_copy import (
     PIECE,
     SLACK,
     SPECIAL,
-    Copy,
     Reader,
     Refused,
+    SubmissionCopy,
     is_ignored,
 )
 from labrpc.harness.wording import one_line
-from labrun.isolated.protocol.machine_errors import is_machine_error
+from labrun.run.isolated.protocol.machine_errors import is_machine_error
 from labrun.solution.in_folder import PARTS_OF_ENVIRONMENT, SIGNS_OF_ENVIRONMENT
 
 Kind = Literal["zip", "tar", ""]
@@ -109,7 +109,7 @@ class _Member(NamedTuple):
     original: str = ""  # of a hard link: the path of an earlier member
 
 
-def list_members(copy: Copy, file: IO[bytes], kind: Kind) -> list[str]:
+def list_members(copy: SubmissionCopy, file: IO[bytes], kind: Kind) -> list[str]:
     """Return the paths in an archive. Raises Refused."""
     most = SLACK * copy.limits.entries
     with _refusing_errors(copy):
@@ -119,7 +119,7 @@ def list_members(copy: Copy, file: IO[bytes], kind: Kind) -> list[str]:
     return paths
 
 
-def unpack(copy: Copy, file: IO[bytes], kind: Kind, paths: Sequence[str], below: str, origin: Path) -> None:
+def unpack(copy: SubmissionCopy, file: IO[bytes], kind: Kind, paths: Sequence[str], below: str, origin: Path) -> None:
     """Add an archive's files to a copy, without environments. Raises Refused.
 
     `paths` come from `list_members`. `below` is the folder for the files: empty, or with a slash at its end.
@@ -135,7 +135,7 @@ def unpack(copy: Copy, file: IO[bytes], kind: Kind, paths: Sequence[str], below:
                 _add_member(copy, _resolve_link(copy, member, below), below + "/".join(parts), origin)
 
 
-def _resolve_link(copy: Copy, member: _Member, below: str) -> _Member:
+def _resolve_link(copy: SubmissionCopy, member: _Member, below: str) -> _Member:
     """Turn a hard link to a file of the copy into an ordinary member, as it is in a folder."""
     original = below + "/".join(_safe_parts(member.original))
     if original not in copy.files:
@@ -150,7 +150,7 @@ def _safe_parts(path: str) -> list[str]:
     return [part for part in path.split("/") if part not in ("", ".", "..")]
 
 
-def _add_member(copy: Copy, member: _Member, name: str, origin: Path) -> None:
+def _add_member(copy: SubmissionCopy, member: _Member, name: str, origin: Path) -> None:
     copy.count_entry(name.count("/") + 1)
     if member.is_folder:
         try:
@@ -166,7 +166,7 @@ def _add_member(copy: Copy, member: _Member, name: str, origin: Path) -> None:
 
 
 @contextlib.contextmanager
-def _refusing_errors(copy: Copy) -> Iterator[None]:
+def _refusing_errors(copy: SubmissionCopy) -> Iterator[None]:
     try:
         yield
     except _TooManyEntries:
@@ -180,12 +180,12 @@ def _refusing_errors(copy: Copy) -> Iterator[None]:
         raise Refused(f"{copy.label} is packed in an unusual way ({one_line(str(e))}): use ordinary zip") from None
 
 
-def _members(copy: Copy, file: IO[bytes], kind: Kind) -> Iterator[_Member]:
+def _members(copy: SubmissionCopy, file: IO[bytes], kind: Kind) -> Iterator[_Member]:
     file.seek(0)
     return _members_of_zip(copy, file) if kind == "zip" else _members_of_tar(copy, file)
 
 
-def _members_of_zip(copy: Copy, file: IO[bytes]) -> Iterator[_Member]:
+def _members_of_zip(copy: SubmissionCopy, file: IO[bytes]) -> Iterator[_Member]:
     with _open_zip(file, SLACK * copy.limits.entries) as whole:
         for info in whole.infolist():
             mode = info.external_attr >> 16 if info.create_system == 3 else 0  # 3: made on Unix
@@ -225,7 +225,7 @@ def _name_of(info: zipfile.ZipInfo) -> str:
     return info.filename.replace("\\", "/")  # some programs on Windows write backslashes
 
 
-def _members_of_tar(copy: Copy, file: IO[bytes]) -> Iterator[_Member]:
+def _members_of_tar(copy: SubmissionCopy, file: IO[bytes]) -> Iterator[_Member]:
     before = copy.decompressed
     stream = _Bounded(_decompressed(file), copy)
     with tarfile.open(mode="r|", fileobj=cast(IO[bytes], stream)) as whole:
@@ -264,7 +264,7 @@ def _verify_checksum(stream: Reader) -> None:
 class _Bounded:
     """A stream that raises Refused after a number of bytes, because a few compressed bytes can unpack to terabytes."""
 
-    def __init__(self, stream: Reader, copy: Copy) -> None:
+    def __init__(self, stream: Reader, copy: SubmissionCopy) -> None:
         self._stream = stream
         self._copy = copy
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from labgrade.submissions.safe_copy import is_ignored
-from labrun.version import RELEASE, running_python
+from labrun.installation.version import RELEASE, running_python
 
 
 def stamp_of(paths: Iterable[Path]) -> str:

@@ -11,12 +11,12 @@ from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
-from labgrade.submissions.safe_copy import MEGABYTE, Copy, Refused
+from labgrade.submissions.safe_copy import MEGABYTE, Refused, SubmissionCopy
 from labgrade.submissions.similar_submissions import long_outlines
 from labrpc.harness.wording import joined, listed, one_line
-from labrun.catalog import LABS, pieces_from
-from labrun.catalog.description import Piece
-from labrun.catalog.own import FILE_NAME
+from labrun.labs import LABS, pieces_from
+from labrun.labs.description import Piece
+from labrun.labs.own import FILE_NAME
 from labrun.solution.in_folder import LAB, TooMuchSource
 
 RESERVED = LAB - {lab.package for lab in LABS if lab.yields_parts}
@@ -51,7 +51,7 @@ class Choice(NamedTuple):
     how: str  # for people
 
 
-def find_work(copy: Copy, chosen: Collection[str] = ()) -> dict[str, Work]:
+def find_work(copy: SubmissionCopy, chosen: Collection[str] = ()) -> dict[str, Work]:
     """Return the work on each piece, by the piece's key. `chosen` are main files that the staff has chosen."""
     work = {piece: _find_piece(copy, piece, chosen) for piece in pieces_from(copy.piece)}
     for piece, found in work.items():
@@ -60,7 +60,7 @@ def find_work(copy: Copy, chosen: Collection[str] = ()) -> dict[str, Work]:
     return {piece.key: found for piece, found in work.items()}
 
 
-def _find_strays(copy: Copy, piece: Piece, work: Mapping[Piece, Work]) -> tuple[str, ...]:
+def _find_strays(copy: SubmissionCopy, piece: Piece, work: Mapping[Piece, Work]) -> tuple[str, ...]:
     """Return possible other versions of a piece, although their names or places make them no candidates."""
     folder = copy.folder
     accounted_for: set[bytes] = set()
@@ -90,7 +90,7 @@ def folder_of(work: Work) -> str:
     return posixpath.dirname(work.files[0]) or "."
 
 
-def _find_piece(copy: Copy, piece: Piece, chosen: Collection[str]) -> Work:
+def _find_piece(copy: SubmissionCopy, piece: Piece, chosen: Collection[str]) -> Work:
     folder, entry = copy.folder, piece.entry_points[0].name
     try:
         found = folder.find(piece)
@@ -120,7 +120,7 @@ def _find_piece(copy: Copy, piece: Piece, chosen: Collection[str]) -> Work:
     return Work(tuple(files), others, tuple(long_outlines(outlines)), is_untouched=main in untouched)
 
 
-def _why_missing(copy: Copy, piece: Piece) -> str:
+def _why_missing(copy: SubmissionCopy, piece: Piece) -> str:
     folder, entry = copy.folder, piece.entry_points[0]
     if not piece.is_one_file:
         lab = next(lab for lab in LABS if lab.subject == piece)
@@ -136,7 +136,7 @@ def _why_missing(copy: Copy, piece: Piece) -> str:
     return f"{copy.label} holds no Python file{why}: hand in {piece.usual_files[0]}"
 
 
-def describe_choice(copy: Copy, work: Work) -> Choice:
+def describe_choice(copy: SubmissionCopy, work: Work) -> Choice:
     """Describe the work on the first piece, and note the modules that an import does not find. Raises Refused."""
     if not work.files:
         raise Refused(work.reason)
@@ -155,7 +155,7 @@ def describe_choice(copy: Copy, work: Work) -> Choice:
     return Choice(solution, _path_in_lab(copy, path, imports) or ".", f"{one_line(name)} in {copy.label}")
 
 
-def _path_in_lab(copy: Copy, path: str, imports: Collection[str]) -> str:
+def _path_in_lab(copy: SubmissionCopy, path: str, imports: Collection[str]) -> str:
     """The path of a submission's solution in the student's folder of the lab, given its path in the submission."""
     piece = copy.piece
     sign_of_lab = f"{piece.package}/api.py" if piece.package else FILE_NAME

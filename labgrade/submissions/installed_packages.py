@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from labrun.lab_files import STUDENT_PACKAGES
+from labrun.installation.lab_files import STUDENT_PACKAGES
 from labrun.solution.in_folder import LAB
 from labrun.solution.needed_files import imported_by
 

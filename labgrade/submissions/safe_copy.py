@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import IO, Protocol
 
 from labrpc.harness.wording import one_line
-from labrun.catalog.description import Piece
-from labrun.isolated.protocol.machine_errors import is_machine_error
-from labrun.lab_files import PICTURES, SCENARIOS
+from labrun.installation.lab_files import PICTURES, SCENARIOS
+from labrun.labs.description import Piece
+from labrun.run.isolated.protocol.machine_errors import is_machine_error
 from labrun.solution.in_folder import Folder, parts_of_environment
 
 MEGABYTE = 1_000_000
@@ -70,7 +70,7 @@ class Reader(Protocol):
 
 
 @dataclass(frozen=True)
-class Limits:
+class SizeLimits:
     """How large a submission may be. With environments and ignored files, an archive may be ten times as large."""
 
     size: int = 50 * MEGABYTE  # bytes of all modules, and again of all other files
@@ -81,10 +81,10 @@ class Limits:
     sources: int = 2 * MEGABYTE  # of all Python files that are parsed; a megabyte takes a second or two
 
 
-class Copy:
+class SubmissionCopy:
     """A copy of a submission that is being made."""
 
-    limits = Limits()
+    limits = SizeLimits()
 
     def __init__(self, root: Path, piece: Piece) -> None:
         self.piece = piece  # that the submission should contain

@@ -25,12 +25,12 @@ from labgrade.submissions.export_names import group_files, parse_name, plain_nam
 from labgrade.submissions.find_solution import Work, describe_choice, find_work
 from labgrade.submissions.installed_packages import foreign_imports
 from labgrade.submissions.last_attempt import last_attempt
-from labgrade.submissions.safe_copy import Copy, Refused
+from labgrade.submissions.safe_copy import Refused, SubmissionCopy
 from labgrade.submissions.submission_copy import copy_submission
 from labrpc.harness.wording import one_line
-from labrun.catalog import DEFAULT_LAB
-from labrun.catalog.description import Piece
-from labrun.isolated.protocol.machine_errors import is_machine_error
+from labrun.labs import DEFAULT_LAB
+from labrun.labs.description import Piece
+from labrun.run.isolated.protocol.machine_errors import is_machine_error
 
 DEFAULT_PIECE = DEFAULT_LAB.subject
 
@@ -143,7 +143,7 @@ def examine(
     """
     s = replace(unexamined(name, files), piece=piece)
     with scratch_folder() as scratch:
-        copy = Copy(scratch, piece)
+        copy = SubmissionCopy(scratch, piece)
         try:
             attempt = last_attempt(files, preferred)
             s = replace(s, doubts=tuple(attempt.notes))
@@ -174,7 +174,7 @@ def examine(
     )
 
 
-def _with_solution(s: Submission, copy: Copy, chosen: Collection[str]) -> Submission:
+def _with_solution(s: Submission, copy: SubmissionCopy, chosen: Collection[str]) -> Submission:
     work = find_work(copy, chosen)
     try:
         choice = describe_choice(copy, work[s.piece.key])
@@ -188,13 +188,13 @@ def with_chosen(s: Submission, chosen: Collection[str]) -> Submission:
     graded = {work.files[0] for work in s.work.values() if work.files}
     if graded.issuperset(chosen) or not (s.kept_copy and s.kept_copy.is_dir()):
         return s
-    copy = Copy(s.kept_copy, s.piece)
+    copy = SubmissionCopy(s.kept_copy, s.piece)
     copy.label = s.label
     copy.files = {path.relative_to(copy.root).as_posix(): b"" for path in copy.root.rglob("*") if path.is_file()}
     return _with_solution(s, copy, chosen)
 
 
-def _has_late_work(s: Submission, copy: Copy) -> bool:
+def _has_late_work(s: Submission, copy: SubmissionCopy) -> bool:
     """Whether one of the graded files comes from an upload that the platform has marked as late."""
     origins = {copy.origins[name] for work in s.work.values() for name in work.files}
     late_uploads = [file.path for file in s.handed_in if file.name.late]
@@ -235,7 +235,7 @@ def take(submission: Submission, destination: Path) -> None:
     if submission.kept_copy:
         _copy_into(submission.kept_copy, destination)
         return
-    copy = Copy(destination, submission.piece)
+    copy = SubmissionCopy(destination, submission.piece)
     copy_submission(last_attempt(submission.handed_in).files, copy)
     if submission.digest not in ("", copy.digest()):
         raise Refused(f"{one_line(submission.path.name)} has changed since it was examined: grade it again")

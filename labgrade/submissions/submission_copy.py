@@ -31,8 +31,8 @@ from labgrade.submissions.safe_copy import (
     ARCHIVE,
     MEGABYTE,
     SLACK,
-    Copy,
     Refused,
+    SubmissionCopy,
     is_folder,
     is_ignored,
     make_folder,
@@ -51,7 +51,7 @@ class _Archive(NamedTuple):
     paths: list[str]  # of its members
 
 
-def copy_submission(files: Sequence[HandedInFile], copy: Copy) -> None:
+def copy_submission(files: Sequence[HandedInFile], copy: SubmissionCopy) -> None:
     """Copy the files of one attempt, of which the newest is the last. Raises Refused."""
     uploads = [file for file in files if not file.name.text] or files
     if len(uploads) < len(files):
@@ -77,7 +77,7 @@ def _is_module(name: str) -> bool:
     return without_python_suffix(name) is not None
 
 
-def _add_upload(upload: HandedInFile, copy: Copy) -> None:
+def _add_upload(upload: HandedInFile, copy: SubmissionCopy) -> None:
     if is_folder(upload.path):
         copy.add_folder(upload.path, f"{upload.name.file}/" if upload.name.file else "")
         return
@@ -91,7 +91,7 @@ def _add_upload(upload: HandedInFile, copy: Copy) -> None:
             copy.add_file(upload.path, upload.name.file)
 
 
-def _add_only_upload(upload: HandedInFile, copy: Copy) -> None:
+def _add_only_upload(upload: HandedInFile, copy: SubmissionCopy) -> None:
     """Copy an upload that is the whole submission, and so gives the copy its name."""
     name = upload.name.file or upload.path.name
     if is_folder(upload.path):
@@ -108,7 +108,7 @@ def _add_only_upload(upload: HandedInFile, copy: Copy) -> None:
         keep_as_only_file(copy, name)
 
 
-def keep_as_only_file(copy: Copy, name: str) -> None:
+def keep_as_only_file(copy: SubmissionCopy, name: str) -> None:
     """Put the only file of a copy in the place of its folder. Raises Refused if it is no Python file."""
     stem = without_python_suffix(name)
     if stem is None:
@@ -124,13 +124,13 @@ def keep_as_only_file(copy: Copy, name: str) -> None:
     copy.origins[copy.only_file] = copy.origins[name]
 
 
-def make_root(copy: Copy, name: str) -> None:
+def make_root(copy: SubmissionCopy, name: str) -> None:
     """Make the folder for the files of a copy."""
     copy.root /= _root_name(name)
     make_folder(copy.root)
 
 
-def _rename_root(copy: Copy, name: str) -> None:
+def _rename_root(copy: SubmissionCopy, name: str) -> None:
     copy.root = copy.root.rename(copy.root.with_name(_root_name(name)))
 
 
@@ -140,7 +140,7 @@ def _root_name(name: str) -> str:
     return name if is_importable and name not in RESERVED | sys.stdlib_module_names else "submission"
 
 
-def name_modules(copy: Copy) -> None:
+def name_modules(copy: SubmissionCopy) -> None:
     """Correct the names of files such as MINE.PY and mine.py.txt."""
     for name in sorted(copy.files):
         if _is_module(name) and not name.endswith(".py"):
@@ -149,7 +149,7 @@ def name_modules(copy: Copy) -> None:
             copy.renamed.setdefault(module, name)
 
 
-def _unpack_archives(copy: Copy) -> None:
+def _unpack_archives(copy: SubmissionCopy) -> None:
     examined: set[str] = set()
     for _ in range(MAX_NESTING):
         archives = _find_archives(copy, sorted(copy.files.keys() - examined))
@@ -166,7 +166,7 @@ def _unpack_archives(copy: Copy) -> None:
         _note_unreadable(copy, archive.name, Refused(f"{problem}: {copy.advice}"))
 
 
-def _find_archives(copy: Copy, names: Collection[str]) -> list[_Archive]:
+def _find_archives(copy: SubmissionCopy, names: Collection[str]) -> list[_Archive]:
     """Return the archives with Python files among some files of a copy, and note the unreadable ones."""
     is_alone = len(copy.files) == 1
     has_modules = any(map(_is_module, copy.files))
@@ -202,7 +202,7 @@ def _may_hold_python(path: str) -> bool:
     return _is_module(path) or ARCHIVE.search(path) is not None
 
 
-def _kind_of(copy: Copy, name: str) -> Kind:
+def _kind_of(copy: SubmissionCopy, name: str) -> Kind:
     with open(copy.root / name, "rb") as file:
         return kind_of_archive(file, name)
 
@@ -211,12 +211,12 @@ def _describe(kind: Kind, name: str) -> str:
     return f"the {kind} {one_line(name)}"
 
 
-def _note_unreadable(copy: Copy, name: str, refusal: Refused) -> None:
+def _note_unreadable(copy: SubmissionCopy, name: str, refusal: Refused) -> None:
     copy.skipped.append(name)
     copy.unreadable.append(str(refusal))
 
 
-def _unpack_in_place(copy: Copy, archive: _Archive) -> None:
+def _unpack_in_place(copy: SubmissionCopy, archive: _Archive) -> None:
     folder = posixpath.dirname(archive.name)
     if not folder:
         copy.label = _describe(archive.kind, archive.name)
@@ -231,7 +231,7 @@ def _unpack_in_place(copy: Copy, archive: _Archive) -> None:
             raise
 
 
-def _unpack_into_folder(copy: Copy, archive: _Archive) -> None:
+def _unpack_into_folder(copy: SubmissionCopy, archive: _Archive) -> None:
     label = copy.label
     folder = folder_for_archive(copy, archive.name)
     copy.label = _describe(archive.kind, archive.name)
@@ -245,7 +245,7 @@ def _unpack_into_folder(copy: Copy, archive: _Archive) -> None:
     copy.label = label
 
 
-def folder_for_archive(copy: Copy, name: str) -> str:
+def folder_for_archive(copy: SubmissionCopy, name: str) -> str:
     """Return the name of a new folder for the files of an archive in a copy."""
     folder = ARCHIVE.sub("", name)
     has_rival = any(posixpath.basename(other) == copy.piece.usual_files[0] for other in copy.files)

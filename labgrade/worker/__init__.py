@@ -1,1 +1,1 @@
-"""The grader's side of a worker process (labrun.worker): the folder through which both exchange data."""
+"""The grader's side of a worker process (labrun.check.worker): the folder through which both exchange data."""

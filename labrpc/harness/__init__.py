@@ -12,15 +12,15 @@ from labrpc.harness.failures import LabFailure
 if TYPE_CHECKING:
     from labrpc.harness.config import Config, Trial
     from labrpc.harness.group import Group
-    from labrpc.harness.observer import Observer
+    from labrpc.harness.observer import TrialObserver
     from labrpc.harness.persister import Persister
 
-__all__ = ["Config", "Group", "LabFailure", "Observer", "Persister", "Trial"]
+__all__ = ["Config", "Group", "LabFailure", "Persister", "Trial", "TrialObserver"]
 
 _MODULES = {
     "Config": "config",
     "Group": "group",
-    "Observer": "observer",
+    "TrialObserver": "observer",
     "Persister": "persister",
     "Trial": "config",
 }

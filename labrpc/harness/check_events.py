@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable
 from typing import Self
 
-from labrpc.harness.observer import CheckProgress, Observer
+from labrpc.harness.observer import CheckProgress, TrialObserver
 
 __tracebackhide__ = True
 
@@ -24,27 +24,27 @@ Report = Callable[[int, CheckProgress, str], None]
 class Checks:
     """The checks of one test. Create it in the test's thread."""
 
-    def __init__(self, observer: Observer) -> None:
+    def __init__(self, observer: TrialObserver) -> None:
         self._report = observer.checked
         self._numbers = itertools.count(1)
         self._test = threading.get_ident()
-        self._latest = Check(None, 0, "", "ended")  # of the test's own thread
+        self._latest = RunningCheck(None, 0, "", "ended")  # of the test's own thread
 
-    def begin(self, name: str, success: CheckProgress = "passed") -> Check:
+    def begin(self, name: str, success: CheckProgress = "passed") -> RunningCheck:
         """Return a check, in any thread. `success` is its last step if it does not fail."""
-        check = Check(self._report, next(self._numbers), name, success)
+        check = RunningCheck(self._report, next(self._numbers), name, success)
         if threading.get_ident() == self._test:
             self._latest = check
         return check
 
-    def step(self, name: str) -> Check:
+    def step(self, name: str) -> RunningCheck:
         """Return a check without a verdict, such as a pause. It is not reported in other checks or other threads."""
         if threading.get_ident() == self._test and not self._latest.is_running:
             return self.begin(name, "ended")
-        return Check(None, 0, name, "ended")
+        return RunningCheck(None, 0, name, "ended")
 
 
-class Check:
+class RunningCheck:
     """One call of a method such as checkOneLeader."""
 
     def __init__(self, report: Report | None, number: int, name: str, success: CheckProgress) -> None:

@@ -30,7 +30,7 @@ from labrpc.harness.stacks.thread_report import describe_hang
 from labrpc.harness.stacks.thread_shortage import explain_thread_shortage, is_thread_shortage
 from labrpc.harness.stacks.threads import Stacks, ThreadExit, describe_exception, innermost_line, server_at
 from labrpc.harness.trial import TIME_LIMIT as TIME_LIMIT
-from labrpc.harness.trial import BaseTrial, Figures, LogLine, LogLineKind, Note, Stalls
+from labrpc.harness.trial import BaseTrial, Figures, LogLine, LogLineKind, NoteText, Stalls
 from labrpc.harness.without_kill import Crasher, threads_of
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -288,7 +288,7 @@ class Cluster:
     def _note(self, event: str, kind: LogLineKind = "", server: int | None = None) -> None:
         """Add a line to the log, and show it to the observer."""
         self._log(event, kind, server)
-        self._observer.noted(Note(event, kind))
+        self._observer.noted(NoteText(event, kind))
 
     def _log(self, event: str, kind: LogLineKind, server: int | None = None) -> None:
         self._trial.events.append(LogLine(self.seconds(), event, kind, server))

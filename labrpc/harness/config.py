@@ -21,7 +21,7 @@ A test fails in these ways:
 - Clean-up fails the test if a Kill has not returned after 10 s, and names the line where it hangs.
 
 Other calls into the solution that never return are noticed by the code that runs the trial
-(labrun.watchers.hang_watchdog, labsim).
+(labrun.run.watchers.hang_watchdog, labsim).
 
 All random choices of the harness come from `random.Random(f"{seed}:network")` and `random.Random(f"{seed}:config")`.
 Tests use the second one, as `cfg.rng`. Times are in seconds, unless a name contains ms.
@@ -35,7 +35,7 @@ from typing import Any, Self, cast
 
 from labrpc.harness.cluster import Cluster
 from labrpc.harness.group import Group
-from labrpc.harness.observer import Observer
+from labrpc.harness.observer import TrialObserver
 from labrpc.harness.trial import BaseTrial, Host, Makers
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -50,7 +50,7 @@ class Trial(BaseTrial):
         makers: Makers,
         seed: str,
         out: Callable[[str], None],
-        observer: Observer | None = None,
+        observer: TrialObserver | None = None,
         *,
         virtual: bool = False,
         host: Host | None = None,

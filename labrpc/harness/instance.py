@@ -1,7 +1,7 @@
 """A server or client that the solution has made, and the calls into it that have not returned.
 
 The harness notes each call into the solution, so that the code that runs the trial can fail a call that hangs
-(labrun.watchers.hang_watchdog). It need not read any stack while calls return in time.
+(labrun.run.watchers.hang_watchdog). It need not read any stack while calls return in time.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 import labrpc
 from labrpc.harness.instance import Instance
-from labrpc.harness.observer import Observer
+from labrpc.harness.observer import TrialObserver
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -31,7 +31,7 @@ class Links:
     An end works while both sides are connected, its sender has not crashed, and the test has not forbidden it.
     """
 
-    def __init__(self, net: labrpc.Network, observer: Observer, routes: Routes) -> None:
+    def __init__(self, net: labrpc.Network, observer: TrialObserver, routes: Routes) -> None:
         self._net = net
         self._routes = routes
         self._observer = observer

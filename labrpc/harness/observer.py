@@ -12,7 +12,7 @@ __tracebackhide__ = True
 CheckProgress = Literal["began", "retry", "passed", "failed", "ended"]
 
 
-class Observer(labrpc.Observer, Protocol):
+class TrialObserver(labrpc.Observer, Protocol):
     """Methods that the harness calls at each event of a trial.
 
     As with labrpc.Observer, the thread in which the event happens calls the method. The method must return quickly and
@@ -93,5 +93,5 @@ class Observer(labrpc.Observer, Protocol):
         """The trial failed. `background` means that the next method of Config will raise the failure."""
 
 
-class NoObserver(Observer):
+class NoObserver(TrialObserver):
     """Ignores all events."""

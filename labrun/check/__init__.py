@@ -5,10 +5,10 @@ selection      the selected tests, by their parts, and the files on which their 
 checks         the kinds of runs: the tests, a hunt or inspections, the race detector, isolated servers, real threads
 queue          the trials that "Done" needs, in the order in which they run
 runner         runs the queue on all cores, until it is empty or the check must stop
-jobs           a job is a session of pytest in a worker (labrun.worker)
+jobs           a job is a session of pytest in a worker (labrun.check.worker)
 workers        the processes, each of which runs one job after another
 interruptions  signals and changed files, which end the check early
-results        this check's entries and verdicts, and their connection to the store (labrun.result_store)
+results        this check's entries and verdicts, and their connection to the store (labrun.check.result_store)
 entries        what a record shows, and which entries belong to one mistake
 listing        the report of each mistake, and their index
 live_view      the output while the check runs: the checklist and the reports

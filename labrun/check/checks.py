@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from labrun.catalog import PARTS
-from labrun.result_store import Result
-from labrun.scoring import Policy
-from labrun.trial_id import TrialId, hunt_of
+from labrun.check.result_store import StoredResult
+from labrun.labs import PARTS
+from labrun.report.scoring import Policy
+from labrun.run.trial_id import TrialId, hunt_of
 
 MAX_INSPECTED = 3  # tests of a part without a hunt
 
@@ -23,7 +23,7 @@ class Check:
     options: tuple[str, ...]  # as in Result.way
     row: str  # its line of the checklist
     manner: str  # for sentences about a test
-    spares_tests: bool = False  # whether "Done" needs no trial of `Part.spared`
+    needs_only_broad_tests: bool = False  # whether "Done" needs no trial of `SelectedPart.narrow_tests`
     is_graded: bool = False  # whether the policy's grader has this kind of clock, and uses the race detector or not
 
     @property
@@ -34,8 +34,10 @@ class Check:
 TESTS = Check("tests", ("--sim",), "tests", "in virtual time")
 STEPS = Check("steps", ("--sim", "--inspect"), "wrong steps", "in virtual time")
 HUNT = Check("hunt", (), "walks", "in a hunt")
-RACE = Check("race", ("--race",), "data races", "with the race detector", spares_tests=True)
-ISOLATED = Check("isolated", ("--sim", "--isolate"), "isolated servers", "with isolated servers", spares_tests=True)
+RACE = Check("race", ("--race",), "data races", "with the race detector", needs_only_broad_tests=True)
+ISOLATED = Check(
+    "isolated", ("--sim", "--isolate"), "isolated servers", "with isolated servers", needs_only_broad_tests=True
+)
 REAL = Check("real", (), "real threads", "on real threads")  # its trials mostly wait, so they run beside the others
 
 
@@ -49,9 +51,9 @@ def checks_for(
     """
     mode = policy.mode if policy else ""
     tests, race, real = replace(TESTS, is_graded=mode == "sim"), RACE, REAL
-    isolated = replace(ISOLATED, spares_tests=not may_share_state)
+    isolated = replace(ISOLATED, needs_only_broad_tests=not may_share_state)
     if mode == "race":
-        race = replace(RACE, spares_tests=False, is_graded=True)
+        race = replace(RACE, needs_only_broad_tests=False, is_graded=True)
         isolated = replace(isolated, options=("--race", "--isolate"))
     elif mode == "real":
         real = replace(REAL, options=("--isolate",) if can_isolate else (), is_graded=True)
@@ -59,7 +61,7 @@ def checks_for(
     return {check.name: check for check in checks}
 
 
-def check_for(problem: Result, checks: Sequence[Check]) -> Check:
+def check_for(problem: StoredResult, checks: Sequence[Check]) -> Check:
     """Return the check that is most like the way in which a problem ran, of those that run its test."""
     by_name = {check.name: check for check in checks}
     if problem.is_real and REAL.name in by_name:
@@ -85,7 +87,7 @@ class WrittenScenario(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Part:
+class SelectedPart:
     """The selected tests of one part of the lab."""
 
     name: str  # "" for a student's tests without a marker
@@ -98,7 +100,7 @@ class Part:
     walks: int = 0  # that "Done" needs; none without a hunt
     trials: int = 1  # these two as in the catalog
     broad_tests: tuple[str, ...] = ()
-    spared: frozenset[str] = frozenset()  # the lab's other tests, if there are broad ones
+    narrow_tests: frozenset[str] = frozenset()  # the lab's other tests, if there are broad ones
 
     @property
     def title(self) -> str:

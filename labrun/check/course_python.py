@@ -11,8 +11,8 @@ from pathlib import Path
 import msgspec
 
 from labrpc.harness.stacks.source_files import no_syntax_warnings
-from labrun.lab_files import HOME, MANIFEST
-from labrun.version import running_python, version_numbers
+from labrun.installation.lab_files import HOME, MANIFEST
+from labrun.installation.version import running_python, version_numbers
 
 PEP_649 = (3, 14)  # from this version on, Python evaluates an annotation only when a program asks for it
 # ruff's names for an undefined name, an import that only type checkers make, and a string in a union.

@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 
-from labrun.check.checks import Check, Part
-from labrun.mistakes import Occurrence, failure_in
+from labrun.check.checks import Check, SelectedPart
+from labrun.check.worker.exchange import WorkerOutcome
 from labrun.record import without_numbers
-from labrun.stored_finding import LEAK, StoredFinding, warning_of
-from labrun.worker.exchange import Outcome
+from labrun.report.mistakes import Occurrence, failure_in
+from labrun.report.stored_finding import LEAK, StoredFinding, warning_of
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -34,7 +34,7 @@ class Entry(Occurrence):
         return self.finding.place or next(iter(self.finding.lines), "")
 
 
-def entries_of(outcome: Outcome, part: Part, check: Check, position: int) -> Iterator[Entry]:
+def entries_of(outcome: WorkerOutcome, part: SelectedPart, check: Check, position: int) -> Iterator[Entry]:
     record = outcome.record
     entry = partial(Entry, part=part.name, check=check, position=position, reported_rules=outcome.reported_rules)
     steps = record.found_by("inspection")
@@ -51,7 +51,7 @@ def entries_of(outcome: Outcome, part: Part, check: Check, position: int) -> Ite
     yield entry(finding, record, failure.symptom, stands_alone=is_own_decision)
 
 
-def _warnings(outcome: Outcome) -> Iterator[StoredFinding]:
+def _warnings(outcome: WorkerOutcome) -> Iterator[StoredFinding]:
     """Yield the warnings that need an action. Apart from leaks, a class of Python's warnings covers many mistakes."""
     for finding in (*outcome.record.all_findings, *(warning_of("", text, "python") for text in outcome.warnings)):
         line = next(iter(finding.lines), "")

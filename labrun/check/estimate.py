@@ -9,9 +9,9 @@ from typing import Literal, get_args
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Check
 from labrun.check.entries import Entry
 from labrun.check.results import Results
-from labrun.scoring import Counted, PaperRules, Policy, cost_of_hunt
-from labrun.tally import Verdict, verdict_of
-from labrun.trial_id import hunt_of
+from labrun.report.scoring import Counted, PaperRules, Policy, cost_of_hunt
+from labrun.report.tally import Verdict, verdict_of
+from labrun.run.trial_id import hunt_of
 
 Cost = Literal["costs points", "may cost points", "costs no points"]
 

@@ -1,4 +1,4 @@
-"""A job is a few trials, or a hunt: an ordinary session of pytest in a worker (labrun.worker)."""
+"""A job is a few trials, or a hunt: an ordinary session of pytest in a worker (labrun.check.worker)."""
 
 from __future__ import annotations
 
@@ -10,29 +10,29 @@ from typing import NamedTuple
 
 import msgspec
 
-from labrun.check.checks import HUNT, Check, Part
+from labrun.check.checks import HUNT, Check, SelectedPart
 from labrun.check.queue import Item
-from labrun.check.workers import Workers
-from labrun.items.lifecycle.claims import Answer
-from labrun.record import from_line
-from labrun.scenario import Tried
-from labrun.trial_id import Key
-from labrun.worker.exchange import (
+from labrun.check.worker.exchange import (
     CURRENT,
     OUTCOMES,
     UNEXPLAINED,
-    Outcome,
     Skip,
     Task,
+    WorkerOutcome,
     worker_arguments,
 )
+from labrun.check.workers import WorkerPool
+from labrun.hunt.scenario import Tried
+from labrun.record import from_line
+from labrun.run.trial_id import TrialKey
+from labrun.session.items.claims import EarlierExplanation
 
 # In a worker, these plugins would overwrite the data that the user's last run has saved in pytest's cache.
 UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")
 # These signals come from outside, so the running trial is not blamed. A crash has other signals, such as SIGSEGV.
 KILLING_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP")
 
-_decoder = msgspec.json.Decoder(Outcome | Tried | Skip)
+_decoder = msgspec.json.Decoder(WorkerOutcome | Tried | Skip)
 
 
 @dataclass(frozen=True, eq=False)
@@ -44,12 +44,12 @@ class Job:
     settings: tuple[str, ...] = ()  # the options of pytest and of the project, such as ("-W", "error")
     written: Mapping[str, list[str]] = field(default_factory=dict)  # as in Task
     # Earlier jobs have recorded these symptoms already, so this job need not record them again.
-    recorded: Mapping[str, Answer] = field(default_factory=dict)
+    recorded: Mapping[str, EarlierExplanation] = field(default_factory=dict)
     # --check has reported these already. A trial continues past them, to find other mistakes.
     reported_rules: frozenset[str] = frozenset()
 
     @property
-    def part(self) -> Part:
+    def part(self) -> SelectedPart:
         return self.items[0].part
 
     @property
@@ -82,7 +82,7 @@ class Job:
         return [*words, *self.settings, f"--seed={self.first_seed}"]
 
 
-def ends_item(outcome: Outcome | Tried | Skip) -> bool:
+def ends_item(outcome: WorkerOutcome | Tried | Skip) -> bool:
     """A hunt's item goes on after the report of a scenario, and after one of its cases."""
     if isinstance(outcome, Tried):
         return not outcome.situation
@@ -93,7 +93,7 @@ class EarlyEnd(NamedTuple):
     """The reason why a job has ended before all of its trials had an outcome."""
 
     description: str
-    crash: tuple[Item, Outcome] | None  # the running trial's failure, unless the process was killed
+    crash: tuple[Item, WorkerOutcome] | None  # the running trial's failure, unless the process was killed
     is_refused: bool = False  # whether pytest has ended by itself before the first trial
 
 
@@ -107,7 +107,7 @@ class RunningJob:
     def __init__(
         self,
         job: Job,
-        workers: Workers,
+        workers: WorkerPool,
         arguments: Sequence[str],
         addresses: Mapping[str, str],
         project: Sequence[str] = (),
@@ -115,7 +115,7 @@ class RunningJob:
         self.job = job
         self.waiting = list(job.items)  # those that have not ended
         addresses = {} if job.check == HUNT else addresses
-        self._items = {Key(addresses.get(item.test, item.test), job.number_of(item)): item for item in job.items}
+        self._items = {TrialKey(addresses.get(item.test, item.test), job.number_of(item)): item for item in job.items}
         self._workers = workers
         self._worker = workers.take(is_real=job.check.is_real)
         self._folder = self._worker.folder / f"job{self._worker.jobs}"
@@ -136,36 +136,36 @@ class RunningJob:
     def has_ended(self) -> bool:
         return self._worker.status is not None
 
-    def news(self) -> list[tuple[Item, Outcome | Tried | Skip]]:
+    def news(self) -> list[tuple[Item, WorkerOutcome | Tried | Skip]]:
         """Return the outcomes since the last call, each with its item."""
         *lines, self._unread = (self._unread + self._outcomes.read()).split(b"\n")
-        news: list[tuple[Item, Outcome | Tried | Skip]] = []
+        news: list[tuple[Item, WorkerOutcome | Tried | Skip]] = []
         for outcome in map(_decoder.decode, lines):
             item = self._item_of(outcome)
             if item is None:  # the end of a hunt repeats what it has reported
                 continue
-            if isinstance(outcome, Outcome):
+            if isinstance(outcome, WorkerOutcome):
                 outcome = self._renamed(item, outcome)
             news.append((item, outcome))
             if ends_item(outcome):
                 self.waiting.remove(item)
         return news
 
-    def _item_of(self, outcome: Outcome | Tried | Skip) -> Item | None:
+    def _item_of(self, outcome: WorkerOutcome | Tried | Skip) -> Item | None:
         """Return the waiting item of an outcome. A hunt runs its items in their order."""
         if isinstance(outcome, Tried) or self.job.check == HUNT:
             return self.waiting[0] if self.waiting else None
         item = self._items[outcome.key]
         return item if item in self.waiting else None
 
-    def _renamed(self, item: Item, outcome: Outcome) -> Outcome:
+    def _renamed(self, item: Item, outcome: WorkerOutcome) -> WorkerOutcome:
         seed = self.job.first_seed if item.check == HUNT else item.seed
         return msgspec.structs.replace(outcome, record=outcome.record.changed(test=item.test, trial=seed))
 
-    def unexplained(self) -> tuple[Item, Outcome] | None:
+    def unexplained(self) -> tuple[Item, WorkerOutcome] | None:
         """Return the failure that the worker is explaining, if there is one."""
         try:
-            outcome = msgspec.json.decode((self._folder / UNEXPLAINED).read_bytes(), type=Outcome)
+            outcome = msgspec.json.decode((self._folder / UNEXPLAINED).read_bytes(), type=WorkerOutcome)
         except OSError:
             return None
         item = self._item_of(outcome)
@@ -179,11 +179,11 @@ class RunningJob:
         description = f"pytest ended with status {status}:\n{self._worker.last_lines()}"
         current = self._folder / CURRENT
         record = from_line(current.read_bytes()) if current.exists() else None
-        item = self._item_of(Outcome(record)) if record else None
+        item = self._item_of(WorkerOutcome(record)) if record else None
         if record is None or item is None:
             return EarlyEnd(description, None, is_refused=record is None)
         message = f"{record.message} (exit status {status})"
-        crash = Outcome(record.changed(message=message), f"{message}\n{self._worker.last_lines()}")
+        crash = WorkerOutcome(record.changed(message=message), f"{message}\n{self._worker.last_lines()}")
         return EarlyEnd(description, (item, self._renamed(item, crash)))
 
     def close(self) -> None:

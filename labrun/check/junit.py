@@ -6,13 +6,13 @@ from collections.abc import Iterator
 
 import pytest
 
-from labrun.check.screen import Screen
-from labrun.layout.sections import FULL_HEIGHT
+from labrun.check.screen import CheckSummary
+from labrun.report.sections import FULL_HEIGHT
 
 WIDTH = 120  # characters
 
 
-def junit_reports(screen: Screen) -> Iterator[pytest.TestReport]:
+def junit_reports(screen: CheckSummary) -> Iterator[pytest.TestReport]:
     """Yield the cases. The verdict passes only with "Done", and is skipped after another check with status 0."""
     reports = []
     for mistake in screen.listing.mistakes:

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from labrpc.harness.wording import joined, shown
 from labrun.check.checks import HUNT
 from labrun.check.entries import Entry
-from labrun.layout.sections import fit_failure, rows_of, with_next_step
-from labrun.layout.wrapping import wrap
-from labrun.trials_table import table
+from labrun.report.sections import fit_failure, rows_of, with_next_step
+from labrun.report.sentences import wrap
+from labrun.report.trials_table import table
 
 MAX_SUMMARY = 150  # characters of a message in the index
 NAMES_OF_KINDS = {"slow duty": "slow in a liveness check"}  # scripts read the stored kinds, which cannot change

@@ -12,7 +12,7 @@ from labrun.check.entries import Entry
 from labrun.check.listing import Listing, Mistake
 from labrun.check.queue import EARLIER_FAILURES, Item
 from labrun.check.runner import Runner
-from labrun.items.hunts.checklist import Line, State, count_states, line_of
+from labrun.session.hunts.checklist import ChecklistLine, State, count_states, line_of
 
 # On several cores, a later item may fail a moment before a simpler one. So a mistake waits for the items before it.
 MAX_WAIT = 1.0  # s
@@ -23,7 +23,7 @@ class LiveView:
     """Follows a runner. After `max_mistakes` it shows nothing more; 0 means no limit."""
 
     runner: Runner
-    write: Callable[[Line], None]
+    write: Callable[[ChecklistLine], None]
     width: int
     height: int  # of a report
     max_mistakes: int = 0
@@ -64,7 +64,11 @@ class LiveView:
             if self.listing.has_better_report(mistake):
                 self._show(mistake, ", with more evidence")
             elif rows := [row for row in mistake.other_failures(self.width) if row not in shown]:
-                self.write(Line("\n".join([f"- more about mistake {mistake.number} -".center(self.width, "-"), *rows])))
+                self.write(
+                    ChecklistLine(
+                        "\n".join([f"- more about mistake {mistake.number} -".center(self.width, "-"), *rows])
+                    )
+                )
 
     def progress(self) -> str:
         """Say what is running."""
@@ -104,17 +108,17 @@ class LiveView:
     def _show(self, mistake: Mistake, addition: str = "") -> None:
         self._shown_rows[mistake.number] = mistake.other_failures(self.width)
         colour = "yellow" if mistake.best.level == "warning" else "red"
-        self.write(Line(f" {mistake.title}{addition} ".center(self.width, "="), colour))
-        self.write(Line("\n".join(mistake.report(self.width, self.height))))
+        self.write(ChecklistLine(f" {mistake.title}{addition} ".center(self.width, "="), colour))
+        self.write(ChecklistLine("\n".join(mistake.report(self.width, self.height))))
         if not self.is_full:
-            self.write(Line(""))
+            self.write(ChecklistLine(""))
 
 
 def _position_of(group: Sequence[Entry]) -> int:
     return min(entry.position for entry in group)
 
 
-def _line_of_row(items: Sequence[Item], *, has_mistakes: bool) -> Line:
+def _line_of_row(items: Sequence[Item], *, has_mistakes: bool) -> ChecklistLine:
     """A mistake may keep a scenario from its situation. Otherwise the design has ruled that situation out."""
     first = items[0]
     states: Counter[State] = Counter(item.state or "not run" for item in items)

@@ -1,7 +1,8 @@
 """The queue of --check: all trials that "Done" needs, in a fixed order.
 
-The trials that find most for each second come first, as `bench_check kinds` measures it. `Plan.items` has the order.
-The queue depends only on the selected tests, the policy and the stored problems. It knows no clock and no process.
+The trials that find most for each second come first, as `bench_check kinds` measures it. `ItemMaker.items` has the
+order. The queue depends only on the selected tests, the policy and the stored problems. It knows no clock and no
+process.
 
 There is one rule for earlier failures, which are the store's problems. They come first, each with its own seed and
 options, and stay stored until they have passed. A failure of this very code must pass with all its seeds, and at least
@@ -14,11 +15,22 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, STEPS, TESTS, Check, Part, WrittenScenario, check_for
-from labrun.items.hunts.checklist import State
-from labrun.result_store import Result, SavedScenario
-from labrun.scoring import Policy
-from labrun.trial_id import hunt_of
+from labrun.check.checks import (
+    HUNT,
+    ISOLATED,
+    RACE,
+    REAL,
+    STEPS,
+    TESTS,
+    Check,
+    SelectedPart,
+    WrittenScenario,
+    check_for,
+)
+from labrun.check.result_store import SavedScenario, StoredResult
+from labrun.report.scoring import Policy
+from labrun.run.trial_id import hunt_of
+from labrun.session.hunts.checklist import State
 
 EARLIER_FAILURES, MORE_SEEDS = "earlier failures", "more seeds"  # lines of the checklist
 MIN_PASSES = 3  # a guess
@@ -29,7 +41,7 @@ BATCHES_PER_CORE = 2  # of each stage of a part. More would cost time for starti
 class Repetition:
     """The stored problems of one test or one scenario in one mode."""
 
-    problems: Sequence[Result]  # the newest first
+    problems: Sequence[StoredResult]  # the newest first
     settings: tuple[str, ...]  # their options of pytest, unless pytest now refuses these
     is_of_this_code: bool
     items: list[Item] = field(default_factory=list)
@@ -39,7 +51,7 @@ class Repetition:
 class Item:
     """A trial of a test, a written scenario with all its cases, a walk, or a stored scenario."""
 
-    part: Part
+    part: SelectedPart
     check: Check
     test: str  # or the name of a hunt
     seed: int
@@ -65,10 +77,10 @@ class Item:
 
 
 @dataclass
-class Plan:
+class ItemMaker:
     """Makes the items of a check. The trials of a test have the seeds from `first_seed` on."""
 
-    parts: Sequence[Part]
+    parts: Sequence[SelectedPart]
     checks: Mapping[str, Check]
     policy: Policy | None
     first_seed: int
@@ -115,30 +127,32 @@ class Plan:
 
     # --- stages ---
 
-    def _written(self, part: Part, scenarios: Iterable[WrittenScenario]) -> list[Item]:
+    def _written(self, part: SelectedPart, scenarios: Iterable[WrittenScenario]) -> list[Item]:
         test, batch = hunt_of(part.name), object()
         return [
             Item(part, HUNT, test, self.first_seed, (each.part, each.subject), written=each.name, batch=batch)
             for each in scenarios
         ]
 
-    def _sweeps(self, part: Part) -> list[Item]:
+    def _sweeps(self, part: SelectedPart) -> list[Item]:
         sweeps = [each for each in part.written if each.is_long]
         return self._in_batches(self._written(part, sorted(sweeps, key=lambda each: each.part != part.name)))
 
-    def _walks(self, part: Part, number: int) -> list[Item]:
+    def _walks(self, part: SelectedPart, number: int) -> list[Item]:
         return self._trials(part, HUNT, dict.fromkeys(part.tests_of(HUNT), number))
 
-    def _first_trial(self, part: Part, check: Check | None) -> list[Item]:
+    def _first_trial(self, part: SelectedPart, check: Check | None) -> list[Item]:
         return self._trials(part, check, dict.fromkeys(part.tests_of(check)[:1], 1)) if check else []
 
-    def _all_tests(self, part: Part, check: Check | None) -> list[Item]:
+    def _all_tests(self, part: SelectedPart, check: Check | None) -> list[Item]:
         if check is None:
             return []
-        tests = [test for test in part.tests_of(check) if not (check.spares_tests and test in part.spared)]
+        tests = [
+            test for test in part.tests_of(check) if not (check.needs_only_broad_tests and test in part.narrow_tests)
+        ]
         return self._trials(part, check, dict.fromkeys(tests, 1))
 
-    def _as_graded(self, part: Part) -> list[Item]:
+    def _as_graded(self, part: SelectedPart) -> list[Item]:
         """Return the trials that are missing until each graded test has run as often as in grading."""
         policy = self.policy
         if policy is None:
@@ -149,7 +163,7 @@ class Plan:
         trials = self._trials(part, check, dict.fromkeys(graded, policy.scoring.trials), row)
         return trials + (self._walks(part, policy.walks) if graded and policy.hunt_cost else [])
 
-    def _trials(self, part: Part, check: Check, totals: Mapping[str, int], row: str = "") -> list[Item]:
+    def _trials(self, part: SelectedPart, check: Check, totals: Mapping[str, int], row: str = "") -> list[Item]:
         """Return the trials that some tests lack for their `totals`. Each test has one before any has two."""
         items = []
         for test, total in totals.items():
@@ -170,14 +184,16 @@ class Plan:
 
     # --- earlier failures ---
 
-    def repetitions(self, part: Part, problems: Mapping[str, Sequence[Result]], version: str) -> list[Item]:
+    def repetitions(
+        self, part: SelectedPart, problems: Mapping[str, Sequence[StoredResult]], version: str
+    ) -> list[Item]:
         """Return the items for the stored problems of a part, given by test, the newest first.
 
         They have the order of the other items, so that a mistake which is still there comes first again.
         """
         items = []
         for test, of_test in problems.items():
-            by_subject: dict[object, list[Result]] = {}
+            by_subject: dict[object, list[StoredResult]] = {}
             for problem in of_test:
                 by_subject.setdefault(problem.subject, []).append(problem)
             for group in by_subject.values():
@@ -191,7 +207,7 @@ class Plan:
 
         return sorted(items, key=place)
 
-    def _repeating(self, part: Part, test: str, problems: Sequence[Result], version: str) -> list[Item]:
+    def _repeating(self, part: SelectedPart, test: str, problems: Sequence[StoredResult], version: str) -> list[Item]:
         newest = problems[0]
         check = check_for(newest, [check for check in self.checks.values() if test in part.tests_of(check)])
         repetition = Repetition(problems, newest.settings, any(each.version == version for each in problems))
@@ -212,7 +228,7 @@ class Plan:
         return repetition.items
 
 
-def _seeds_to_repeat(problems: Sequence[Result], version: str, check: Check, *, has_one_seed: bool) -> list[int]:
+def _seeds_to_repeat(problems: Sequence[StoredResult], version: str, check: Check, *, has_one_seed: bool) -> list[int]:
     current = [problem.seed for problem in problems if problem.version == version]
     if check.is_real:  # a seed does not repeat the schedule there, so only the number of trials matters
         return list(range(current[0], current[0] + MIN_PASSES)) if current else [problems[0].seed]

@@ -12,24 +12,24 @@ from typing import NamedTuple, get_args
 
 import msgspec
 
-from labrun.check.checks import HUNT, TESTS, Check, Part
+from labrun.check.checks import HUNT, TESTS, Check, SelectedPart
 from labrun.check.entries import Entry, entries_of
 from labrun.check.queue import Item
-from labrun.items.hunts.checklist import State
-from labrun.items.lifecycle.claims import Answer
-from labrun.mistakes import Level, by_mistake
-from labrun.result_store import Result, ResultStore, kind_of_message
-from labrun.scenario import Tried
-from labrun.tally import Tally, Verdict, verdict_of
-from labrun.trial_id import portable
-from labrun.watchers.polling import Polling
-from labrun.worker.exchange import Outcome
+from labrun.check.result_store import ResultStore, StoredResult, kind_of_message
+from labrun.check.worker.exchange import WorkerOutcome
+from labrun.hunt.scenario import Tried
+from labrun.report.mistakes import Level, by_mistake
+from labrun.report.tally import Tally, Verdict, verdict_of
+from labrun.run.trial_id import portable
+from labrun.run.watchers.polling import Polling
+from labrun.session.hunts.checklist import State
+from labrun.session.items.claims import EarlierExplanation
 
 MAX_NOTES = 20
 
 
-class Subject(NamedTuple):
-    """How the store identifies the code that the tests of a part run; see Result."""
+class CodeUnderTest(NamedTuple):
+    """How the store identifies the code that the tests of a part run; see StoredResult."""
 
     solution: str
     version: str
@@ -45,7 +45,7 @@ class Results:
     def __init__(
         self,
         store: ResultStore,
-        subjects: Mapping[str, Subject],
+        subjects: Mapping[str, CodeUnderTest],
         addresses: Mapping[str, str],
         settings: tuple[str, ...] = (),
         run: str = "",
@@ -56,18 +56,18 @@ class Results:
         self.entries: list[Entry] = []  # the first one with each key
         self.notes: dict[str, None] = {}  # about what the trials could not check, and hints
         self.polling: Polling | None = None  # of the inspected trial that a longer sleep would speed up most
-        self.recorded: dict[str, dict[str, Answer]] = {}  # by part, for Job.recorded
+        self.recorded: dict[str, dict[str, EarlierExplanation]] = {}  # by part, for Job.recorded
         # By a rule that has an entry: the trials that have broken it, too, and gone on. These have no entry.
         self.later_breaks: dict[str, set[tuple[Check, str, Verdict]]] = {}
         self._store, self._subjects, self._addresses = store, subjects, addresses
         self._tallies: dict[str, Tally] = {}  # by check. A trial's number is its seed
         self._passes: Counter[tuple[str, str]] = Counter()  # of tests and walks, by check and test
         self._written: dict[tuple[str, str], dict[str, bool]] = {}  # by hunt and name: Result.is_reached by situation
-        self._stored: list[tuple[Part, Result]] = []  # the passes that count
+        self._stored: list[tuple[SelectedPart, StoredResult]] = []  # the passes that count
 
     # --- the store ---
 
-    def load_passes(self, parts: Sequence[Part], checks: Iterable[Check]) -> None:
+    def load_passes(self, parts: Sequence[SelectedPart], checks: Iterable[Check]) -> None:
         """Count the passes of earlier checks of the same code."""
         places = {
             (*self._subjects[part.name], self._address(test), check.options): (part, check, test)
@@ -80,19 +80,19 @@ class Results:
                 self._count_pass(*place, result)
                 self._add_notes(result.notes)
 
-    def problems_in(self, part: Part) -> dict[str, list[Result]]:
+    def problems_in(self, part: SelectedPart) -> dict[str, list[StoredResult]]:
         """Return the stored problems of each test and of the hunt, the newest first."""
         problems = self._store.problems_of(self._subjects[part.name].solution)
         tests = [*part.tests, *part.tests_of(HUNT)]
         return {test: [each for each in problems if each.test == self._address(test)] for test in tests}
 
-    def version_of(self, part: Part) -> str:
+    def version_of(self, part: SelectedPart) -> str:
         return self._subjects[part.name].version
 
-    def remove(self, problems: Iterable[Result]) -> None:
+    def remove(self, problems: Iterable[StoredResult]) -> None:
         self._store.remove(problems)
 
-    def keep_passes_for(self, subjects: Mapping[str, Subject]) -> None:
+    def keep_passes_for(self, subjects: Mapping[str, CodeUnderTest]) -> None:
         """Let the passes count for a context that the check itself has changed, as when the solution writes a log."""
         for part, result in self._stored:
             if subjects[part.name].context != result.context:
@@ -101,16 +101,16 @@ class Results:
     def _address(self, test: str) -> str:
         return portable(self._addresses.get(test, test))
 
-    def _result(self, item: Item, seed: int, **fields: object) -> Result:
+    def _result(self, item: Item, seed: int, **fields: object) -> StoredResult:
         subject = self._subjects[item.part.name]
         settings = item.repeats.settings if item.repeats else self.settings
         test = self._address(item.test)
-        result = Result(solution=subject.solution, version=subject.version, test=test, way=item.way, seed=seed)
+        result = StoredResult(solution=subject.solution, version=subject.version, test=test, way=item.way, seed=seed)
         return msgspec.structs.replace(result, settings=settings, **fields)
 
     # --- new results ---
 
-    def add_entries(self, item: Item, outcome: Outcome, position: int) -> list[Entry]:
+    def add_entries(self, item: Item, outcome: WorkerOutcome, position: int) -> list[Entry]:
         """Return the entries of a trial or a scenario, keep the new ones, and store it if it must run again."""
         record = outcome.record
         self.recorded.setdefault(item.part.name, {}).update(outcome.recorded)
@@ -132,7 +132,7 @@ class Results:
             self._store.add(problem)
         return entries
 
-    def add_trial(self, item: Item, outcome: Outcome, entries: Sequence[Entry]) -> State:
+    def add_trial(self, item: Item, outcome: WorkerOutcome, entries: Sequence[Entry]) -> State:
         """Count a test's trial, whose entries have been added. Return its state."""
         record = outcome.record
         verdict = verdict_of(record)
@@ -168,7 +168,7 @@ class Results:
             self._store.add(result)
             self._count_pass(item.part, item.check, item.test, result)
 
-    def _count_pass(self, part: Part, check: Check, test: str, result: Result) -> None:
+    def _count_pass(self, part: SelectedPart, check: Check, test: str, result: StoredResult) -> None:
         self._stored.append((part, result))
         if result.written:
             self._written.setdefault((test, result.written), {})[result.situation] = result.is_reached
@@ -202,13 +202,13 @@ class Results:
         """Whether a test has failed its own checks in a plain trial. After a broken rule, its next trials go on."""
         return "failure" in self.tally(TESTS).verdicts.get(test, {}).values()
 
-    def is_unwritten(self, part: Part) -> bool:
+    def is_unwritten(self, part: SelectedPart) -> bool:
         """Whether a part's first test has failed in all trials so far, so that the student has much left to write."""
         if part.tests[0] in part.scenarios or not part.is_whole:
             return False
         return set(self.tally(TESTS).verdicts.get(part.tests[0], {}).values()) == {"failure"}
 
-    def reached(self, parts: Sequence[Part]) -> Sequence[Part]:
+    def reached(self, parts: Sequence[SelectedPart]) -> Sequence[SelectedPart]:
         """Return the parts up to the first one that is not written yet. The later ones build on it."""
         reached = []
         for part in parts:
@@ -217,12 +217,12 @@ class Results:
                 break
         return reached
 
-    def entries_in(self, part: Part) -> list[Entry]:
+    def entries_in(self, part: SelectedPart) -> list[Entry]:
         """Return a part's entries: the worst first, and then in the order of the queue."""
         entries = [entry for entry in self.entries if entry.part == part.name]
         return sorted(entries, key=lambda entry: (get_args(Level).index(entry.level), entry.position))
 
-    def reported_rules(self, part: Part) -> frozenset[str]:
+    def reported_rules(self, part: SelectedPart) -> frozenset[str]:
         """Return the rules for which a part has a failure."""
         rules: set[str] = set()
         for entry in self.entries_in(part):
@@ -230,12 +230,12 @@ class Results:
                 rules.update(entry.record.broken_rules[:1])  # the first one has failed the trial
         return frozenset(rules)
 
-    def has_failed(self, part: Part, test: str = "") -> bool:
+    def has_failed(self, part: SelectedPart, test: str = "") -> bool:
         """Whether a part, or one of its tests, has a failure among its entries."""
         failures = (entry for entry in self.entries if entry.part == part.name and entry.level == "failure")
         return any(test in ("", entry.record.test) for entry in failures)
 
-    def groups(self, parts: Sequence[Part], shown: Sequence[Entry] = ()) -> list[list[Entry]]:
+    def groups(self, parts: Sequence[SelectedPart], shown: Sequence[Entry] = ()) -> list[list[Entry]]:
         """Return the entries of each mistake, the earliest part first.
 
         One entry is enough for an unwritten part and the parts after it, unless the check has `shown` more.

@@ -9,23 +9,22 @@ from pathlib import Path
 
 import pytest
 
-from labrun.catalog import LABS
-from labrun.catalog.description import Lab
-from labrun.catalog.description import Part as DescribedPart
-from labrun.catalog.own import FILE_NAME
-from labrun.check.checks import Part, WrittenScenario, name_in_check
-from labrun.check.results import Subject
-from labrun.command_line.collection import names_in_part
-from labrun.command_line.pytest_settings import setting_words
-from labrun.command_line.settings import get_settings
+from labrun.check.checks import SelectedPart, WrittenScenario, name_in_check
+from labrun.check.result_store import StoredSolution, digest
+from labrun.check.results import CodeUnderTest
 from labrun.hunt.plan import hunts_of
-from labrun.items.identities import TRIAL
-from labrun.result_store import StoredSolution, digest
-from labrun.scoring import Policy
+from labrun.installation.version import lab_version, running_python
+from labrun.labs import LABS
+from labrun.labs.description import Lab, Part
+from labrun.labs.own import FILE_NAME
+from labrun.labs.tools import tools_of
+from labrun.report.scoring import Policy
+from labrun.session.command_line.collection import names_in_part
+from labrun.session.command_line.pytest_settings import setting_words
+from labrun.session.command_line.settings import get_settings
+from labrun.session.items.identities import TRIAL
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.needed_files import files_of_test
-from labrun.trials.tools import tools_of
-from labrun.version import lab_version, running_python
 
 CODE = (".py", ".toml")  # the suffixes of files that are no data
 CONFTEST = "conftest.py"
@@ -43,11 +42,11 @@ class SelectedTests:
             self._items.setdefault(item.stash[TRIAL].part, []).append(item)
         self.labs = {name: lab_of_item(own[0]) for name, own in self._items.items()}  # by part
         order = dict.fromkeys([*(part.name for lab in (*LABS, *self.labs.values()) for part in lab.parts), ""])
-        self.parts: list[Part] = []
+        self.parts: list[SelectedPart] = []
         for name in filter(self._items.__contains__, order):
             self.parts.append(self._part(name))
 
-    def _part(self, name: str) -> Part:
+    def _part(self, name: str) -> SelectedPart:
         lab, items = self.labs[name], self._items[name]
 
         def as_written(item: pytest.Item) -> tuple[bool, bool, Path, int]:
@@ -61,7 +60,7 @@ class SelectedTests:
         of_lab = set(names_in_part(name)).difference(lab.optional_tests) if has_hunt else set()
         is_whole = of_lab <= set(tests) if has_hunt else bool(name) and not self._config.option.keyword
         broad_tests = described.broad_tests if described and is_whole else ()
-        return Part(
+        return SelectedPart(
             name,
             tests,
             scenarios=frozenset(_name_of(item) for item in items if item.stash[TRIAL].is_scenario),
@@ -70,9 +69,9 @@ class SelectedTests:
             joint_rules=rules.joint if rules else frozenset(),
             written=self._written_scenarios(name) if has_hunt and is_whole else (),
             walks=hunts_of(lab)[name].walks_for_done if has_hunt and is_whole else 0,
-            trials=described.trials if described else DescribedPart.trials,
+            trials=described.trials if described else Part.trials,
             broad_tests=broad_tests,
-            spared=frozenset(of_lab.difference(broad_tests) if broad_tests else ()),
+            narrow_tests=frozenset(of_lab.difference(broad_tests) if broad_tests else ()),
         )
 
     def _written_scenarios(self, name: str) -> tuple[WrittenScenario, ...]:
@@ -97,21 +96,21 @@ class SelectedTests:
         """Return the files of the solutions and the tests, without their data."""
         return {file for part in self.parts for file in self._files_of(part) if file.suffix in CODE}
 
-    def subjects(self) -> dict[str, Subject]:
+    def subjects(self) -> dict[str, CodeUnderTest]:
         """Return the store's name for the code of each part. An edit of a later lab leaves the earlier ones alone."""
         config, solutions = self._config, get_settings(self._config).solutions
         subjects = {}
         for part in self.parts:
             solution = StoredSolution.of(solutions.of(self.labs[part.name]), config.rootpath)
             context = [lab_version(), running_python(), setting_words(config), _digests(self._files_of(part))]
-            subjects[part.name] = Subject(*solution, digest(context))
+            subjects[part.name] = CodeUnderTest(*solution, digest(context))
         return subjects
 
-    def _labs_of(self, part: Part) -> set[Lab]:
+    def _labs_of(self, part: SelectedPart) -> set[Lab]:
         """Tests without a part may belong to several labs."""
         return {self.labs[part.name]} if part.name else set(map(lab_of_item, self._items[part.name]))
 
-    def _files_of(self, part: Part) -> set[Path]:
+    def _files_of(self, part: SelectedPart) -> set[Path]:
         solutions = get_settings(self._config).solutions
         files = {file for lab in self._labs_of(part) for solution in solutions.of(lab) for file in solution.files()}
         return files | _files_of_tests({item.path for item in self._items[part.name]}, self._config.rootpath)

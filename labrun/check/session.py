@@ -14,32 +14,32 @@ from pathlib import Path
 import pytest
 
 from labrpc.harness.wording import listed
-from labrun.catalog import LABS
 from labrun.check.checks import HUNT, checks_for
 from labrun.check.course_python import NoRuff, syntax_errors_in_grading
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, RunningJob
 from labrun.check.junit import junit_reports
 from labrun.check.live_view import LiveView
-from labrun.check.queue import Plan
+from labrun.check.queue import ItemMaker
+from labrun.check.result_store import store_of
 from labrun.check.results import Results
 from labrun.check.runner import Runner
-from labrun.check.screen import Screen
+from labrun.check.screen import CheckSummary
 from labrun.check.selection import SelectedTests, lab_of_item
-from labrun.check.workers import Workers
-from labrun.command_line import pytest_internals
-from labrun.command_line.collection import is_named, unstarted_labs
-from labrun.command_line.handout import is_optional, read_policy
-from labrun.command_line.options import get_option
-from labrun.command_line.pytest_settings import project_words, settings_in
-from labrun.command_line.seeds import begin_run
-from labrun.command_line.settings import get_settings, terminal_width
-from labrun.cores import usable_cores
-from labrun.items.hunts.checklist import Line
-from labrun.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
-from labrun.layout.code_rows import colour_code
-from labrun.layout.sections import FULL_HEIGHT
-from labrun.result_store import store_of
+from labrun.check.workers import WorkerPool
+from labrun.installation import pytest_internals
+from labrun.installation.cores import usable_cores
+from labrun.labs import LABS
+from labrun.report.code_rows import colour_code
+from labrun.report.sections import FULL_HEIGHT
+from labrun.session.command_line.collection import is_named, unstarted_labs
+from labrun.session.command_line.handout import is_optional, read_policy
+from labrun.session.command_line.options import get_option
+from labrun.session.command_line.pytest_settings import project_words, settings_in
+from labrun.session.command_line.seeds import begin_run
+from labrun.session.command_line.settings import get_settings, terminal_width
+from labrun.session.hunts.checklist import ChecklistLine
+from labrun.session.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.solution.stateless_modules import may_keep_state
 
 SECONDS_BETWEEN_LINES = 0.25  # of progress
@@ -57,8 +57,8 @@ class CheckSession:
         self._paths = list(config.args) if config.args_source is config.ArgsSource.ARGS else []
         self._selection = [*self._paths, *_words("-m", config.option.markexpr), *_words("-k", config.option.keyword)]
         self._cores = getattr(config.option, "numprocesses", None) or usable_cores()
-        self._screen: Screen | None = None
-        self._workers = Workers(prefers_real_threads=self._policy is not None and self._policy.mode == "real")
+        self._screen: CheckSummary | None = None
+        self._workers = WorkerPool(prefers_real_threads=self._policy is not None and self._policy.mode == "real")
         self._workers.prepare(min(self._cores, PREPARED_WORKERS))
         config.add_cleanup(self._workers.close)
         self._began = time.monotonic()
@@ -102,7 +102,7 @@ class CheckSession:
         selected = {item.stash[TRIAL].part for item in items}
         return [name for name in later if name in selected and any(lab.part(name) for lab in graded_labs)]
 
-    def _check(self, tests: SelectedTests) -> Screen:
+    def _check(self, tests: SelectedTests) -> CheckSummary:
         config, s = self._config, get_settings(self._config)
         assert s.check is not None
         interruptions = Interruptions(tests.code())  # before the files are read
@@ -112,7 +112,7 @@ class CheckSession:
         results = Results(store, tests.subjects(), tests.addresses, s.of_pytest, begin_run(store, s.seeds, ()))
         if get_option(config, "--seed") is None:
             results.load_passes(tests.parts, checks.values())
-        plan = Plan(tests.parts, checks, self._policy, s.seeds.first, self._cores)
+        plan = ItemMaker(tests.parts, checks, self._policy, s.seeds.first, self._cores)
         seconds = None if s.check == math.inf else s.check
         runner = Runner(plan, results, lambda job: self._start(job, tests.addresses), interruptions, seconds)
         is_verbose = config.get_verbosity() > 0
@@ -124,14 +124,16 @@ class CheckSession:
             errors = []
             results.notes[str(e)] = None
         if errors and view.max_mistakes:
-            return Screen(runner, view.listing, s.repeatable, self._selection, has_stopped=True, syntax_errors=errors)
+            return CheckSummary(
+                runner, view.listing, s.repeatable, self._selection, has_stopped=True, syntax_errors=errors
+            )
         with interruptions.catching_signals(), contextlib.closing(self._workers):
             runner.run(lambda: self._goes_on(view))
         if not interruptions.has_file_changed():
             results.keep_passes_for(tests.subjects())
         view.finish()
         self._erase_progress()
-        return Screen(
+        return CheckSummary(
             runner,
             view.listing,
             s.repeatable,
@@ -188,7 +190,7 @@ class CheckSession:
             self._shown_at = now
         return not view.is_full
 
-    def _write(self, line: Line) -> None:
+    def _write(self, line: ChecklistLine) -> None:
         if reporter := self._reporter:
             self._erase_progress()
             markup = {line.colour: True} if line.colour else {}
@@ -214,7 +216,7 @@ class CheckSession:
         if reporter := self._reporter:
             pytest_internals.replace_last_line(reporter, lambda: self._show(reporter, screen))
 
-    def _show(self, reporter: pytest.TerminalReporter, screen: Screen) -> None:
+    def _show(self, reporter: pytest.TerminalReporter, screen: CheckSummary) -> None:
         signal = screen.runner.interruptions.signal_name
         title = f"lab: checked for {time.monotonic() - self._began:.0f} s{signal and f', until {signal}'}"
         reporter.write_sep("=", title, **{screen.colour: True})

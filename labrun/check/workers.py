@@ -1,4 +1,4 @@
-"""The processes that run the jobs of --check (labrun.worker.serve).
+"""The processes that run the jobs of --check (labrun.check.worker.serve).
 
 Starting Python, importing pytest and instrumenting a solution take longer than most trials. So a worker that has
 finished a job in virtual time gets the next one.
@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import Any
 
 from labrpc.harness.wording import shown
-from labrun.isolated.protocol.processor import WORKER_NUMBER
-from labrun.worker import serve
+from labrun.check.worker import serve
+from labrun.run.isolated.protocol.processor import WORKER_NUMBER
 
 MAX_JOBS = 40  # of a worker, because pytest keeps some memory of each session
 NICENESS = 15
@@ -93,7 +93,7 @@ def _start(environment: dict[str, str], output: int, *, can_wait: bool) -> subpr
     return process
 
 
-class Workers:
+class WorkerPool:
     """Lends workers to jobs. With `prefers_real_threads`, the workers for virtual time run at a lower priority."""
 
     def __init__(self, *, prefers_real_threads: bool = False) -> None:

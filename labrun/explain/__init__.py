@@ -18,10 +18,10 @@ from labrpc.harness.failures import LabFailure
 from labrpc.harness.wording import shown
 from labrun.explain.reruns import rerun
 from labrun.record import cause_of
-from labrun.stored_finding import NO_FAILURE, StoredFinding, likely_cause
-from labrun.trials.busy_machine import TooBusy
-from labrun.trials.trial_result import TrialResult
-from labrun.trials.trial_settings import LabTest
+from labrun.report.stored_finding import NO_FAILURE, StoredFinding, likely_cause
+from labrun.run.busy_machine import TooBusy
+from labrun.run.trial_result import TrialResult
+from labrun.run.trial_settings import LabTest
 from labwatch.findings.finding import no_cause, no_facts
 
 SELF_EXPLANATORY = ("exit", "forbidden")  # a call such as breakpoint() has cut the trial short, so all else is missing

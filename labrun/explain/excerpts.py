@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from labrpc.harness.stacks.source_files import head_of, is_docstring
 from labrpc.harness.wording import one_line
 from labrun.explain.sanitizing import sanitize_facts
-from labrun.stored_finding import Excerpt, Note, Statement
+from labrun.report.stored_finding import Excerpt, Note, Statement
 
 if TYPE_CHECKING:
     from labwatch import Journal

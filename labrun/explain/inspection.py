@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from labrpc.harness.wording import shown
 from labrun.explain.stored_form import store_wrong_step
-from labrun.stored_finding import StoredFinding
-from labrun.trials.evidence import has_facts
-from labrun.trials.trial_result import TrialResult
+from labrun.report.stored_finding import StoredFinding
+from labrun.run.evidence import has_facts
+from labrun.run.trial_result import TrialResult
 
 MAX_FINDINGS = 20  # of a trial
 

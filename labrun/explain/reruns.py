@@ -12,11 +12,11 @@ from typing import Any
 
 from labrpc.harness.failures import kind_of
 from labrun.record import cause_of, message_of, without_numbers
-from labrun.trials.evidence import has_facts
-from labrun.trials.floods import first_flood
-from labrun.trials.trial_result import TrialResult
-from labrun.trials.trial_run import run_trial
-from labrun.trials.trial_settings import LabTest, Window
+from labrun.run.evidence import has_facts
+from labrun.run.floods import first_flood
+from labrun.run.trial_result import TrialResult
+from labrun.run.trial_run import run_trial
+from labrun.run.trial_settings import LabTest, Window
 from labwatch import Journal
 
 __tracebackhide__ = True

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.wording import shown
-from labrun.stored_finding import FoundBy, StoredFinding
+from labrun.report.stored_finding import FoundBy, StoredFinding
 from labsim.modules.time_shims import CLOCK_STARTS
 from labwatch import Journal
 from labwatch.findings.finding import Family, Finding

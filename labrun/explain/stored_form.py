@@ -9,9 +9,9 @@ from labrpc.harness.wording import shown
 from labrun.explain.excerpts import make_excerpts
 from labrun.explain.sanitizing import sanitize_facts, stored
 from labrun.record import cause_of
-from labrun.stored_finding import NO_FAILURE, ShownCode, StoredFinding, likely_cause
-from labrun.trials.evidence import has_facts, line_at
-from labrun.trials.trial_result import TrialResult
+from labrun.report.stored_finding import NO_FAILURE, ShownCode, StoredFinding, likely_cause
+from labrun.run.evidence import has_facts, line_at
+from labrun.run.trial_result import TrialResult
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
 from labwatch.findings.finding import Finding, no_cause, no_facts

@@ -19,12 +19,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Self
 
-from labrpc.harness.observer import Observer
+from labrpc.harness.observer import TrialObserver
 from labrpc.harness.stacks.threads import server_at
 from labrpc.harness.wording import MAX_TEXT, shown
-from labrun.command_line.pytest_internals import is_capture_file
 from labrun.guards.output_limit import MAX_KEPT, keep_end
-from labrun.watchers.frame_copies import drop_copies
+from labrun.installation.pytest_internals import is_capture_file
+from labrun.run.watchers.frame_copies import drop_copies
 
 __tracebackhide__ = True
 
@@ -32,7 +32,7 @@ __tracebackhide__ = True
 class OutputCapture:
     """Copies sys.stdout and sys.stderr to an observer. `get_ident` returns the current thread, simulated or real."""
 
-    def __init__(self, observer: Observer | None, get_ident: Callable[[], int]) -> None:
+    def __init__(self, observer: TrialObserver | None, get_ident: Callable[[], int]) -> None:
         self._observer = observer
         self._get_ident = get_ident
         self._streams = {name: _Stream(self, getattr(sys, name)) for name in ("stdout", "stderr")}

@@ -34,7 +34,9 @@ from labsim.code_origin import is_in_world
 
 __tracebackhide__ = True
 
-_LAUNCHER = "labrun.isolated.judge.launcher"  # the judge's world calls it, but the folders of its sandbox must be real
+_LAUNCHER = (
+    "labrun.run.isolated.judge.launcher"  # the judge's world calls it, but the folders of its sandbox must be real
+)
 _REAL_OPEN = os.open
 
 T = TypeVar("T")

@@ -1,15 +1,22 @@
-"""Let a solution use `logging` on real threads as in a program of its own. (Simulated worlds have their own `logging`.)
+"""Keep a solution's use of `logging` apart from pytest's.
 
-pytest adds handlers to the root logger, and then `logging.basicConfig` has no effect. And a solution is loaded anew for
+On real threads, the solution may use `logging` as in a program of its own; simulated worlds have their own module.
+Otherwise pytest's handlers on the root logger would disable `logging.basicConfig`. And a solution is loaded anew for
 each trial, so its loggers would collect one more handler each time.
+
+A hidden run stays out of pytest's handlers. It still formats each line, or it would take another course.
 """
 
 from __future__ import annotations
 
 import contextlib
+import functools
 import logging
 from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from typing import Any
+
+__tracebackhide__ = True
 
 
 @contextlib.contextmanager
@@ -60,3 +67,23 @@ def _loggers() -> list[logging.Logger]:
 def _is_no_exit(record: logging.LogRecord) -> bool:
     """False for a pool's report of the SystemExit with which the harness ends a worker that has outlived Kill."""
     return not (record.exc_info and isinstance(record.exc_info[1], SystemExit))
+
+
+@contextmanager
+def logs_discarded() -> Iterator[None]:
+    """Discard the records that reach the root logger of the process."""
+    with ExitStack() as restore:
+        for handler in logging.root.handlers:  # they receive the records of each world's root logger
+            if "emit" not in vars(handler):
+                restore.callback(delattr, handler, "emit")
+                vars(handler)["emit"] = functools.partial(_format_only, handler)
+        yield
+
+
+def _format_only(handler: logging.Handler, record: logging.LogRecord) -> None:
+    """Format a record if the handler would: that calls `__str__` of the solution's objects, which may take a lock."""
+    if isinstance(handler, logging.StreamHandler):
+        try:
+            handler.format(record)
+        except Exception:
+            handler.handleError(record)

@@ -13,7 +13,7 @@ lab's generator has drawn. Each runs in its own simulated world, under the lab's
     shrink     make a failing walk shorter
     printing   print a scenario as a file with a lab test
 
-`labrun.items.hunt_items` makes an item of pytest for each written scenario, and one for a part's walks.
+`labrun.session.hunts.hunt_items` makes an item of pytest for each written scenario, and one for a part's walks.
 
 **A seed is enough to repeat a scenario,** with the same solution and version. No scenario depends on an earlier one,
 and each has a seed with which a hunt begins with it (`Target.seed_for`). The clock decides only when a hunt stops.

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from random import Random
 
 import labgob
-from labrun.trials.stalls import StallLine, Stalls
+from labrun.run.stalls import SimulatedStalls, StallLine
 from labwatch import journal as j
 
 # These three values are guesses. A walk draws one share, and each of its stalls draws one length.
@@ -31,7 +31,7 @@ class Activity:
     _loads: dict[tuple[str, bool], set[frozenset[str]]] = field(default_factory=lambda: defaultdict(set))
 
     @classmethod
-    def of(cls, journal: j.Journal | None, stalls: Stalls | None) -> Activity:
+    def of(cls, journal: j.Journal | None, stalls: SimulatedStalls | None) -> Activity:
         """Read a finished run. Decoding is slow, so decode only one request for each method and size."""
         if journal is None or stalls is None:
             return cls()

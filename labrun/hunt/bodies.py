@@ -1,4 +1,4 @@
-"""The two kinds of scenario as the bodies of a test (labrun.trials.virtual_time.Body)."""
+"""The two kinds of scenario as the bodies of a test (labrun.run.virtual_time.Body)."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from types import CodeType
 from typing import Any
 
 from labrpc.harness.failures import LabFailure
+from labrun.hunt.scenario import Arguments
 from labrun.hunt.walks import FINISH, Lines, Walks
 from labrun.hunt.written import Function
 from labrun.record import message_of
-from labrun.scenario import Arguments
-from labrun.trials.trial_run import TrialRun
+from labrun.run.trial_run import TrialRun
 
 __tracebackhide__ = True
 

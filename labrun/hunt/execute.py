@@ -16,22 +16,22 @@ from typing import Any, Literal
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.explain import explain
+from labrun.explain.similar_failure import symptom_of
 from labrun.hunt.activity import Activity
 from labrun.hunt.bodies import ScenarioBody, WalkBody, WrittenBody
 from labrun.hunt.plan import Plan, hunts_of
+from labrun.hunt.scenario import Scenario
 from labrun.hunt.walks import FINISH, tidy
 from labrun.hunt.written import Learned, Written
 from labrun.record import Cause, cause_of, message_of, without_numbers
-from labrun.scenario import Scenario
+from labrun.run.stalls import StallLine
+from labrun.run.trial_id import hunt_of
+from labrun.run.trial_result import MAX_FILES, TrialResult
+from labrun.run.trial_run import run_trial
+from labrun.run.trial_settings import TrialSettings, Window
+from labrun.run.watchers.rule_check import PaperBroken
 from labrun.solution.locate import SolutionError
 from labrun.solution.solutions import Solutions
-from labrun.trial_id import hunt_of
-from labrun.trials.similar_failure import symptom_of
-from labrun.trials.stalls import StallLine
-from labrun.trials.trial_result import MAX_FILES, TrialResult
-from labrun.trials.trial_run import run_trial
-from labrun.trials.trial_settings import TrialSettings, Window
-from labrun.watchers.rule_check import PaperBroken
 from labsim import Unsupported
 from labsim.scheduler.core import Schedule
 from labwatch.source import Source

@@ -7,8 +7,8 @@ import inspect
 
 from labrpc.harness.stacks.source_files import parse
 from labrun.hunt.execute import Outcome, Target
+from labrun.hunt.scenario import Scenario
 from labrun.hunt.written import Written
-from labrun.scenario import Scenario
 
 
 def as_test(target: Target, outcome: Outcome) -> str:

@@ -22,8 +22,8 @@ from collections.abc import Callable, Container, Iterator
 from dataclasses import dataclass, field
 
 from labrun.hunt.execute import Outcome, Target, execute
+from labrun.hunt.scenario import Scenario
 from labrun.hunt.walks import Lines, Walks, pause_in, sleep, tidy
-from labrun.scenario import Scenario
 
 SEEDS_TRIED = (1, 5)  # for each candidate in the first pass, and in the second. Five is a guess
 SHORT_PAUSES = (0.01, 0.2, 1.0)  # s that replace a pause of more than twice their length

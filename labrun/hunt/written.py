@@ -23,8 +23,8 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 
-from labrun.scenario import Arguments, Scenario
-from labrun.trials.stalls import NO_LINE
+from labrun.hunt.scenario import Arguments, Scenario
+from labrun.run.stalls import NO_LINE
 
 Function = Callable[..., object]
 F = TypeVar("F", bound=Function)

@@ -6,7 +6,7 @@ as a folder of any name, or without one, and the package P is the lab's. So, whi
 - `from P.messages import Role` finds `messages.py` beside the solution. It is the same module as `.messages`, so both
   give the same classes. The lab's own modules keep their names (`lab_files.LAB_MODULES`).
 - A module's name may be stored composed (é) or decomposed (e and an accent, as macOS does), whatever the import says.
-- A module has the source with which the run began (labrun.pinned_files).
+- A module has the source with which the run began (labrun.solution.pinned_files).
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
-from labrun.lab_files import LAB_MODULES
-from labrun.pinned_files import PINNED, PinnedLoader
+from labrun.installation.lab_files import LAB_MODULES
+from labrun.solution.pinned_files import PINNED, PinnedLoader
 
 
 class _Aliases(MetaPathFinder, Loader):

@@ -21,9 +21,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from labrun.catalog import LABS, PIECES
-from labrun.catalog.description import Piece
-from labrun.lab_files import (
+from labrun.installation.lab_files import (
     HOME,
     LAB_MODULES,
     PACKAGES,
@@ -33,9 +31,11 @@ from labrun.lab_files import (
     has_references,
     module_of,
 )
+from labrun.labs import LABS, PIECES
+from labrun.labs.description import Piece
 from labrun.solution.needed_files import imported_by, with_modules
 from labrun.solution.parsed_file import Outline, ParsedFile, outline_of
-from labrun.toml_text import parse_toml
+from labrun.solution.toml_text import parse_toml
 
 LAB = frozenset((*PACKAGES, "labgrade", "tests", "conftest"))
 """The names of the lab's own packages and modules."""
@@ -61,7 +61,7 @@ class TooMuchSource(Exception):
     """A folder has more Python than its limit allows to parse."""
 
 
-class Found(NamedTuple):
+class Candidates(NamedTuple):
     """The main files of a piece's candidates, those in the usual places first."""
 
     candidates: Sequence[str] = ()
@@ -144,7 +144,7 @@ class Folder:
         top = _common_folder(self._all)
         return [name for name in self.python if not re.search(r"(^|/)(tests/|test_[^/]*$)", name.removeprefix(top))]
 
-    def find(self, piece: Piece) -> Found:
+    def find(self, piece: Piece) -> Candidates:
         """Apply the rules at the top of this module."""
         search = self._files_with_entry if piece.is_one_file else self._folders_with_entry
         certain, doubtful = search(piece, self.without_tests() or self.python)
@@ -170,7 +170,7 @@ class Folder:
         is_decided = bool(named) or len(candidates) == 1
         if not is_decided and own and len(usual) == 1:
             is_decided = self._outranks(piece, *candidates)
-        return Found(candidates, candidates[0] if is_decided else "", usual, bool(own))
+        return Candidates(candidates, candidates[0] if is_decided else "", usual, bool(own))
 
     def _given_outlines(self, piece: Piece, name: str) -> tuple[Outline, ...]:
         """Return the outlines of an unchanged candidate."""

@@ -13,12 +13,12 @@ import sys
 from collections.abc import Iterable
 from pathlib import Path
 
-from labrun.catalog import DEFAULT_LAB, LABS, PARTS, lab_of_part, part_in_name
-from labrun.catalog.description import Lab
-from labrun.catalog.own import own_lab_around
+from labrun.labs import DEFAULT_LAB, LABS, PARTS, lab_of_part, part_in_name
+from labrun.labs.description import Lab
+from labrun.labs.own import own_lab_around
+from labrun.run.trial_id import function_in
 from labrun.solution.needed_files import imported_by
 from labrun.solution.package_names import own_packages
-from labrun.trial_id import function_in
 
 
 def uses_harness_of(lab: Lab, file: Path) -> bool:

@@ -20,10 +20,9 @@ from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
-from labrun import pinned_files
-from labrun.catalog import LABS, PIECES
-from labrun.lab_files import LAB_MODULES
-from labrun.solution import package_names
+from labrun.installation.lab_files import LAB_MODULES
+from labrun.labs import LABS, PIECES
+from labrun.solution import package_names, pinned_files
 from labrun.solution.imports import aliases, solution_finders
 from labrun.solution.libraries import own_libraries
 from labrun.solution.locate import Solution, SolutionError
@@ -118,7 +117,7 @@ def _execute(solution: Solution) -> ModuleType:
 
 def load_error(solution: Solution, e: BaseException) -> SolutionError:
     """The error for a solution whose import raised `e`: a line that says what is wrong, then the solution's lines."""
-    from labrun.code_origin import is_users  # not in other projects, which import this module
+    from labrun.installation.code_origin import is_users  # not in other projects, which import this module
 
     if "null bytes" in str(e) and (problem := _find_nul_bytes(solution)):
         return SolutionError(f"cannot load the solution: {problem}")

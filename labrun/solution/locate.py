@@ -19,10 +19,10 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from labrun import pinned_files
-from labrun.catalog import DEFAULT_LAB
-from labrun.catalog.description import Piece
-from labrun.lab_files import BASES, HOME, PACKAGES, STUDENT_PACKAGES, TESTS
+from labrun.installation.lab_files import BASES, HOME, PACKAGES, STUDENT_PACKAGES, TESTS
+from labrun.labs import DEFAULT_LAB
+from labrun.labs.description import Piece
+from labrun.solution import pinned_files
 from labrun.solution.needed_files import imported_by, with_data, with_modules
 
 __tracebackhide__ = True
@@ -99,7 +99,10 @@ class Solution:
 
     def contains(self, file: Path) -> bool:
         """Whether a file lies in the solution's folders, and is neither the harness's nor a library's."""
-        from labrun.code_origin import is_harness, lies_in  # not in other projects, which import this module
+        from labrun.installation.code_origin import (  # not in other projects, which import this module
+            is_harness,
+            lies_in,
+        )
 
         return (
             lies_in(str(file), [str(folder) for folder in (self.root, *self.folders)])

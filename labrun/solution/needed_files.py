@@ -13,8 +13,8 @@ import sys
 from collections.abc import Callable, Collection, Iterator, Sequence
 from pathlib import Path
 
-from labrun import pinned_files
-from labrun.lab_files import BASES, HOME, LAB_MODULES, PACKAGES
+from labrun.installation.lab_files import BASES, HOME, LAB_MODULES, PACKAGES
+from labrun.solution import pinned_files
 from labrun.solution.package_names import own_packages
 
 MAX_NAMES = 5000  # of modules that one search looks for: a submission may import any number

@@ -19,9 +19,9 @@ from importlib.machinery import FileFinder, ModuleSpec, PathFinder
 from pathlib import Path
 from types import ModuleType
 
-from labrun.catalog import LABS
-from labrun.catalog.description import Lab
-from labrun.lab_files import HOME, PACKAGES
+from labrun.installation.lab_files import HOME, PACKAGES
+from labrun.labs import LABS
+from labrun.labs.description import Lab
 from labrun.solution.imports import LOADERS
 
 

@@ -19,13 +19,10 @@ from typing import NamedTuple, TypeGuard
 from labrpc.harness.stacks.source_files import name_of, read_source
 from labrpc.harness.wording import shown
 from labrun.solution.locate import Solution
+from labwatch.source.code import CHANGING_METHODS
 
 MOST = 5  # that are named
 MAKERS = frozenset({"list", "dict", "set", "bytearray", "defaultdict", "deque", "Counter", "OrderedDict"})
-CHANGING = frozenset(
-    {"append", "appendleft", "add", "update", "extend", "insert", "remove", "discard", "pop", "popleft", "popitem"}
-    | {"clear", "setdefault", "sort", "reverse"}
-)
 OUTPUT = re.compile(r"print|debug|trace|^_*(d?log|dbg|info|warn(ing)?|error|write)$", re.IGNORECASE)  # functions
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -137,7 +134,7 @@ def _changes(function: Function, where: str) -> Iterator[_Change]:
                 changed, sets = node, True
             case ast.Subscript(changed, ctx=ast.Store() | ast.Del()):  # x[0] = 1, del x[0], and x[0] += 1
                 sets = False
-            case ast.Call(ast.Attribute(changed, method)) if method in CHANGING:  # x.append(1)
+            case ast.Call(ast.Attribute(changed, method)) if method in CHANGING_METHODS:  # x.append(1)
                 sets = False
             case _:
                 continue
@@ -169,7 +166,7 @@ def _reads(node: ast.AST) -> Iterator[str]:
             return  # print(x), or if x: print()
         case ast.JoinedStr():
             return
-        case ast.Expr(ast.Call(ast.Attribute(_, method), arguments)) if method in CHANGING:  # x.append(1)
+        case ast.Expr(ast.Call(ast.Attribute(_, method), arguments)) if method in CHANGING_METHODS:  # x.append(1)
             children: list[ast.AST] = list(arguments)
         case ast.Subscript(_, index, ast.Store() | ast.Del()):  # x[0] = 1
             children = [index]
@@ -199,7 +196,7 @@ def _is_changed_in_place(argument: str, function: Function, changed_in_place: se
                 names.add(name_of(target))
             case ast.Subscript(ast.Name(name), ctx=ast.Store() | ast.Del()) if name == argument:
                 return True
-            case ast.Call(ast.Attribute(ast.Name(name), method)) if name == argument and method in CHANGING:
+            case ast.Call(ast.Attribute(ast.Name(name), method)) if name == argument and method in CHANGING_METHODS:
                 return True
     return not names.isdisjoint(changed_in_place)
 

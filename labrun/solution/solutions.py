@@ -9,9 +9,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from labrun.catalog import LABS
-from labrun.catalog.description import Lab, Piece
-from labrun.lab_files import has_references
+from labrun.installation.lab_files import has_references
+from labrun.labs import LABS
+from labrun.labs.description import Lab, Piece
 from labrun.solution.locate import Solution, find
 
 

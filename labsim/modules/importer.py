@@ -45,7 +45,7 @@ from labsim.modules.stdlib_shims import REEXECUTED, Shims, copy_module
 from labsim.scheduler.python_versions import clear_typing_caches
 
 if TYPE_CHECKING:
-    from labsim.race.detector import Detector
+    from labsim.race.detector import RaceDetector
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
@@ -66,7 +66,7 @@ class Importer:
         stateless: Sequence[str],
         sources: Mapping[str, bytes],
         shims: Shims,
-        detector: Detector | None,
+        detector: RaceDetector | None,
         compiler: Compiler | None = None,
     ) -> None:
         self.modules: dict[str, ModuleType] = {}

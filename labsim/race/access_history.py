@@ -19,7 +19,7 @@ Stack = list[tuple[CodeType, int]]
 """The code and the current instruction of each frame, innermost first."""
 
 
-class ThreadState(ThreadClock):
+class ThreadAccesses(ThreadClock):
     """What the race detector knows of a thread."""
 
     __slots__ = ("_last_releases", "library_locks", "library_releases", "locks", "name", "started_at", "thread")
@@ -50,7 +50,7 @@ class Access:
 
     __slots__ = ("clock", "epoch", "is_write", "library_releases", "locks", "stack", "thread")
 
-    def __init__(self, thread: ThreadState, stack: Stack, is_write: bool) -> None:
+    def __init__(self, thread: ThreadAccesses, stack: Stack, is_write: bool) -> None:
         self.epoch = thread.epoch
         self.epoch.is_used = True
         self.clock = thread.clock

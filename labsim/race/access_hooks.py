@@ -16,7 +16,7 @@ from random import Random
 from types import CodeType, FrameType, FunctionType, MethodWrapperType, ModuleType, WrapperDescriptorType
 from typing import Any, Protocol
 
-from labsim.race.access_history import ThreadState, Variable
+from labsim.race.access_history import ThreadAccesses, Variable
 from labsim.race.attributes import attribute, overrides
 from labsim.race.deep_reads import STATE_METHODS, Reach
 from labsim.race.shared_variables import CONTAINERS, Activation, SharedVariables, Variables
@@ -33,14 +33,14 @@ _CHANGING_METHODS = {
 _METHODS_WITHOUT_ELEMENTS = {"__delattr__", "__getattribute__", "__hash__", "__init__", "__setattr__"}
 
 
-class Recorder(Protocol):
-    """The part of labsim.race.detector.Detector that the hooks use."""
+class AccessRecorder(Protocol):
+    """The part of labsim.race.detector.RaceDetector that the hooks use."""
 
     variables: SharedVariables
     modules: dict[int, ModuleType]
 
     def record(self, variables: Iterable[Variable], is_write: bool, frame: FrameType | None = None) -> None: ...
-    def record_read(self, variable: Variable, thread: ThreadState, frame: FrameType) -> None: ...
+    def record_read(self, variable: Variable, thread: ThreadAccesses, frame: FrameType) -> None: ...
     def read_everything(self, obj: object, reach: Reach = ...) -> None: ...
 
 
@@ -50,7 +50,7 @@ class AccessHooks:
     Activation = Activation
     slice = slice
 
-    def __init__(self, detector: Recorder, scheduler: Scheduler, random: Random, share: float) -> None:
+    def __init__(self, detector: AccessRecorder, scheduler: Scheduler, random: Random, share: float) -> None:
         self._record = detector.record
         self._record_read = detector.record_read
         self._read_everything = detector.read_everything

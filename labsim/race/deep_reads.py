@@ -1,8 +1,8 @@
 """Reads of an object with everything that it holds, as in encoding or `copy.deepcopy`.
 
 A Raft encodes its whole log at each change. To record such a read in the variables of every entry would take most of a
-trial's time. So consecutive elements of a list form a `Block`, which records one read for all of them. An object gets
-the reads of its block when a thread next accesses it (`Variables.catch_up`), so the detector finds the same races.
+trial's time. So consecutive elements of a list form a `ListBlock`, which records one read for all of them. An object
+gets the reads of its block when a thread next accesses it (`Variables.catch_up`), so the detector finds the same races.
 
 A block belongs to its elements, and not to a list: slices and copies of the log use the blocks of the log.
 """
@@ -50,7 +50,7 @@ class Reach(Enum):
         return False
 
 
-class Block:
+class ListBlock:
     """Consecutive elements of a list. `objects` are the elements and all that they hold, `members` their variables."""
 
     def __init__(self, elements: list[Any], objects: list[object], members: list[Variables]) -> None:
@@ -102,23 +102,23 @@ class DeepReads:
     def __init__(self, variables: SharedVariables, reach: Reach) -> None:
         self._skips: Callable[[type], bool] = cache(reach.skips)
         self._variables = variables
-        self._blocks: dict[int, Block] = {}  # by the id of each element, which the block keeps alive
+        self._blocks: dict[int, ListBlock] = {}  # by the id of each element, which the block keeps alive
         self._forget_at = FORGET_AT * BLOCK_LENGTH
 
     def variables(self, obj: object, thread: ThreadClock) -> Iterator[Variable]:
         """The variables in which to record that the thread reads an object, the objects that it holds, and so on."""
         for found in self._walk([obj], in_blocks=True):
-            if type(found) is Block:
+            if type(found) is ListBlock:
                 yield from found.read_by(thread)
             elif (variables := self._variables.of(found)) is not None:
                 yield from variables.all()
 
     def _walk(self, todo: list[Any], *, in_blocks: bool) -> Iterator[object]:
-        """The objects in `todo`, the objects that they hold, and so on. With `in_blocks`, a Block stands for many."""
+        """The objects in `todo`, the objects that they hold, and so on. With `in_blocks`, a block stands for many."""
         seen = set()
         while todo:
             obj = todo.pop()
-            if type(obj) is Block:
+            if type(obj) is ListBlock:
                 yield obj
                 continue
             if self._skips(type(obj)) or id(obj) in seen:
@@ -162,11 +162,11 @@ class DeepReads:
         if len(self._blocks) >= self._forget_at:
             self._forget_unused()
         members = [variables for variables in map(self._variables.of, objects) if variables is not None]
-        block = Block(elements, objects, members)
+        block = ListBlock(elements, objects, members)
         self._blocks.update(dict.fromkeys(map(id, elements), block))
         return [block]
 
-    def _forget(self, block: Block) -> None:
+    def _forget(self, block: ListBlock) -> None:
         """Release a block. Its members still catch up with its history."""
         for element in block.elements:
             self._blocks.pop(id(element), None)

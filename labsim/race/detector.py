@@ -26,12 +26,12 @@ from types import CodeType, FrameType, ModuleType
 from typing import Any
 
 from labsim.code_origin import is_library
-from labsim.race.access_history import Access, Stack, ThreadState, Variable
+from labsim.race.access_history import Access, Stack, ThreadAccesses, Variable
 from labsim.race.access_hooks import AccessHooks
 from labsim.race.added_names import PREFIX, add_builtins
 from labsim.race.attributes import attribute, lock_of
 from labsim.race.deep_reads import DeepReads, Reach
-from labsim.race.report import LOCAL_VARIABLE, Place, Race, RacingAccess, short_path
+from labsim.race.report import LOCAL_VARIABLE, ProgramLine, Race, RacingAccess, short_path
 from labsim.race.shared_variables import CONTAINERS, Activation, SharedVariables
 from labsim.race.vector_clocks import ThreadClock, VectorClocks
 from labsim.scheduler.core import SECOND, Scheduler
@@ -48,7 +48,7 @@ MAX_ELEMENTS = 100  # of a container that are searched for a lock or another con
 _CONSTRUCTORS = {"__init__", "RLock", "get_item"}  # between a program and the lock in a new Condition or defaultdict
 
 
-class Detector:
+class RaceDetector:
     """The races of one world.
 
     watch     tells whether a file, given by its path, belongs to the program
@@ -79,7 +79,7 @@ class Detector:
         self._hooks = AccessHooks(self, scheduler, self._random, share)
         self._reported: set[object] = set()  # pairs of places
         self._is_program = cache(lambda path: not is_library(path) and self.watches(path))
-        scheduler.main.actor = ThreadState(scheduler.main, None, [])
+        scheduler.main.actor = ThreadAccesses(scheduler.main, None, [])
         scheduler.observer = self
 
     def begin_again(self, seed: str, watch: Callable[[str], bool]) -> None:
@@ -100,7 +100,7 @@ class Detector:
     def started(self, thread: SimThread) -> None:
         """The current thread has created another one, which has not run yet."""
         release = self._clocks.release(self._scheduler.current.actor)
-        thread.actor = ThreadState(thread, release, self._caller())
+        thread.actor = ThreadAccesses(thread, release, self._caller())
 
     def ended(self, thread: SimThread) -> None:
         """The current thread's function has returned. The locks in its `on_end` are released next."""
@@ -153,7 +153,7 @@ class Detector:
 
         The innermost frame of the program is `frame` or one of its callers.
         """
-        thread: ThreadState = self._scheduler.current.actor
+        thread: ThreadAccesses = self._scheduler.current.actor
         epoch = thread.epoch
         access: Access | None = None
         for variable in variables:
@@ -164,7 +164,7 @@ class Detector:
             for other in variable.record_write(access) if is_write else variable.record_read(access):
                 self._report(variable, other, access)
 
-    def record_read(self, variable: Variable, thread: ThreadState, frame: FrameType) -> None:
+    def record_read(self, variable: Variable, thread: ThreadAccesses, frame: FrameType) -> None:
         """Record that `thread`, which must be the current thread, reads an attribute."""
         self.record((variable,), False, frame)
 
@@ -178,7 +178,7 @@ class Detector:
         if variables is not None:
             self.record(variables.all(), True)
 
-    def _stack(self, frame: FrameType | None, thread: ThreadState) -> Stack:
+    def _stack(self, frame: FrameType | None, thread: ThreadAccesses) -> Stack:
         """The program's innermost frame. If the thread holds no lock, also the callers: one may have to acquire it."""
         is_program = self._is_program
         while frame is not None and not is_program(frame.f_code.co_filename):
@@ -248,7 +248,7 @@ class Detector:
 
     def _describe_access(self, access: Access, other: Access) -> RacingAccess:
         thread = access.thread
-        stack = _places(access.stack) or [Place("?", 0, "?")]  # the harness reads messages in threads of its own
+        stack = _places(access.stack) or [ProgramLine("?", 0, "?")]  # the harness reads messages in threads of its own
         depth = _depth_for_lock(access.stack, [self._name_of_lock(lock) for lock in other.locks])
         return RacingAccess(
             access.is_write,
@@ -295,8 +295,8 @@ def _may_block(code: CodeType) -> bool:
     return any(name in BLOCKING_CALLS for name in (*code.co_names, *code.co_consts) if isinstance(name, str))
 
 
-def _places(stack: Stack) -> list[Place]:
-    return [Place(code.co_filename, _line(code, instruction), code.co_qualname) for code, instruction in stack]
+def _places(stack: Stack) -> list[ProgramLine]:
+    return [ProgramLine(code.co_filename, _line(code, instruction), code.co_qualname) for code, instruction in stack]
 
 
 def _line(code: CodeType, instruction: int) -> int:

@@ -13,7 +13,7 @@ LOCAL_VARIABLE = "the variable "  # begins the name of a variable that a nested 
 
 
 @dataclass(frozen=True, order=True)
-class Place:
+class ProgramLine:
     """A line of the program."""
 
     file: str
@@ -30,19 +30,19 @@ class RacingAccess:
 
     is_write: bool
     thread: str
-    stack: list[Place]  # innermost first
+    stack: list[ProgramLine]  # innermost first
     source: str  # the line of the access
     locks: list[str]  # held by the thread
-    started_at: Place | None  # where the program started the thread
-    caller: Place | None = None  # the call that should hold the lock, if the access is in a helper
+    started_at: ProgramLine | None  # where the program started the thread
+    caller: ProgramLine | None = None  # the call that should hold the lock, if the access is in a helper
     may_block: bool = False  # whether the function that should hold the lock also calls a server, sleeps or waits
 
     @property
-    def place(self) -> Place:
+    def place(self) -> ProgramLine:
         return self.stack[0]
 
     @property
-    def place_for_lock(self) -> Place:
+    def place_for_lock(self) -> ProgramLine:
         return self.caller or self.place
 
     def __str__(self) -> str:

@@ -15,7 +15,7 @@ Invariants:
   thread passes more than `MAX_STRETCH` scheduling points in a row, whatever `switch` is.
 - Timers fire in the order of their deadlines; with equal deadlines, in the order in which they were set.
 - A world is over when it has failed or has been closed. From then on, every call of the scheduler raises: the failure
-  in the main thread, `Ended` in all others.
+  in the main thread, `ThreadEnded` in all others.
 
 Scheduling points are frequent, so most of them only subtract one. Events are counted in stretches, which end at a drawn
 preemption. `left` is the number of events left in the current stretch, and `stretch_end` the time at its end:
@@ -44,10 +44,9 @@ from greenlet import getcurrent, greenlet
 from labsim.errors import Deadlock, Endless, SimulationError, Spin, Stuck, Unsupported
 from labsim.scheduler.greenlet_pool import pool_of_current_greenlet
 from labsim.scheduler.hang_detector import Patience
-from labsim.scheduler.self_deadlocks import find_self_deadlocks
 from labsim.scheduler.simulated_thread import SimThread, Waitable
 from labsim.scheduler.thread_dump import ThreadState, frames_of_program, place_in_program, thread_states
-from labsim.scheduler.thread_exit import QUIET, Ended, Interrupt, ends_the_run, interrupt_repeatedly, post
+from labsim.scheduler.thread_exit import QUIET, Interrupt, ThreadEnded, ends_the_run, interrupt_repeatedly, post
 from labsim.trace import Event
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
@@ -129,8 +128,8 @@ class Outside(Protocol):
         """The clock has passed `until` while threads were running. They continue when this returns."""
 
 
-class Observer(Protocol):
-    """Receives everything that orders the steps of threads. labsim.race.detector.Detector describes the methods."""
+class ThreadObserver(Protocol):
+    """Receives everything that orders the steps of threads. labsim.race.detector.RaceDetector describes the methods."""
 
     def started(self, thread: SimThread) -> None: ...
     def ended(self, thread: SimThread) -> None: ...
@@ -180,7 +179,7 @@ class Scheduler:
         self._next_check = self._limit if patience is None else CHECK_INTERVAL
         self.trace = trace
         self._report = report
-        self.observer: Observer | None = None
+        self.observer: ThreadObserver | None = None
         self.outside: Outside | None = None
         self.on_busy: Callable[[FrameType], None] | None = None  # receives the frame of a thread that never waits
         self.on_start: Callable[[int], None] | None = None  # receives a new thread's number, in the starting thread
@@ -581,7 +580,7 @@ class Scheduler:
         An exception that ends the test (pytest's, or Ctrl-C) fails the world. Others arrive here only from threads that
         were started through `_thread`, because `threading.Thread` catches everything.
         """
-        if self.over or isinstance(error, (Ended, SystemExit)):
+        if self.over or isinstance(error, (ThreadEnded, SystemExit)):
             return  # once a world is over, "release unlocked lock" and the like are not the program's fault
         if ends_the_run(error):
             self.fail(error)
@@ -611,7 +610,6 @@ class Scheduler:
     def _fail_with_threads(self, failure: SimulationError) -> NoReturn:
         """End the world, and add a report on its threads to the failure's message."""
         failure.args = (f"{failure}\n\n{self._report(thread_states(self.threads.values(), self.current))}",)
-        failure.self_deadlocks = tuple(find_self_deadlocks(self.threads.values(), self.current))
         self.fail(failure)
 
     def set_limit(self, seconds: float) -> None:
@@ -667,7 +665,7 @@ class Scheduler:
         if me is self.main:
             assert self.failure is not None
             raise self.failure
-        raise Ended
+        raise ThreadEnded
 
     def _refuse_real_thread(self, on: object) -> NoReturn:
         """Only threads that were started in the world may use its locks and sleep."""

@@ -1,9 +1,9 @@
 """How a simulated thread is forced to end, whatever its code does about it.
 
-When a world is over, every call of the scheduler raises `Ended`. That unwinds ordinary code and runs its `finally`
-blocks. But a loop such as `while True: try: q.get() except: pass` swallows the exception again and again, and a loop
-that never calls the scheduler never meets it. For these, `interrupt_repeatedly` makes CPython itself raise `Interrupt`
-at the next safe point of an OS thread (PyThreadState_SetAsyncExc).
+When a world is over, every call of the scheduler raises `ThreadEnded`. That unwinds ordinary code and runs its
+`finally` blocks. But a loop such as `while True: try: q.get() except: pass` swallows the exception again and again, and
+a loop that never calls the scheduler never meets it. For these, `interrupt_repeatedly` makes CPython itself raise
+`Interrupt` at the next safe point of an OS thread (PyThreadState_SetAsyncExc).
 
 A program can swallow one Interrupt, too, so each one schedules the next when it is created. A handler that catches one
 meets the next at its first call or jump, outside its own `try`; every loop has a backward jump outside the `try` blocks
@@ -48,11 +48,11 @@ from labsim.scheduler.python_versions import monitor_jumps, remove_monitoring_ca
 from labsim.scheduler.thread_dump import frame_of, frames_of_program
 
 
-class Ended(GreenletExit):
+class ThreadEnded(GreenletExit):
     """Raised in a simulated thread to end it. Not an Exception, so that `except Exception` lets it pass."""
 
 
-class Interrupt(Ended):
+class Interrupt(ThreadEnded):
     """An Ended that CPython raises between two bytecodes of an OS thread."""
 
 

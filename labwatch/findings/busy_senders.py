@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.state_index import StateIndex
-from labwatch.state.recording import Decision, Origin, Owner
+from labwatch.state.recording import Branch, Origin, Owner
 
 MAX_GROUPS = 2  # of RPCs
 MAX_RPCS_OF_THREAD = 2  # a thread that sends more counts as sending in a loop
@@ -67,7 +67,7 @@ def _describe_group(state: StateIndex[Any], group: Sequence[Rpc]) -> Iterator[Fa
         yield state.decided(decision)
 
 
-def _decision_to_send_again(state: StateIndex[Any], owner: Owner, sending: Origin) -> Decision | None:
+def _decision_to_send_again(state: StateIndex[Any], owner: Owner, sending: Origin) -> Branch | None:
     """Return the test of the loop in which a thread sends, or else the thread's last decision before its RPC.
 
     Screen: sends-without-pause.
@@ -79,7 +79,7 @@ def _decision_to_send_again(state: StateIndex[Any], owner: Owner, sending: Origi
     return decisions[0] if decisions else None
 
 
-def _decision_to_start(state: StateIndex[Any], owner: Owner, start: Origin) -> Decision | None:
+def _decision_to_start(state: StateIndex[Any], owner: Owner, start: Origin) -> Branch | None:
     """Return the last decision that has let a thread start a sender, apart from those that every sender passes.
 
     Screen: raft-lead.

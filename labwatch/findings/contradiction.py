@@ -52,7 +52,7 @@ def actions_in(finding: Finding, state: StateIndex[Any]) -> list[Action]:
     return actions
 
 
-class Contradiction:
+class ConflictingActions:
     """Two actions that do not fit together, the actions between them, and the fields on which they depend."""
 
     def __init__(self, finding: Finding, actions: Sequence[Action], trial: AnyModel, state: StateIndex[Any]) -> None:
@@ -87,7 +87,7 @@ def _fields_changed_by_handlers(actions: Sequence[Action], state: StateIndex[Any
 # --- the sources of facts ---
 
 
-def condition_that_skipped_the_field(wrong: Contradiction) -> Iterator[Fact]:
+def condition_that_skipped_the_field(wrong: ConflictingActions) -> Iterator[Fact]:
     """If the finding is about a single handler, yield why that handler has not changed the main field.
 
     Screen: raft-accepts_leader-2.
@@ -100,7 +100,7 @@ def condition_that_skipped_the_field(wrong: Contradiction) -> Iterator[Fact]:
         yield from islice(why_unchanged(wrong.state, action.owner, wrong.main_field, since, action.time), 1)
 
 
-def line_that_built_the_request(wrong: Contradiction) -> Iterator[Fact]:
+def line_that_built_the_request(wrong: ConflictingActions) -> Iterator[Fact]:
     """Yield the line that built the last request, if that request may be wrong although the main field is right.
 
     Screen: source-of-a-message.
@@ -128,14 +128,14 @@ def _may_be_miscomputed(request: j.Sent, builder: Line, field: Variable, state: 
     return not is_copy
 
 
-def line_of_the_last_save(wrong: Contradiction) -> Iterator[Fact]:
+def line_of_the_last_save(wrong: ConflictingActions) -> Iterator[Fact]:
     """Yield the line of the last action, if that is a Save. Screen: snapshot-not-saved."""
     save = wrong.last.event
     if isinstance(save, j.Saved):
         yield from wrong.state.save(save, f"saved {save.state} bytes, and a snapshot of {save.snapshot}")
 
 
-def line_of_the_last_action(wrong: Contradiction) -> Iterator[Fact]:
+def line_of_the_last_action(wrong: ConflictingActions) -> Iterator[Fact]:
     """Yield the line of the last action, if the lab's model can describe it, as it can an answer of GetState.
 
     Screen: raft-tick.
@@ -143,7 +143,7 @@ def line_of_the_last_action(wrong: Contradiction) -> Iterator[Fact]:
     return wrong.trial.action(wrong.last.event)
 
 
-def checks_of_the_handlers_between(wrong: Contradiction) -> Iterator[Fact]:
+def checks_of_the_handlers_between(wrong: ConflictingActions) -> Iterator[Fact]:
     """Yield the check of each handler between the two actions, because it may have accepted a wrong request.
 
     Screen: raft-take_entries-3.
@@ -154,20 +154,20 @@ def checks_of_the_handlers_between(wrong: Contradiction) -> Iterator[Fact]:
                 yield replace(check, is_routine=False)
 
 
-def last_changes_of_the_fields(wrong: Contradiction) -> Iterator[Fact]:
+def last_changes_of_the_fields(wrong: ConflictingActions) -> Iterator[Fact]:
     """Yield the changes that gave the fields their values in the last action."""
     for change in wrong.last_changes:
         if not is_constant(change):
             yield wrong.state.fact(change)
 
 
-def reason_for_the_last_change(wrong: Contradiction) -> Iterator[Fact]:
+def reason_for_the_last_change(wrong: ConflictingActions) -> Iterator[Fact]:
     """Yield the main field's last change, and the condition that has allowed it. Screen: raft-is_majority."""
     if wrong.last_changes:
         yield from wrong.state.with_reason(wrong.last_changes[0], wrong.last.time)
 
 
-def check_of_the_first_handler(wrong: Contradiction) -> Iterator[Fact]:
+def check_of_the_first_handler(wrong: ConflictingActions) -> Iterator[Fact]:
     """If the first action is a handler that has left the main field unchanged, yield that handler's check.
 
     Screen: raft-take_entries.
@@ -179,7 +179,7 @@ def check_of_the_first_handler(wrong: Contradiction) -> Iterator[Fact]:
         yield from _check_in_handler(wrong.state, call, wrong.main_field)
 
 
-def sender_of_the_last_value(wrong: Contradiction) -> Iterator[Fact]:
+def sender_of_the_last_value(wrong: ConflictingActions) -> Iterator[Fact]:
     """If the main field has its value from a message, yield the line of the other server that has chosen it."""
     for change in wrong.last_changes[:1]:
         yield from message_behind(change, wrong.state)
@@ -199,7 +199,7 @@ def _check_in_handler(state: StateIndex[Any], call: Call, field: Variable) -> It
         yield state.decided(check, f"got {quote_request(call)}; ")
 
 
-SOURCES: tuple[Callable[[Contradiction], Iterator[Fact]], ...] = (
+SOURCES: tuple[Callable[[ConflictingActions], Iterator[Fact]], ...] = (
     condition_that_skipped_the_field,
     line_that_built_the_request,
     line_of_the_last_save,

@@ -20,7 +20,7 @@ from labwatch.messages import sent_fields
 from labwatch.source import Source
 from labwatch.source.code import Code, Variable
 from labwatch.state.recording import Origin, Owner
-from labwatch.trial_model import Call, CallModel, CallType, Server, ServerType, TrialModel
+from labwatch.trial_model import Call, CallModel, CallType, ServerEvents, ServerType, TrialModel
 
 
 class Footprint(NamedTuple):
@@ -48,7 +48,7 @@ class Passing(NamedTuple):
     attributes: Variable  # that the failing line has read in this object
 
 
-class Result(NamedTuple):
+class CallResult(NamedTuple):
     """The result of a call into the lab or a library, from which a failing line has got a value."""
 
     call: ast.Call
@@ -123,11 +123,11 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
         """The field that holds a variable of a Finding, or () if it is unknown."""
         return ()
 
-    def explain_result(self, result: Result) -> str:
+    def explain_result(self, result: CallResult) -> str:
         """Say why a call into the lab has returned a value that the solution did not expect; "" if it has not."""
         return ""
 
-    def passing_of(self, result: Result) -> Passing | None:
+    def passing_of(self, result: CallResult) -> Passing | None:
         """If a result contains an object that the solution has passed to the lab, return where it has done so."""
         return None
 
@@ -149,7 +149,7 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
 AnyModel = ExaminedModel[Any, Any]
 
 
-class PlainModel(CallModel, ExaminedModel[Call, Server]):
+class PlainModel(CallModel, ExaminedModel[Call, ServerEvents]):
     """The model of a trial whose protocol is unknown."""
 
     def __init__(self, evidence: Evidence) -> None:

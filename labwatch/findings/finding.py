@@ -5,7 +5,8 @@
         if ...:
             yield Finding("in 5 of 6 terms no candidate won", "are election timeouts random?")
 
-A question must not ask what the trial shows. `asking` takes its parts as `Doubt`s, and leaves out the answered ones.
+A question must not ask what the trial shows. `asking` takes its parts as `Subquestion`s, and leaves out the answered
+ones.
 
 A lab runs its detectors with causes before their effects, and a diagnosis runs with the others of its family. A finding
 `explains` the kinds and families that follow from it, and a later one of these is left out.
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from labwatch.findings.fact import Fact
     from labwatch.journal import Event, Saved
     from labwatch.source.lines import Line
-    from labwatch.state.recording import Change, Decision
+    from labwatch.state.recording import Branch, Change
 
 Certainty = Literal["proved", "warning", "suspected"]
 """The level of a finding. A broken rule is proved. A warning is safe behaviour that no correct solution shows.
@@ -90,7 +91,7 @@ STALLED = "stalled thread"
 """The kind of the finding with the stalls that a failure needs (labwatch.findings.stalls)."""
 
 FLOOD = "RPCs without a pause"
-"""The kind of a finding that the solution keeps the machine busy with its RPCs (labrun.trials.busy_machine)."""
+"""The kind of a finding that the solution keeps the machine busy with its RPCs (labrun.run.busy_machine)."""
 
 
 @dataclass(frozen=True)
@@ -129,7 +130,7 @@ class Finding:
     table: Sequence[Sequence[str]] = ()  # the state of the servers at the failure
     caption: str = ""  # of a table that follows the code, if it fits. A table without one precedes the causes
     repetition: Finding | None = None  # of a rule's finding: the last one of the same kind
-    recorded: Sequence[Change | Decision | Saved | Fact] = ()  # of a wrong step: the step itself, and then its context
+    recorded: Sequence[Change | Branch | Saved | Fact] = ()  # of a wrong step: the step itself, and then its context
 
     def __post_init__(self) -> None:
         if self.servers:
@@ -174,7 +175,7 @@ class Finding:
         return f"{self.kind}: {self.observation}"
 
 
-class Doubt(NamedTuple):
+class Subquestion(NamedTuple):
     """One thing that a solution may have failed to do, and the functions to look at for it."""
 
     question: str  # such as "does the leader advance commitIndex"
@@ -182,13 +183,13 @@ class Doubt(NamedTuple):
     places: Sequence[Line | None] = ()
 
 
-def asking(finding: Finding, *doubts: Doubt) -> Finding:
+def asking(finding: Finding, *parts: Subquestion) -> Finding:
     """Return a finding with the questions that its trial has not answered, and with their functions first."""
-    open_doubts = [doubt for doubt in doubts if not doubt.is_done]
-    questions = [doubt.question for doubt in open_doubts]
+    open_parts = [part for part in parts if not part.is_done]
+    questions = [part.question for part in open_parts]
     if len(questions) > 1:
         questions[-1] = f"and {questions[-1]}"
-    places = [place for doubt in open_doubts for place in doubt.places]
+    places = [place for part in open_parts for place in part.places]
     return replace(finding, question=f"{', '.join(questions)}?" if questions else "", places=[*places, *finding.places])
 
 

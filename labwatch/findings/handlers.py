@@ -16,7 +16,7 @@ from labwatch.findings.fact import Fact
 from labwatch.findings.state_index import MAX_TRANSITION_TIME, MAX_VALUES, StateIndex
 from labwatch.messages import sent_fields
 from labwatch.source import Line
-from labwatch.state.recording import Change, Decision
+from labwatch.state.recording import Branch, Change
 from labwatch.trial_model import Call
 
 
@@ -37,7 +37,7 @@ def changes_in_handler(state: StateIndex[Any], call: Call) -> list[Change]:
     return changes
 
 
-def decisions_in_handler(state: StateIndex[Any], call: Call) -> list[Decision]:
+def decisions_in_handler(state: StateIndex[Any], call: Call) -> list[Branch]:
     """Return the decisions of a handler's delegates, or else the decisions of the handler's own thread."""
     if call.began is None or call.began.number not in state.recording.origins:
         return []  # the request has not arrived, or not in the recorded time
@@ -123,7 +123,7 @@ def guards_of_acceptance(state: StateIndex[Any], call: Call) -> set[tuple[str, i
     return locations
 
 
-def decision_to_refuse(state: StateIndex[Any], call: Call, *, has_refused: bool) -> Decision | None:
+def decision_to_refuse(state: StateIndex[Any], call: Call, *, has_refused: bool) -> Branch | None:
     """Return the decision that best explains why a handler has not done more.
 
     This is its early return, or else its last decision in the function that should have accepted the request.
@@ -142,7 +142,7 @@ def decision_to_refuse(state: StateIndex[Any], call: Call, *, has_refused: bool)
     return decisions[-1] if decisions else None
 
 
-def decision_to_accept(state: StateIndex[Any], call: Call, field: str) -> Decision | None:
+def decision_to_accept(state: StateIndex[Any], call: Call, field: str) -> Branch | None:
     """Return the last decision that has let a handler get to its assignment of a field of the reply."""
     write = state.recording.reply_writes.get(call.began.number, {}).get(field) if call.began else None
     guards: set[tuple[str, int]] = set()
@@ -154,7 +154,7 @@ def decision_to_accept(state: StateIndex[Any], call: Call, field: str) -> Decisi
     return None
 
 
-def _early_return(state: StateIndex[Any], decisions: Sequence[Decision]) -> Decision | None:
+def _early_return(state: StateIndex[Any], decisions: Sequence[Branch]) -> Branch | None:
     """Return the last decision that has made its function return."""
     for decision in reversed(decisions):
         if decision.outcome and state.code.leaves(decision.line):

@@ -14,7 +14,7 @@ from typing import Any
 from labrpc.harness.stacks.source_files import is_docstring
 from labwatch import journal as j
 from labwatch.findings.busy_senders import busiest_senders
-from labwatch.findings.contradiction import Contradiction, actions_in
+from labwatch.findings.contradiction import ConflictingActions, actions_in
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact, first_facts, own_facts
 from labwatch.findings.finding import ORIGIN, SHARED_OBJECT, STALLED, Family, Finding, Link
@@ -24,7 +24,7 @@ from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.source.lines import distinct
 from labwatch.source.unreached import last_reached
-from labwatch.state.recording import Change, Decision, Owner
+from labwatch.state.recording import Branch, Change, Owner
 
 STILL = 1.0  # s, which is longer than an election timeout
 MAX_HELPER = 4  # statements. A function of this size seldom decides anything by itself
@@ -58,7 +58,7 @@ def _all_facts(finding: Finding, trial: AnyModel) -> Iterator[Fact]:
     if is_about_traffic(finding):
         yield from busiest_senders(state, [event for event in finding.events if isinstance(event, j.Sent)])
     elif actions := actions_in(finding, state):
-        yield from Contradiction(finding, actions, trial, state).facts()
+        yield from ConflictingActions(finding, actions, trial, state).facts()
 
 
 def is_about_traffic(finding: Finding) -> bool:
@@ -75,7 +75,7 @@ def _describe_wrong_step(finding: Finding, state: StateIndex[Any]) -> Iterator[F
                 yield from state.with_reason(item, item.time)
             case Change():
                 yield state.fact(item)
-            case Decision():
+            case Branch():
                 yield state.decided(item)
             case j.Saved():
                 yield from state.save(item, "saved here, and not again before the wrong step")

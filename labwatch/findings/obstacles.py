@@ -11,19 +11,19 @@ from labwatch.findings.fact import Fact
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
 from labwatch.source.code import Variable
-from labwatch.state.recording import Change, Decision, Owner
+from labwatch.state.recording import Branch, Change, Owner
 from labwatch.state.values import Key
 
 MAX_CALLERS = 3  # calls in a row that are followed backwards from a line
 INSTANT = 0.001  # s within which several tests of a condition count as one
 
-ByCondition = Mapping[tuple[str, int], list[Decision]]  # by the location of the condition
+ByCondition = Mapping[tuple[str, int], list[Branch]]  # by the location of the condition
 
 
 class Obstacle(NamedTuple):
     """The decisions of one condition, none of which let a thread go on."""
 
-    decisions: list[Decision]
+    decisions: list[Branch]
     is_permanent: bool  # whether the condition has stopped every thread of every server in the whole recording
     callers: int  # the calls between the condition and the line
 
@@ -70,7 +70,7 @@ def _describe(state: StateIndex[Any], obstacle: Obstacle) -> Iterator[Fact]:
     yield from inputs[1:]
 
 
-def _has_read(decision: Decision, change: Change) -> bool:
+def _has_read(decision: Branch, change: Change) -> bool:
     """Whether a decision has seen the value of a change, which may be in the item of another peer."""
     if not isinstance(change.path[-1], Key):
         return True
@@ -107,27 +107,27 @@ def _obstacle_between(
     return _likeliest_obstacle(state, lines, tested, since)
 
 
-def _branches(state: StateIndex[Any], owner: Owner, until: float) -> list[Decision]:
+def _branches(state: StateIndex[Any], owner: Owner, until: float) -> list[Branch]:
     """Return an owner's decisions and `for` loops up to a time (s), in order. A loop without items counts as false."""
     loops = [loop for loop in state.recording.loops if loop.owner == owner]
     branches = sorted([*state.decisions[owner], *loops], key=lambda branch: branch.time)
     return [branch for branch in branches if branch.time <= min(until, state.end)]
 
 
-def _is_permanent(state: StateIndex[Any], decision: Decision) -> bool:
+def _is_permanent(state: StateIndex[Any], decision: Branch) -> bool:
     """Whether a decision's condition has never had the other outcome, on any server."""
     return (decision.line.location, not decision.outcome) not in state.outcomes
 
 
 def _likeliest_obstacle(
-    state: StateIndex[Any], lines: Iterable[Line], tested: Iterable[Decision], since: float
+    state: StateIndex[Any], lines: Iterable[Line], tested: Iterable[Branch], since: float
 ) -> Obstacle | None:
     """Return the likeliest obstacle before some lines, among the decisions `tested`.
 
     An obstacle gets a point if it is permanent, and a point if a thread has met it after `since`. It loses a point for
     each call between it and the line. Of equal obstacles, the last tested one wins.
     """
-    by_condition: dict[tuple[str, int], list[Decision]] = {}
+    by_condition: dict[tuple[str, int], list[Branch]] = {}
     last_turn = {}  # of each condition, among the decisions
     for turn, decision in enumerate(tested):
         by_condition.setdefault(decision.line.location, []).append(decision)
@@ -164,7 +164,7 @@ def _obstacles(state: StateIndex[Any], lines: list[Line], tested: ByCondition, s
         searched_functions |= unreached_functions
 
 
-def _first_closed_guard(state: StateIndex[Any], line: Line, tested: ByCondition) -> list[Decision]:
+def _first_closed_guard(state: StateIndex[Any], line: Line, tested: ByCondition) -> list[Branch]:
     """Return the decisions of the first condition before a line that has let no thread pass; [] if there is none."""
     for condition, needed_outcome in state.code.guards(line):
         decisions = tested.get(condition.location, [])

@@ -9,7 +9,7 @@ from typing import Any
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.state_index import StateIndex, concerns
-from labwatch.state.recording import Change, Decision, Message, Origin, Owner
+from labwatch.state.recording import Branch, Change, Origin, Owner, RecordedObject
 from labwatch.state.values import ABSENT, Key, Object, Value
 from labwatch.trial_model import Call, quote_sent, request_fields
 
@@ -20,7 +20,7 @@ def request_built(state: StateIndex[Any], sent: j.Sent) -> Iterator[Fact]:
         yield replace(_fact_about(built, f"built {quote_sent(sent)} for server {sent.to}"), is_source=True)
 
 
-def building_of(state: StateIndex[Any], sent: j.Sent) -> Message | None:
+def building_of(state: StateIndex[Any], sent: j.Sent) -> RecordedObject | None:
     """Return where a request was built: by a server, by the service on it, or by a client."""
 
     def is_sender(owner: Owner) -> bool:
@@ -45,14 +45,14 @@ def message_built(state: StateIndex[Any], owner: Owner, passed: Origin, message:
     yield replace(_fact_about(built, f"built {message.cls}({numbers})"), is_source=True)
 
 
-def _fact_about(built: Message, text: str) -> Fact:
+def _fact_about(built: RecordedObject, text: str) -> Fact:
     position = built.changes - 0.25  # after the decisions that follow the last change, and before the next change
     return replace(Fact.at(built.origin, built.owner, text), position=position)
 
 
 def _last_built(
     state: StateIndex[Any], is_sender: Callable[[Owner], bool], event: int, cls: str, fields: Mapping[str, Value]
-) -> Message | None:
+) -> RecordedObject | None:
     """Return where a sender last built an object with a message's class and numbers, before the event with a number."""
     for built in reversed(state.recording.built):
         if built.origin.event >= event or not is_sender(built.owner):
@@ -70,7 +70,7 @@ def _numbers_in(message: Object) -> dict[str, int]:
     return {name: value for name, value in message.fields.items() if type(value) is int and value != 0}
 
 
-def removals_behind(state: StateIndex[Any], decision: Decision, call: Call) -> list[Change]:
+def removals_behind(state: StateIndex[Any], decision: Branch, call: Call) -> list[Change]:
     """Return the change, if there is one, that removed the item which a handler's condition has looked for.
 
     The request names this item: its fields have each part of the item's key. Screen: source-of-a-missing-shard.

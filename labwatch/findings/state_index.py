@@ -17,7 +17,7 @@ from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.fact import Fact, describe_change, describe_place
 from labwatch.source.code import Code, Variable
-from labwatch.state.recording import Change, Decision, Origin, Owner, Recording, by_owner, fields_after
+from labwatch.state.recording import Branch, Change, Origin, Owner, Recording, by_owner, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text, values_at
 from labwatch.trial_model import Call, CallType, TrialModel, quote_request
 
@@ -85,7 +85,7 @@ class StateIndex(Generic[CallType]):
         self.position = {change: n for n, change in enumerate(recording.changes)}
         self.in_order = [change for change in recording.changes if self.has(change.owner)]
         self.changes = by_owner(self.in_order)
-        self.decisions: dict[Owner, list[Decision]] = defaultdict(list)
+        self.decisions: dict[Owner, list[Branch]] = defaultdict(list)
         for decision in recording.decisions:
             if self.has(decision.owner):
                 self.decisions[decision.owner].append(decision)
@@ -254,25 +254,25 @@ class StateIndex(Generic[CallType]):
 
     # --- decisions ---
 
-    def decision_behind(self, change: Change) -> Decision | None:
+    def decision_behind(self, change: Change) -> Branch | None:
         """Return the last decision that let a thread get to a change."""
         return self.decision_before(change.owner, change.origin, self.position[change])
 
-    def decision_before(self, owner: Owner, origin: Origin, position: int) -> Decision | None:
+    def decision_before(self, owner: Owner, origin: Origin, position: int) -> Branch | None:
         """Return the last decision that let a thread get to its line, or to one of the callers."""
         for decision in self.guards_passed(owner, origin, position):
             if not self.only_skips_itself(decision):
                 return decision
         return None
 
-    def only_skips_itself(self, decision: Decision) -> bool:
+    def only_skips_itself(self, decision: Branch) -> bool:
         """Whether a decision is the `peer != me` of a loop over the peers, which explains nothing.
 
         Screen: loop-skips-itself.
         """
         return SKIPS_ITSELF.fullmatch(self.code.condition(decision.line)) is not None
 
-    def guards_passed(self, owner: Owner, origin: Origin, position: int) -> list[Decision]:
+    def guards_passed(self, owner: Owner, origin: Origin, position: int) -> list[Branch]:
         """Return the decisions that have just let a thread get to its line or its callers, the last one first."""
         guards = set()  # each with the outcome that leads to the line
         for line in origin.stack:
@@ -375,7 +375,7 @@ class StateIndex(Generic[CallType]):
 
     # --- facts about decisions ---
 
-    def decided(self, decision: Decision, before: str = "", after: str = "") -> Fact:
+    def decided(self, decision: Branch, before: str = "", after: str = "") -> Fact:
         """Describe a decision, as in "{before}`x < y` was false{after}, with x = 2, y = 1"."""
         line = decision.line
         condition = self.code.condition(line)
@@ -405,11 +405,11 @@ class StateIndex(Generic[CallType]):
             visit=decision.visit,
         )
 
-    def is_exit_not_taken(self, decision: Decision) -> bool:
+    def is_exit_not_taken(self, decision: Branch) -> bool:
         """Whether a thread has passed an early `return`, as most threads do. Screen: raft-lead."""
         return not decision.outcome and self.code.leaves(decision.line)
 
-    def _values_behind(self, decision: Decision) -> tuple[list[str], list[str]]:
+    def _values_behind(self, decision: Branch) -> tuple[list[str], list[str]]:
         """Describe the last operands that a condition has evaluated, and the other fields that it depends on."""
         code_of_operand = self.code.operands(decision.line)
         operands = {}
@@ -422,12 +422,12 @@ class StateIndex(Generic[CallType]):
         fields = [field for field in self.code.variables_read(decision.line) if field[-1] not in names_in_operands]
         return list(operands.values())[-MAX_VALUES:], self.describe_values(decision.owner, fields, decision.changes)
 
-    def with_inputs(self, decision: Decision, before: str = "", after: str = "") -> Iterator[Fact]:
+    def with_inputs(self, decision: Branch, before: str = "", after: str = "") -> Iterator[Fact]:
         """Yield a decision (see `decided`), and then the changes that it has read."""
         yield self.decided(decision, before, after)
         yield from self._inputs_of(decision)
 
-    def _inputs_of(self, decision: Decision) -> Iterator[Fact]:
+    def _inputs_of(self, decision: Branch) -> Iterator[Fact]:
         """Yield the last changes of the fields that a condition reads, the newest first. Screen: raft-is_majority."""
         fields = self.code.variables_read(decision.line)
         changes = self.changes_before(decision.owner, fields, decision.changes)

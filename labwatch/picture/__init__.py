@@ -39,7 +39,7 @@ from typing import Any
 import msgspec
 
 from labwatch.journal import Event, Journal
-from labwatch.picture.data import Mark, Message, PictureData
+from labwatch.picture.data import DrawnCall, Mark, PictureData
 from labwatch.picture.field_data import field_data
 from labwatch.picture.header import Head, read_head
 from labwatch.picture.operations import operations_data
@@ -80,7 +80,7 @@ def page(lines: Iterable[str], recording: Recording | None = None, narrator: typ
     first, *others = [line for line in map(decode_line, lines) if line is not None] or [None]
     head = read_head(first)
     if narrator is None:
-        from labrun.trials.tools import narrator_of  # labwatch knows no protocol, and this caller has only a file
+        from labrun.labs.tools import narrator_of  # labwatch knows no protocol, and this caller has only a file
 
         narrator = narrator_of(head.protocol)
     return _page(head, read_events(others, head.unsent), recording, narrator)
@@ -167,7 +167,7 @@ def _packed(trial: PictureData, left_out: int, fields: bytes) -> str:
         **operations_data(trial),
         "marks": _columns(Mark, trial.marks, {"text": texts}),
         "messages": _columns(
-            Message,
+            DrawnCall,
             trial.messages,
             dict.fromkeys(("sender", "method", "label", "fate", "answer"), texts) | {"args": values, "reply": values},
         ),

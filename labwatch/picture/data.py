@@ -16,7 +16,16 @@ import msgspec
 from labrpc.harness.wording import shown
 from labwatch import journal as j
 from labwatch.messages import decoded
-from labwatch.picture.header import NEVER, Group, Head, History, RaceFound, Track, Tracks, from_header
+from labwatch.picture.header import (
+    NEVER,
+    GroupHeader,
+    Head,
+    KeyHistory,
+    RaceHeader,
+    TrackHeader,
+    TracksHeader,
+    from_header,
+)
 from labwatch.picture.reachability import Reachability
 from labwatch.stored_journal import MAX_SERVERS
 from labwatch.trial_model import Call, handlers_of
@@ -30,7 +39,7 @@ MAX_TRACKS = 50
 MAX_EXACT = 2**53  # a browser rounds larger integers
 
 
-class Message(msgspec.Struct):
+class DrawnCall(msgspec.Struct):
     """A Call. Times are in microseconds, or NEVER."""
 
     n: int  # the number of its `sent` event
@@ -55,7 +64,7 @@ class Message(msgspec.Struct):
     answer: str  # a short text for the reply
 
 
-class Place(msgspec.Struct):
+class EventPosition(msgspec.Struct):
     """The position of an event: its server, its time, and the number of the message or mark that shows it."""
 
     n: int
@@ -71,7 +80,7 @@ class Alarm(msgspec.Struct):
     time: int  # us
     text: str
     detail: str = ""
-    shows: list[Place] = []  # the events that contradict each other
+    shows: list[EventPosition] = []  # the events that contradict each other
 
 
 class Mark(msgspec.Struct):
@@ -84,7 +93,7 @@ class Mark(msgspec.Struct):
     text: str
 
 
-class Entry(msgspec.Struct, array_like=True):
+class EntryMarks(msgspec.Struct, array_like=True):
     """The way of a command through the log, as positions among the marks."""
 
     accepted: int
@@ -92,7 +101,7 @@ class Entry(msgspec.Struct, array_like=True):
     replaced: list[int]  # where a server has applied another command at its index
 
 
-class Attempt(msgspec.Struct, array_like=True):
+class CheckAttempt(msgspec.Struct, array_like=True):
     """Consecutive attempts of a check that ended for the same reason."""
 
     begin: int
@@ -101,7 +110,7 @@ class Attempt(msgspec.Struct, array_like=True):
     count: int = 1
 
 
-class Check(msgspec.Struct):
+class CheckBar(msgspec.Struct):
     """A check of the test, or a pause."""
 
     n: int
@@ -110,14 +119,14 @@ class Check(msgspec.Struct):
     end: int
     verdict: str = "unfinished"  # or "passed", "failed", or "ended" if the check gives no verdict
     result: str = ""
-    attempts: list[Attempt] = []  # without the last one, unless it ended in vain, too
+    attempts: list[CheckAttempt] = []  # without the last one, unless it ended in vain, too
 
     def retry(self, time: int, reason: str) -> None:
         last = self.attempts[-1] if self.attempts else None
         if last and last.reason == reason:
             last.end, last.count = time, last.count + 1
         else:
-            self.attempts.append(Attempt(last.end if last else self.begin, time, reason))
+            self.attempts.append(CheckAttempt(last.end if last else self.begin, time, reason))
 
 
 class PictureData:
@@ -130,8 +139,8 @@ class PictureData:
         self.narration = narrate(narrator, events, [group.numbers for group in self.groups])
         self.marks: list[Mark] = []
         self.story: list[tuple[int, int, str, str]] = []  # number, time, text, topic
-        self.checks: list[Check] = []
-        self._open_checks: dict[int, Check] = {}
+        self.checks: list[CheckBar] = []
+        self._open_checks: dict[int, CheckBar] = {}
         self.network: list[tuple[int, str, bool]] = []  # time, mode, yes
         self.snapshots: list[tuple[int, int, int]] = []  # time, server, index: made or taken by a service
         self.failed: int | None = None  # the time of the failure
@@ -141,7 +150,7 @@ class PictureData:
         self.reachability = Reachability(events, head.operations)
         self._firsts = [0, *(group.first for group in self.groups)]  # the first server of each group
         self._wanted = {number for rule in head.broken for number in rule.events}  # events that broken rules name
-        self._places: dict[int, Place] = {}  # by event: only those in `_wanted`
+        self._places: dict[int, EventPosition] = {}  # by event: only those in `_wanted`
         self._differs: Alarm | None = None  # the first command that differs from another server's at its index
         self._applied: dict[tuple[int, int], list[tuple[int, str]]] = defaultdict(list)  # by group and index
         self._accepted: dict[int, tuple[int, j.Took]] = {}  # by the number of the event
@@ -164,13 +173,15 @@ class PictureData:
                 self._add_lane(event.server)
                 if event.number in self._wanted:
                     call = self.narration.calls.get(event.call) if isinstance(event, j.OfCall) else None
-                    self._places[event.number] = Place((call.sent if call else event).number, event.server, time)
+                    self._places[event.number] = EventPosition(
+                        (call.sent if call else event).number, event.server, time
+                    )
             if type(event) in handlers:
                 handlers[type(event)](event)
         return time
 
     @property
-    def history(self) -> History | None:
+    def history(self) -> KeyHistory | None:
         """The history with times in microseconds."""
         history = self.head.history
         return history and msgspec.structs.replace(
@@ -189,16 +200,16 @@ class PictureData:
         )
 
     @property
-    def tracks(self) -> Tracks | None:
+    def tracks(self) -> TracksHeader | None:
         """The tracks with times in microseconds."""
         tracks = self.head.tracks
         if tracks is None:
             return None
         rows = [
-            Track(row.name, [(from_header(time), shown(value, MAX_TEXT)) for time, value in row.values], row.note)
+            TrackHeader(row.name, [(from_header(time), shown(value, MAX_TEXT)) for time, value in row.values], row.note)
             for row in tracks.rows[:MAX_TRACKS]
         ]
-        return Tracks(tracks.title, rows)
+        return TracksHeader(tracks.title, rows)
 
     @property
     def cause_period(self) -> list[int]:
@@ -222,11 +233,11 @@ class PictureData:
             found.append(Alarm("failure", failed, short, detail="" if self._facts == short else self._facts))
         return sorted(found, key=lambda alarm: alarm.time)
 
-    def _owner(self, race: RaceFound) -> list[Place]:
+    def _owner(self, race: RaceHeader) -> list[EventPosition]:
         """Return the place of a race, on the lane of the server that owns the variable, or [] if it is unknown."""
-        return [Place(0, i, from_header(race.t)) for i in range(self.servers) if race.owner == f"server {i}"]
+        return [EventPosition(0, i, from_header(race.t)) for i in range(self.servers) if race.owner == f"server {i}"]
 
-    def _shown(self, numbers: list[int]) -> list[Place]:
+    def _shown(self, numbers: list[int]) -> list[EventPosition]:
         return [self._places[number] for number in numbers if number in self._places]
 
     # --- servers ---
@@ -267,12 +278,12 @@ class PictureData:
     def _see_sent(self, e: j.Sent) -> None:
         self._add_lane(e.to)
 
-    def _message(self, call: Call) -> Message:
+    def _message(self, call: Call) -> DrawnCall:
         sent, arrow = call.sent, self.narration.arrow(call)
         fate = "delivered" if call.delivered else ""
         if call.lost:
             fate = shown(call.lost.why, MAX_TEXT) or "lost"
-        return Message(
+        return DrawnCall(
             n=sent.number,
             server=sent.server if sent.server >= 0 else self.servers,
             sender=f"client {self._client_of[sent.call]}" if sent.call in self._client_of else j.name_of(sent.server),
@@ -321,10 +332,10 @@ class PictureData:
                 mark.time,
                 f"server {mark.server} applied {command} at index {e.index}, where server {first.server} had "
                 f"applied {before} at {first.time / 1e6:.3f} s",
-                shows=[Place(m.n, m.server, m.time) for m in (first, mark)],
+                shows=[EventPosition(m.n, m.server, m.time) for m in (first, mark)],
             )
 
-    def entry_of(self, event: int) -> Entry | None:
+    def entry_of(self, event: int) -> EntryMarks | None:
         """Return the entry that Start has accepted in the event with this number, if the picture has that event."""
         if event not in self._accepted:
             return None
@@ -334,7 +345,7 @@ class PictureData:
         for applied, command in self._applied.get((self._group_of(took.server), took.index or 0), ()):
             firsts.setdefault((self.marks[applied].server, command == own_command), applied)
         own = [applied for (_, is_own), applied in firsts.items() if is_own]
-        return Entry(mark, own, [applied for (_, is_own), applied in firsts.items() if not is_own])
+        return EntryMarks(mark, own, [applied for (_, is_own), applied in firsts.items() if not is_own])
 
     def _group_of(self, server: int) -> int:
         return max(first for first in self._firsts if first <= server)
@@ -381,7 +392,7 @@ class PictureData:
     def _see_check(self, e: j.Check) -> None:
         text, time = shown(e.text, MAX_TEXT), _time(e)
         if e.step == "began":
-            self.checks.append(Check(e.number, text, time, time))
+            self.checks.append(CheckBar(e.number, text, time, time))
             self._open_checks[e.check] = self.checks[-1]
         elif check := self._open_checks.get(e.check):
             if e.step == "retry":
@@ -399,7 +410,7 @@ class PictureData:
         self.story.append((e.number, _time(e), shown(e.text, MAX_TEXT), e.topic))
 
 
-def _in_a_row(groups: list[Group]) -> list[Group]:
+def _in_a_row(groups: list[GroupHeader]) -> list[GroupHeader]:
     """Return the groups if they number their servers in a row from 0, as the harness does, and otherwise none."""
     servers = [server for group in groups for server in group.numbers]
     return groups if servers == list(range(len(servers))) and all(group.servers for group in groups) else []

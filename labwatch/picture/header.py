@@ -12,7 +12,7 @@ from labwatch.views.narrator import microseconds
 NEVER = -1  # in a picture, the time of an event that has not happened
 
 
-class Rule(msgspec.Struct):
+class RuleHeader(msgspec.Struct):
     """A broken rule of the paper."""
 
     message: str
@@ -20,7 +20,7 @@ class Rule(msgspec.Struct):
     events: list[int] = []
 
 
-class RaceFound(msgspec.Struct):
+class RaceHeader(msgspec.Struct):
     """A data race."""
 
     summary: str
@@ -29,7 +29,7 @@ class RaceFound(msgspec.Struct):
     report: str = ""
 
 
-class History(msgspec.Struct):
+class KeyHistory(msgspec.Struct):
     """The operations of clients on one key in lab 3 (kvraft._harness.history.describe)."""
 
     key: str
@@ -49,7 +49,7 @@ class History(msgspec.Struct):
         return min((time for time in returns if time is not None), default=None)
 
 
-class Group(msgspec.Struct):
+class GroupHeader(msgspec.Struct):
     """A group of servers."""
 
     name: str
@@ -61,7 +61,7 @@ class Group(msgspec.Struct):
         return range(self.first, self.first + self.servers)
 
 
-class Track(msgspec.Struct):
+class TrackHeader(msgspec.Struct):
     """A value over time."""
 
     name: str
@@ -69,12 +69,12 @@ class Track(msgspec.Struct):
     note: str = ""  # why this track matters most
 
 
-class Tracks(msgspec.Struct):
+class TracksHeader(msgspec.Struct):
     title: str
-    rows: list[Track]
+    rows: list[TrackHeader]
 
 
-class Operation(msgspec.Struct):
+class OperationHeader(msgspec.Struct):
     """An operation of a clerk."""
 
     client: int
@@ -89,7 +89,7 @@ class Operation(msgspec.Struct):
     shard: int | None = None
 
 
-class Move(msgspec.Struct):
+class MoveHeader(msgspec.Struct):
     """The move of a shard."""
 
     shard: int
@@ -115,15 +115,15 @@ class Head(msgspec.Struct):
     title: str = ""  # the message as one line
     excerpts: list[tuple[str, str]] = []  # each with its title
     cause_period: tuple[float, float] | None = None  # s
-    broken: list[Rule] = []
-    races: list[RaceFound] = []
-    history: History | None = None
-    operations: list[Operation] = []
+    broken: list[RuleHeader] = []
+    races: list[RaceHeader] = []
+    history: KeyHistory | None = None
+    operations: list[OperationHeader] = []
     suspects: list[int] = []  # positions in `operations`
-    moves: list[Move] = []
+    moves: list[MoveHeader] = []
     roles: list[tuple[Server, float, float, Literal["unknown", "follower", "candidate", "leader"], int]] = []
-    groups: list[Group] = []  # empty if the trial has one
-    tracks: Tracks | None = None
+    groups: list[GroupHeader] = []  # empty if the trial has one
+    tracks: TracksHeader | None = None
     dropped: int = 0
     interrupted: bool = False  # by Ctrl-C
     walk: bool = False

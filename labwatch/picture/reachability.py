@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from labwatch import journal as j
-from labwatch.picture.header import Operation
+from labwatch.picture.header import OperationHeader
 from labwatch.trial_model import handlers_of
 from labwatch.views.narrator import microseconds
 
@@ -39,7 +39,7 @@ class _Periods:
 
 
 class Reachability:
-    def __init__(self, events: Sequence[j.Event], operations: Sequence[Operation]) -> None:
+    def __init__(self, events: Sequence[j.Event], operations: Sequence[OperationHeader]) -> None:
         self._clients = {operation.clerk: operation.client for operation in operations}
         self._last_returns = {operation.clerk: operation.returned for operation in operations}
         self._down, self._cut, self._apart, self._barred = _Periods(), _Periods(), _Periods(), _Periods()

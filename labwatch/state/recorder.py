@@ -26,7 +26,18 @@ from labwatch.source.code import Code, Span
 from labwatch.state.critical_sections import CriticalSections
 from labwatch.state.inspection import Inspector
 from labwatch.state.instrument import LOOKUP, PREFIX, statement_hook
-from labwatch.state.recording import CLIENTS, Alias, Change, Decision, Message, Origin, Owner, Part, Raise, Recording
+from labwatch.state.recording import (
+    CLIENTS,
+    Alias,
+    Branch,
+    Change,
+    Origin,
+    Owner,
+    Part,
+    Raise,
+    RecordedObject,
+    Recording,
+)
 from labwatch.state.tracked_objects import Node, Place, TrackedObjects
 from labwatch.state.values import Value
 from labwatch.state.visits import Visits, hook_name
@@ -329,7 +340,7 @@ class Recorder:
             self.recording.loops.append(decision)
         operands.append(_REPORTED)
 
-    def _decision(self, target: object, outcome: bool, operands: list[tuple[Span, Value]]) -> Decision | None:
+    def _decision(self, target: object, outcome: bool, operands: list[tuple[Span, Value]]) -> Branch | None:
         owner = _owner_of(self._nodes.get(id(target)))
         if owner is None:
             return None
@@ -339,7 +350,7 @@ class Recorder:
             return None
         self._refresh(owner, line)
         moment = self._now(), self._journal.count, self._thread()[1]
-        return Decision(owner, *moment, line, outcome, len(self.recording.changes), operands, self.visits.of(frame))
+        return Branch(owner, *moment, line, outcome, len(self.recording.changes), operands, self.visits.of(frame))
 
     @_guarded
     def _compare(self, node: Node, name: str | None, appended: bool = False, parts_too: bool = False) -> None:
@@ -401,8 +412,8 @@ class Recorder:
         is_of_class = self._inspector.is_of_class(self._running[second[0]], str(second[1][0]))
         self._aliases.setdefault((first, second), Alias(first, second, self._origin(), is_of_class))
 
-    def _message(self, owner: Owner, value: object) -> Message:
-        return Message(owner, self._origin(), self._inspector.copy(value, 1), len(self.recording.changes))
+    def _message(self, owner: Owner, value: object) -> RecordedObject:
+        return RecordedObject(owner, self._origin(), self._inspector.copy(value, 1), len(self.recording.changes))
 
     def _origin(self) -> Origin:
         """Return where the running thread is. A call of a setter counts as the assignment itself."""

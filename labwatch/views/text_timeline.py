@@ -61,7 +61,7 @@ LOST = {
 }
 
 
-class Mark(NamedTuple):
+class AlarmRow(NamedTuple):
     """A broken rule or a data race, which gets a row of its own."""
 
     time: float  # s
@@ -108,7 +108,7 @@ def columns(
     *,
     width: int,
     last: int | None = None,
-    marks: Iterable[Mark] = (),
+    marks: Iterable[AlarmRow] = (),
     changes: Iterable[Change] = (),
     narrator: type[Narrator[Any]],
 ) -> list[str]:

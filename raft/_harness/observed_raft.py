@@ -7,7 +7,7 @@ from typing import Any
 
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance, OpenCalls, is_method
-from labrpc.harness.observer import Observer
+from labrpc.harness.observer import TrialObserver
 from raft._harness.received_values import whole_number
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -20,7 +20,7 @@ class ObservedRaft:
     read and set on the solution's object.
     """
 
-    def __init__(self, instance: Instance, open_calls: OpenCalls, observer: Observer) -> None:
+    def __init__(self, instance: Instance, open_calls: OpenCalls, observer: TrialObserver) -> None:
         vars(self).update(_instance=instance, _open_calls=open_calls, _observer=observer, _accepted=(0, 0))
 
     def __getattr__(self, name: str) -> Any:

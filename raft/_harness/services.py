@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 import labgob
-from labrpc.harness.observer import Observer
+from labrpc.harness.observer import TrialObserver
 from labrpc.harness.trial import LogLineKind
 from raft._harness.differences import around_index, describe_command
 from raft._harness.observed_raft import is_killed
@@ -24,7 +24,7 @@ __tracebackhide__ = True
 
 
 @dataclass
-class Service:
+class ServiceState:
     """The state of an instance's service. A crashed instance may still apply commands while the next one runs."""
 
     log: dict[int, Any]  # index to command
@@ -47,7 +47,7 @@ class Services:
         snapshot_interval: int | None,
         fail: Callable[[str, str], None],
         note: Callable[[str, LogLineKind], None],
-        observer: Observer,
+        observer: TrialObserver,
     ) -> None:
         self.max_index = 0  # the highest index that any server has applied
         # Called after each message with the server and the index that its service expects, to slow the service down.
@@ -59,7 +59,7 @@ class Services:
         self._note = note
         self._observer = observer
         self._mu = threading.Lock()  # guards everything else
-        self._current = [Service({}) for _ in range(n)]  # of each server's newest instance
+        self._current = [ServiceState({}) for _ in range(n)]  # of each server's newest instance
         self._has_shown_logs = False  # the first two that differ
 
     def applied(self, index: int) -> dict[int, Any]:
@@ -72,23 +72,23 @@ class Services:
         with self._mu:
             return self._current[i].last_command
 
-    def restart(self, i: int, snapshot: bytes) -> tuple[Service, str]:
+    def restart(self, i: int, snapshot: bytes) -> tuple[ServiceState, str]:
         """Return a service for a new instance of server i, from its saved snapshot if there is one.
 
         Also return an error, or "".
         """
         with self._mu:
-            service = self._current[i] = Service(self._current[i].log)
+            service = self._current[i] = ServiceState(self._current[i].log)
             return service, self.ingestSnap(i, service, snapshot, None) if snapshot else ""
 
-    def applier(self, i: int, incarnation: int, service: Service, applyCh: ApplyCh, rf: Raft) -> None:
+    def applier(self, i: int, incarnation: int, service: ServiceState, applyCh: ApplyCh, rf: Raft) -> None:
         """Receive and check the commands of an instance of server i, until applyCh is closed."""
         while (m := self._receive(i, incarnation, applyCh, rf)) is not None:
             self.pause(i, service.last_command + 1)
             if m.CommandValid and (error := self.checkLogs(i, service, m)):
                 self._fail(error, "")
 
-    def applierSnap(self, i: int, incarnation: int, service: Service, applyCh: ApplyCh, rf: Raft) -> None:
+    def applierSnap(self, i: int, incarnation: int, service: ServiceState, applyCh: ApplyCh, rf: Raft) -> None:
         """The applier of part 2D, which also makes snapshots, and installs those that the Raft delivers."""
         interval = self._snapshot_interval
         assert interval is not None
@@ -136,7 +136,7 @@ class Services:
         self._observer.applied(i, incarnation, message)
         return message
 
-    def checkLogs(self, i: int, service: Service, m: ApplyMsg) -> str:
+    def checkLogs(self, i: int, service: ServiceState, m: ApplyMsg) -> str:
         """Record a command of server i, and compare it with those of the others. Return an error, or ""."""
         error, differing, other_log = "", None, {}
         with self._mu:
@@ -157,7 +157,7 @@ class Services:
                 self._note(f"{differing}: log {around_index(other_log, m.CommandIndex)}", "detail")
         return error
 
-    def _make_snapshot(self, service: Service, index: int) -> bytes:
+    def _make_snapshot(self, service: ServiceState, index: int) -> bytes:
         """Return a snapshot of all commands that the service has applied, up to `index`."""
         w = io.BytesIO()
         e = labgob.NewEncoder(w)
@@ -166,7 +166,7 @@ class Services:
             e.Encode([service.log.get(j) for j in range(index + 1)])
         return w.getvalue()
 
-    def ingestSnap(self, i: int, service: Service, snapshot: bytes | None, index: int | None) -> str:
+    def ingestSnap(self, i: int, service: ServiceState, snapshot: bytes | None, index: int | None) -> str:
         """Replace the log of a service by a snapshot, which must end at `index` if that is given. Needs the lock.
 
         Return an error, or "".

@@ -48,29 +48,29 @@ QUICK_FILES = (
     "test_labwatch/views",
     # the plugin
     "test_labrun/catalog",
-    "test_labrun/items/test_terminal.py",
-    "test_labrun/layout",
+    "test_labrun/session/terminal/test_terminal.py",
+    "test_labrun/report",
     "test_labrun/solution",
-    "test_labrun/test_result_store.py",
-    "test_labrun/test_trial_id.py",
+    "test_labrun/check/test_result_store.py",
+    "test_labrun/run/test_trial_id.py",
     # the verdict of a trial
     "test_labrun/guards",
-    "test_labrun/isolated",
-    "test_labrun/items/test_refused_by_graders.py",
-    "test_labrun/labs/lab2/test_model_learning.py",
-    "test_labrun/labs/lab2/test_model_recognition.py",
-    "test_labrun/labs/lab2/rules",
-    "test_labrun/labs/lab4/test_ownership.py",
-    "test_labrun/trials/test_busy_machine.py",
-    "test_labrun/trials/test_floods.py",
-    "test_labrun/trials/test_virtual_time_races.py",
-    "test_labrun/watchers",
+    "test_labrun/run/isolated",
+    "test_labrun/session/items/test_refused_by_graders.py",
+    "test_labrun/labs/raft/test_model_learning.py",
+    "test_labrun/labs/raft/test_model_recognition.py",
+    "test_labrun/labs/raft/rules",
+    "test_labrun/labs/shards/test_ownership.py",
+    "test_labrun/run/test_busy_machine.py",
+    "test_labrun/run/test_floods.py",
+    "test_labrun/run/test_virtual_time_races.py",
+    "test_labrun/run/watchers",
     # scores
     "test_labrun/check/test_estimate.py",
     "test_labrun/check/test_course_python.py",
     "test_labrun/check/test_queue.py",
-    "test_labrun/test_scoring.py",
-    "test_labrun/test_tally.py",
+    "test_labrun/report/test_scoring.py",
+    "test_labrun/report/test_tally.py",
     "test_labgrade/base/test_policy.py",
     "test_labgrade/base/test_policy_lateness.py",
     "test_labgrade/base/test_policy_python.py",
@@ -93,26 +93,26 @@ QUICK_RUNS = (
     # the main paths of a student
     "test_lab/test_correct_solutions.py",
     "test_kvraft/test_kvraft.py::test_reference_service_passes",
-    "test_labrun/command_line/test_options.py::test_single_trial_prints_the_labs_lines",
-    "test_labrun/layout/test_sections_stored_screens.py",
-    "test_labrun/trials/test_virtual_time_races.py::test_race_report_shows_accesses_locks_and_advice",
-    "test_labrun/watchers/test_rule_check.py::test_paper_option_fails_on_two_votes_in_one_term",
-    "test_labrun/test_hunt.py::test_hunt_finds_hidden_bug_and_writes_a_failing_test",
+    "test_labrun/session/command_line/test_options.py::test_single_trial_prints_the_labs_lines",
+    "test_labrun/report/test_sections_stored_screens.py",
+    "test_labrun/run/test_virtual_time_races.py::test_race_report_shows_accesses_locks_and_advice",
+    "test_labrun/run/watchers/test_rule_check.py::test_paper_option_fails_on_two_votes_in_one_term",
+    "test_labrun/hunt/test_hunt.py::test_hunt_finds_hidden_bug_and_writes_a_failing_test",
     "test_labrun/check/test_session.py::test_part_that_is_not_written_ends_with_its_first_test",
     # those of a grader and an instructor
     "test_labgrade/platforms/test_platforms.py::test_moodle_class_is_graded_and_exported",
     "test_labgrade/handout/test_handout.py::test_skeleton_in_the_handout_fails_part_2a",
     # the README's environment is the only one with the newest pytest
-    "test_labrun/command_line/test_pytest_internals.py",
+    "test_labrun/installation/test_pytest_internals.py",
     # verdicts that only a whole run of pytest shows
     "test_labrun/guards/test_integrity.py",
-    "test_labrun/items/test_pytest_outcome.py",
-    "test_labrun/trials/test_busy_machine.py::test_trial_runs_again_after_a_busy_moment",
-    "test_labrun/trials/test_busy_machine.py::test_failure_stands_if_virtual_time_shows_it_too",
+    "test_labrun/session/items/test_outcomes.py",
+    "test_labrun/run/test_busy_machine.py::test_trial_runs_again_after_a_busy_moment",
+    "test_labrun/run/test_busy_machine.py::test_failure_stands_if_virtual_time_shows_it_too",
 )
 """These tests are quick although they start pytest or the grader. Of a slow function, only the first case is."""
 
-STORED_SCREENS = "test_labrun/layout/test_sections_stored_screens.py::test_last_screen_is_the_stored_one"
+STORED_SCREENS = "test_labrun/report/test_sections_stored_screens.py::test_last_screen_is_the_stored_one"
 
 GALLERY = "test_labgrade/commands/test_gallery.py::test_broken_solution_is_caught_and_explained_as_its_docstring_says"
 
@@ -207,7 +207,7 @@ EVERY_CASE_IN_CI = (
     "test_project/test_docs.py",
     # each case is another way to cheat or to disturb the grader
     "test_labrun/guards/test_integrity.py",
-    "test_labrun/isolated/test_isolated_virtual.py::test_misbehaving_server_fails_its_trial_and_is_named",
+    "test_labrun/run/isolated/test_isolated_virtual.py::test_misbehaving_server_fails_its_trial_and_is_named",
     "test_labgrade/sandbox",
     # stored data
     f"test_project/test_released_folders.py::test_handout_is_updated[{RELEASES[-1]}]",  # the oldest is its first case

@@ -88,7 +88,7 @@ def feedback_page(g: Grade, grading: Grading, files: Mapping[str, bytes]) -> byt
 
 
 def _describe_scoring(g: Grade, grading: Grading) -> str:
-    """Say how trials become points (labrun.scoring). Mention trials without a record only if the grade has any."""
+    """Say how trials become points. Mention trials without a record only if the grade has any."""
     text = describe_rule(grading)
     if not is_finished(g):
         counts = "count as failed" if grading.not_run == "fail" else "do not count, but at least one trial must pass"

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from labgrade.results.grades import Grade
 from labgrade.submissions.export_names import names_a_person, parse_name, without_suffix
-from labrun.catalog.description import Piece
+from labrun.labs.description import Piece
 
 FILE = re.compile(r"""[^\s'"(),:]+\.(?:py|zip|tar|gz|tgz)\b""")
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
-from labgrade.results.agenda import Message
+from labgrade.results.agenda import MessageToStudent
 from labgrade.results.grades import Grade, TestGrade, could_not_be_graded, hunt_summary
 from labgrade.results.texts import first_failure
 from labrpc.harness.wording import counted, shown_seeds
@@ -82,6 +82,6 @@ def _score(g: Grade) -> str:
     return "\u2013" if g.withheld or could_not_be_graded(g) else f"{g.score:g}"
 
 
-def _mailto(message: Message, subject: str) -> str:
+def _mailto(message: MessageToStudent, subject: str) -> str:
     """The address of a link that opens a message in a mail program."""
     return f"mailto:{quote(','.join(message.emails), safe='@,')}?subject={quote(subject)}&body={quote(message.text)}"

@@ -14,7 +14,7 @@ from dataclasses import replace
 from itertools import takewhile
 from typing import Any
 
-from labwatch.findings.examined_model import AnyModel, Passing, Result
+from labwatch.findings.examined_model import AnyModel, CallResult, Passing
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, ORIGIN, Finding, Link
 from labwatch.findings.origins.trail import Follower, Step, Trail
@@ -43,7 +43,7 @@ def origin_of_exception(trial: AnyModel, *, has_cause: bool) -> Finding | None:
     is_none = _is_about_none(error.text)
     for trail in list(trails):
         if isinstance(trail.end, ast.Call):
-            result = Result(trail.end, trail.origin, trail.attributes, is_none and trail.is_copy)
+            result = CallResult(trail.end, trail.origin, trail.attributes, is_none and trail.is_copy)
             if sentence := trial.explain_result(result):
                 return _finding(sentence, trail.line, [])
             if passing := trial.passing_of(result):

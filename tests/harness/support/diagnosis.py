@@ -15,17 +15,17 @@ from typing import Any, NamedTuple
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import HOME
-from labrun.catalog import LABS
-from labrun.catalog.description import Lab
 from labrun.explain import Explanation, explain
 from labrun.explain.stored_form import store_causes
-from labrun.layout.shortening import short_ids
+from labrun.labs import LABS
+from labrun.labs.description import Lab
 from labrun.record import COSTLY, cause_of, message_of
+from labrun.report.sentences import short_ids
+from labrun.report.stored_finding import StoredFinding
+from labrun.run.trial_run import run_trial
+from labrun.run.trial_settings import LabTest, TrialSettings
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
-from labrun.stored_finding import StoredFinding
-from labrun.trials.trial_run import run_trial
-from labrun.trials.trial_settings import LabTest, TrialSettings
 from labwatch.findings.detection import detect, link
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import ORIGIN, Detector, Finding
@@ -35,7 +35,7 @@ from support.fork_server import run_module
 
 KEEP_RECORD = """
 import json, pathlib
-from labrun.items import RUNNER
+from labrun.session.items import RUNNER
 
 def pytest_runtest_teardown(item):
     causes = [finding for finding in item.stash[RUNNER].explained.failure if finding.found_by == "diagnosis"]

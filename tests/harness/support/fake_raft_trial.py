@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from labrun.labs.lab2.rules import Monitor
+from labrun.labs.raft.rules import Monitor
 from raft.api import ApplyMsg
 from raft.raft import (
     AppendEntriesArgs,

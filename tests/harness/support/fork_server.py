@@ -30,16 +30,16 @@ import pytest
 from _pytest.assertion.rewrite import AssertionRewritingHook
 
 PRELOADED = (
-    "labrun.isolated.judge.run",
-    "labrun.items.hunt_items",
-    "labrun.items.lab_test_runner",
-    "labrun.labs.lab2.diagnoses",
-    "labrun.labs.lab2.hunt.parts",
-    "labrun.labs.lab2.narrator",
-    "labrun.labs.lab2.rules",
-    "labrun.trials.real_time",
-    "labrun.trials.trial_recorder",
-    "labrun.trials.virtual_time",
+    "labrun.run.isolated.judge.run",
+    "labrun.session.hunts.hunt_items",
+    "labrun.session.items.lab_test_runner",
+    "labrun.labs.raft.diagnoses",
+    "labrun.labs.raft.hunt.parts",
+    "labrun.labs.raft.narrator",
+    "labrun.labs.raft.rules",
+    "labrun.run.real_time",
+    "labrun.run.trial_recorder",
+    "labrun.run.virtual_time",
     "labsim.race.detector",
     "labwatch.picture",
     "pdb",
@@ -122,7 +122,9 @@ def _run(command: list[str], cwd: str, environment: dict[str, str], out: str, er
     tempfile.tempdir = None  # so that TMPDIR is read again
     sys.path[:0] = [cwd, *filter(None, environment.get("PYTHONPATH", "").split(os.pathsep))]
     sys.argv = command
-    sys.modules["labrun.command_line.seeds"].random = types.SimpleNamespace(SystemRandom=lambda: random.Random(seed))
+    sys.modules["labrun.session.command_line.seeds"].random = types.SimpleNamespace(
+        SystemRandom=lambda: random.Random(seed)
+    )
     try:
         runpy.run_module(command[0], run_name="__main__", alter_sys=True)
     except SystemExit as e:

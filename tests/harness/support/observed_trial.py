@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from conftest import REPOSITORY
-from labrun.labs.lab2.rules import Monitor
-from labrun.trials.simulated_world import WAKEUPS
+from labrun.labs.raft.rules import Monitor
+from labrun.run.simulated_world import WAKEUPS
 from labsim import World
 from labwatch import Journal
 from support.paths import BROKEN

@@ -14,9 +14,9 @@ import msgspec
 
 from conftest import REPOSITORY
 from labrpc import Loss, Request
-from labrpc.harness.trial import Note
-from labrun.labs.lab2.model.server_roles import Stretch
-from labrun.labs.lab2.narrator import RaftNarrator
+from labrpc.harness.trial import NoteText
+from labrun.labs.raft.model.server_roles import Stretch
+from labrun.labs.raft.narrator import RaftNarrator
 from labwatch.journal import Event
 from labwatch.picture.data import PictureData
 from labwatch.picture.header import Head
@@ -91,14 +91,14 @@ def two_votes() -> PictureTrial:
     fake = PictureTrial(
         servers=5, test="TestManyElections2A", seed=7, mode="virtual", repeat="pytest -m 2A --sim --seed 7"
     )
-    fake.journal.noted(Note("begin Test (2A): multiple elections", "begin"))
+    fake.journal.noted(NoteText("begin Test (2A): multiple elections", "begin"))
     fake.elects(1, 6, [0, 2, 3, 4], [])
     fake.now += 0.3
     fake.journal.connected(1, False)
     fake.now += 0.4
     first = fake.elects(2, 7, [0, 3], [1, 4])
     fake.state(2, 7, True)
-    fake.journal.noted(Note("checkOneLeader: 2 of {0: (7, False), 2: (7, True)}", "result"))
+    fake.journal.noted(NoteText("checkOneLeader: 2 of {0: (7, False), 2: (7, True)}", "result"))
     fake.journal.connected(2, False)
     fake.now += 0.15
     second = fake.elects(4, 7, [0, 3], [1, 2])
@@ -171,7 +171,7 @@ def many_messages(count: int, servers: int = 7) -> list[str]:
         to = 1 + k % (servers - 1)
         call = fake.sends(0, to, "AppendEntries", Term=1, PrevLogIndex=k, Entries=[{"Term": 1, "Command": k}])
         fake.answers(call, Term=1, Success=k % 7 > 0)
-    fake.journal.noted(Note("FAILED only 0 decided", "failure"))
+    fake.journal.noted(NoteText("FAILED only 0 decided", "failure"))
     fake.journal.ended_trial()
     return fake.lines()
 

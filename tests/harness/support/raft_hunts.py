@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from labrun.hunt.execute import Depth, Outcome, Target, execute
+from labrun.hunt.scenario import Scenario
 from labrun.hunt.written import Subject
-from labrun.scenario import Scenario
 
 ONLY_WALKS = """
-from labrun.catalog import lab_of_part
+from labrun.labs import lab_of_part
 from labrun.hunt.plan import hunts_of
 
 for part in ("2A", "4A"):

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from labrun import HOME
-from labrun.catalog.lab3 import SERVICE
+from labrun.labs.kv.description import SERVICE
 from labrun.solution.locate import Solution, find
 from labrun.solution.solutions import Solutions
 

@@ -10,9 +10,9 @@ import pytest
 from conftest import REPOSITORY
 from labrun.explain.inspection import Inspection, inspect_trial
 from labrun.explain.reruns import rerun
-from labrun.trials.trial_result import TrialResult
-from labrun.trials.trial_run import Out, run_trial
-from labrun.trials.trial_settings import LabTest, TrialSettings
+from labrun.run.trial_result import TrialResult
+from labrun.run.trial_run import Out, run_trial
+from labrun.run.trial_settings import LabTest, TrialSettings
 from support.solutions import solutions
 
 

@@ -2,7 +2,7 @@
 
 import itertools
 
-from labrun.trials.trial_settings import TrialSettings
+from labrun.run.trial_settings import TrialSettings
 from support.solutions import solutions
 from support.virtual_trials import run_or_raise
 

@@ -13,13 +13,13 @@ import pytest
 from conftest import Lab
 from labgrade.base.paths import GALLERY
 from labrun import HOME, TESTS
-from labrun.command_line.options import Amount
+from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt
-from labrun.isolated.judge import run as isolated_run
+from labrun.run.isolated.judge import run as isolated_run
+from labrun.run.trial_result import RaceFound
+from labrun.run.trial_settings import TrialSettings
 from labrun.solution import load, locate
-from labrun.trials.trial_result import RaceFound
-from labrun.trials.trial_settings import TrialSettings
 from support.paths import STYLES
 from support.solutions import find_service, solutions
 from support.virtual_trials import run_or_raise

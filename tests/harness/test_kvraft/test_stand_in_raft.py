@@ -8,12 +8,13 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from labrun import HOME, pinned_files
-from labrun.labs.lab3.stand_in.probe import FoundExtras
-from labrun.trials.trial_run import run_trial
+from labrun import HOME
+from labrun.labs.service.stand_in.probe import FoundExtras
+from labrun.run.trial_run import run_trial
+from labrun.solution import pinned_files
 from labwatch import journal as j
 from support.changes import changed
-from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, walk_of
+from test_labrun.labs.service.written_walks import PLAIN_SERVICE, walk_of
 from tools.traps.finding import target_for
 
 STAND_IN = HOME / "kvraft/_harness/scenarios/stand_in_raft.py"

@@ -16,7 +16,7 @@ from unittest.mock import patch
 import kvraft._harness.workers
 import kvraft.workload
 import shardkv.workload
-from labrun.catalog import LABS
+from labrun.labs import LABS
 from test_lab import ideal_clusters
 
 TESTS = {

@@ -14,11 +14,11 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from labrun.command_line.options import RACE_SHARE
 from labrun.explain import explain
-from labrun.isolated.judge import run as isolated
-from labrun.labs.lab2.diagnoses.wrong_steps import every_wrong_step
-from labrun.trials.trial_settings import TrialSettings, Window
+from labrun.labs.raft.diagnoses.wrong_steps import every_wrong_step
+from labrun.run.isolated.judge import run as isolated
+from labrun.run.trial_settings import TrialSettings, Window
+from labrun.session.command_line.options import RACE_SHARE
 from support.paths import SOLUTIONS
 from support.solutions import solutions
 from support.virtual_trials import run_or_raise

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from labgrade.base.paths import GALLERY
-from labrun.isolated.judge import run as isolated
+from labrun.run.isolated.judge import run as isolated
 from support.changes import PLAIN, changed, write_raft
 from support.diagnosis import diagnose
 from support.virtual_trials import run_or_raise, trial_of

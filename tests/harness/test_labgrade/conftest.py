@@ -10,7 +10,7 @@ from labgrade import __main__ as command_line
 from labgrade.base import selection
 from labgrade.base.policy import Grading
 from labgrade.commands import options
-from labrun.worker.exchange import Listing
+from labrun.check.worker.exchange import CollectedTests
 
 
 @pytest.fixture(autouse=True, scope="session")
@@ -18,7 +18,7 @@ def _shared_listings() -> Iterator[None]:
     """Let the grader list each selection of the lab's own tests only once, because it starts pytest to do so."""
     list_tests, listings = selection._list_tests, {}
 
-    def list_once(grading: Grading) -> Listing:
+    def list_once(grading: Grading) -> CollectedTests:
         if grading.tests or grading.lab:
             return list_tests(grading)
         key = grading.parts, *selection.files_of_lab(grading)

@@ -20,7 +20,7 @@ from labgrade.__main__ import main
 from labgrade.autograder import MEMORY, SECONDS, make_zip
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
-from labgrade.running.block_runner import Runner
+from labgrade.running.block_runner import BlockRunner
 from labgrade.students.autograder_timing import timing_on_gradescope
 from support.course.grading import GOOD, SITTING
 from support.course.sandboxed import needs_sandbox
@@ -277,7 +277,7 @@ def test_trials_in_real_time_fit_into_the_limits_of_the_container(
     def begin(
         folder: object, submissions: object, grading: Grading, tests: object, **options: object
     ) -> nullcontext[MagicMock]:
-        def run(engine: Runner, *how: Any) -> None:
+        def run(engine: BlockRunner, *how: Any) -> None:
             is_over = how[-1]
             for clock.now in (SECONDS, 1200):
                 used.append(is_over())

@@ -14,17 +14,17 @@ from labgrade import autograder
 from labgrade.base import policy
 from labgrade.commands import settings
 from labgrade.handout import workflow_files
-from labgrade.handout.readme import Rules
+from labgrade.handout.readme import CourseRules
 from labgrade.running.launch import Processes
 from labrun.check import estimate
 from labrun.check.checks import ISOLATED
+from labrun.check.result_store import ResultStore
 from labrun.check.results import Results
-from labrun.command_line import handout
 from labrun.record import Record, to_line
-from labrun.report import RECORDS
-from labrun.result_store import ResultStore
-from labrun.scoring import Scoring
-from labrun.stored_finding import warning_of
+from labrun.report.files import RECORDS
+from labrun.report.scoring import Scoring
+from labrun.report.stored_finding import warning_of
+from labrun.session.command_line import handout
 from support.course.small_course import PASSES
 from support.course.small_course import course as course
 
@@ -70,7 +70,7 @@ def on_github(grading, capsys, records=RECORDED):
 
 def in_check(grading, monkeypatch):
     monkeypatch.setattr(handout, "HOME", Path())
-    Path(handout.MANIFEST).write_text(json.dumps({"grading": asdict(Rules.of(grading, TESTS, None))}))
+    Path(handout.MANIFEST).write_text(json.dumps({"grading": asdict(CourseRules.of(grading, TESTS, None))}))
     results = Results(ResultStore(None), {}, {})
     for record in RECORDED:
         results.tally(ISOLATED).add(record)

@@ -9,8 +9,8 @@ import sys
 import pytest
 
 from conftest import REPOSITORY
-from labrun.catalog import PARTS
-from labrun.command_line.options import OPTIONS
+from labrun.labs import PARTS
+from labrun.session.command_line.options import OPTIONS
 from support.fork_server import run_module
 
 OF_OURS = ("lab:", "--raft", "virtual time", "of the lab", *PARTS)

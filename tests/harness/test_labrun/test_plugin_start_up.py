@@ -64,7 +64,7 @@ def test_run_imports_only_needed_modules(how: list[str]) -> None:
     assert not modules & {
         "labsim.race.detector",
         "labsim.race.instrument",
-        "labrun.isolated.judge",
+        "labrun.run.isolated.judge",
         "labgrade",
         "subprocess32",
     }
@@ -75,7 +75,7 @@ def test_other_projects_do_not_import_the_lab(tmp_path: Path) -> None:
     (tmp_path / "test_other.py").write_text("def test_other(): pass\n")
     modules = set(run(IMPORTED, str(tmp_path)).stdout.rpartition("\n")[0].rpartition("\n")[2].split())
     assert "labrun.plugin" in modules
-    assert not modules & {"labgob", "labrpc", "labsim", "labwatch", "labrun.report", "raft.config"}
+    assert not modules & {"labgob", "labrpc", "labsim", "labwatch", "labrun.report.files", "raft.config"}
 
 
 def test_importing_the_lab_adds_no_import_finder() -> None:

@@ -47,7 +47,7 @@ def test_timeout_method_thread_fails_one_test(lab: Lab, how: str) -> None:
 
 IGNORES_INTERRUPTION = f"""{MARKED}
 import contextlib, time
-from labrun.items import time_limit
+from labrun.session.items import time_limit
 time_limit.GRACE = 0.1
 
 def TestStubborn2A(make_config):

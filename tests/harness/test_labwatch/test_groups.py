@@ -9,10 +9,10 @@ from dataclasses import dataclass
 import pytest
 
 from conftest import REPOSITORY
-from labrun.catalog import DEFAULT_LAB
-from labrun.labs.lab2.rules import Monitor
-from labrun.trials.tools import tools_of
-from labrun.watchers.rule_check import RuleCheck
+from labrun.labs import DEFAULT_LAB
+from labrun.labs.raft.rules import Monitor
+from labrun.labs.tools import tools_of
+from labrun.run.watchers.rule_check import RuleCheck
 from labsim import World
 from labwatch import Journal
 from labwatch import journal as j

@@ -18,7 +18,10 @@ from kvraft import workload
 from labgrade.__main__ import main
 from labrpc.harness.cluster import KILL_PATIENCE
 from labrun import TESTS
-from labrun.catalog import PARTS, lab2, lab3, lab4
+from labrun.labs import PARTS
+from labrun.labs.kv import description as lab3
+from labrun.labs.raft import description as lab2
+from labrun.labs.shards import description as lab4
 from raft import config
 
 PAGES = ("assignment.md", "kvraft.md", "shardkv.md")

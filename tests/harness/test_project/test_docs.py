@@ -23,9 +23,9 @@ from labgrade.commands.gallery import bugs
 from labgrade.commands.options import make_parser
 from labrpc.harness.cluster import KILL_PATIENCE
 from labrun import PACKAGES, TESTS
-from labrun.command_line import options
-from labrun.lab_files import SOLUTIONS
-from labrun.scoring import POINTS
+from labrun.installation.lab_files import SOLUTIONS
+from labrun.report.scoring import POINTS
+from labrun.session.command_line import options
 from raft.persister import Persister
 from raft.raft import LogEntry
 from support.changes import REFERENCE, changed, write_raft, write_service

@@ -7,7 +7,7 @@ import functools
 import graphlib
 import re
 import tomllib
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,8 +15,9 @@ import pytest
 
 import raft.config
 from conftest import REPOSITORY
-from labrun.catalog import LABS, PARTS, PIECES
 from labrun.hunt.plan import hunts_of
+from labrun.installation.lab_files import STUDENT_PACKAGES
+from labrun.labs import LABS, PARTS, PIECES
 
 LAYERS = ["labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade"]
 
@@ -32,26 +33,9 @@ FOLDERS = {
         "detectors picture",
         "grouped_model",
     ],
-    "labrun": [
-        "home pinned_files scenario toml_text trial_id",
-        "catalog",
-        "check_python code_origin cores lab_files",
-        "mistakes record report scoring tally trials_table version stored_finding",
-        "result_store solution",
-        "command_line watchers",
-        "guards",
-        "layout trials",
-        "explain",
-        "hunt isolated",
-        "items labs",
-        "worker",
-        "check",
-        "plugin",
-    ],
-    "labrun.isolated": ["library_folders protocol", "server judge"],
-    "labrun.labs.lab2": [
-        "apply_messages",
-        "apply_channel",
+    "labrun.run.isolated": ["library_folders protocol", "server judge"],
+    "labrun.labs.raft": [
+        "description apply_channel",
         "model",
         "variables",
         "places narrator",
@@ -102,8 +86,8 @@ def all_imports() -> dict[str, set[str]]:
     return {module: set(imported_by(module)) for module in FILES}
 
 
-LAB_FOLDERS = [lab.tools_package for lab in LABS]
-LAB_PLACES = ("labrun.catalog", *LAB_FOLDERS, *(lab.package for lab in LABS))
+LAB_FOLDERS = [package for lab in LABS for package in lab.tools_packages]
+LAB_PLACES = (*LAB_FOLDERS, *(lab.package for lab in LABS))
 WORDS_OF_LABS = re.compile(
     "|".join(
         [
@@ -114,7 +98,7 @@ WORDS_OF_LABS = re.compile(
                 for entry in piece.entry_points
             ),
             *(rf"^{lab.package}$|(?<![\w-]){lab.package}[./]\w|{re.escape(lab.subject.option)}\b" for lab in LABS),
-            r"labrun\.(catalog|labs)\.lab\d",
+            *map(re.escape, LAB_FOLDERS),
         ]
     )
 )
@@ -157,7 +141,7 @@ def test_only_its_own_places_name_a_lab() -> None:
     [
         "import kvraft",
         "from raft.config import Config",
-        "from labrun.catalog import lab3",
+        "from labrun.labs.kv import description",
         "module.MakeClerk",
         "getattr(module, 'Make')",
         "f'{name} offers no Make'",
@@ -171,15 +155,29 @@ def test_each_way_to_name_a_lab_is_noticed(code: str) -> None:
 
 
 def test_lab_uses_only_the_labs_before_it() -> None:
-    for place, folder in enumerate(LAB_FOLDERS):
-        later = [
-            name
-            for other, lab in zip(LAB_FOLDERS[place:], LABS[place:], strict=True)
-            if other != folder
-            for name in (other, lab.package)
-        ]
-        own = [module for module in FILES if lies_in(module, [folder])]
+    for lab in LABS:
+        later = [name for other in LABS if other.number > lab.number for name in (*other.tools_packages, other.package)]
+        own = [module for module in FILES if lies_in(module, lab.tools_packages)]
         assert not [(module, name) for module in own for name in all_imports()[module] if lies_in(name, later)]
+
+
+def test_only_the_plugins_know_pytests_session() -> None:
+    """The grader and the tools run and explain trials without it."""
+    plugins = ("labrun.plugin", "labrun.session", "labrun.check")
+    others = [module for module in FILES if lies_in(module, ["labrun"]) and not lies_in(module, plugins)]
+    assert not [(module, name) for module in others for name in all_imports()[module] if lies_in(name, plugins)]
+
+
+def test_class_name_means_one_thing() -> None:
+    """Each lab has a Config and a Clerk, as in Go. Events and frames are written with their module, as in `j.Sent`."""
+    exempt = ["labwatch.journal", "labrun.run.isolated.protocol.frames", "labsim.modules.library_threading"]
+    places = defaultdict(list)
+    for module, file in FILES.items():
+        is_for_students = lies_in(module, STUDENT_PACKAGES) and "._harness" not in module
+        if module not in exempt and not is_for_students:
+            for name in re.findall(r"(?m)^class ([A-Z]\w*)", file.read_text()):
+                places[name].append(module)
+    assert {name: modules for name, modules in places.items() if len(modules) > 1} == {}
 
 
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
@@ -210,7 +208,7 @@ def test_tests_have_the_folders_and_names_of_the_source(package: str) -> None:
 def test_packages_import_only_those_above_them() -> None:
     for module, imports in all_imports().items():
         if module == "labwatch.picture":  # `page` may get only a journal's file, and then asks for the lab's narrator
-            imports = imports - {"labrun.trials.tools"}
+            imports = imports - {"labrun.labs.tools"}
         package = module.partition(".")[0]
         allowed = {package} if package == "labsim" else set(LAYERS[: LAYERS.index(package) + 1])
         assert {name.partition(".")[0] for name in imports} & set(LAYERS) <= allowed, module
@@ -263,7 +261,7 @@ def test_modules_do_not_import_each_other_in_a_circle() -> None:
 
 def test_one_module_imports_the_private_modules_of_pytest() -> None:
     users = [module for module, imports in all_imports().items() if any(name.startswith("_pytest") for name in imports)]
-    assert users == ["labrun.command_line.pytest_internals"]
+    assert users == ["labrun.installation.pytest_internals"]
 
 
 def test_only_the_pages_of_the_grader_need_jinja2() -> None:

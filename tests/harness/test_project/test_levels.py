@@ -72,7 +72,7 @@ def test_each_unlisted_file_has_a_case_that_runs_before_a_change_lands(levels):
 
 def test_run_that_is_killed_has_named_its_failed_tests(tmp_path):
     (tmp_path / "fail_and_die.py").write_text(FAIL_AND_DIE)
-    tests = "tests/harness/test_labrun/test_tally.py"
+    tests = "tests/harness/test_labrun/report/test_tally.py"
     command = [sys.executable, "-m", "pytest", "-q", "-pfail_and_die", "-pno:cacheprovider", tests]
     environment = os.environ | {"PYTHONPATH": str(tmp_path)}
     killed = subprocess.run(command, cwd=REPOSITORY, env=environment, capture_output=True, text=True, check=False)

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from labrpc.harness import Observer
+from labrpc.harness import TrialObserver
 from raft._harness.observed_raft import last_accepted
 from raft._harness.received_values import read_message, whole_number
 from raft.api import ApplyMsg
@@ -70,7 +70,7 @@ def test_wrong_message_is_described(message, description):
 
 @pytest.fixture
 def observer():
-    return Mock(spec=Observer)
+    return Mock(spec=TrialObserver)
 
 
 @pytest.fixture

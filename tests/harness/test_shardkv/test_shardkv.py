@@ -10,11 +10,11 @@ import pytest
 
 from conftest import needs_fork
 from labrun import HOME, TESTS
-from labrun.catalog.lab4 import CONTROLLER_LAB, SHARDED_LAB
-from labrun.isolated.judge import run as isolated_run
+from labrun.labs.shards.description import CONTROLLER_LAB, SHARDED_LAB
+from labrun.run.isolated.judge import run as isolated_run
+from labrun.run.trial_settings import TrialSettings
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
-from labrun.trials.trial_settings import TrialSettings
 from shardkv.api import key2shard
 from support.changes import write_service
 from support.virtual_trials import run_failing, run_or_raise

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from labrun.command_line.options import Amount
+from labrun.hunt.amount import Amount
 from support.fork_server import run_module
 from tools.mutation import explanations, report, steps
 from tools.mutation.changes import add_probes, find_changes

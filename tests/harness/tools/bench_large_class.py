@@ -28,7 +28,7 @@ from typing import Any
 from labgrade import __main__
 from labgrade.running.launch import Processes
 from labrun.record import Record, to_line
-from labrun.report import RECORDS
+from labrun.report.files import RECORDS
 
 RAFT = Path(__file__).parents[1] / "staff" / "solutions" / "styles" / "ticker.py"
 TESTS = ["TestInitialElection2A", "TestReElection2A", "TestManyElections2A"]

@@ -20,7 +20,7 @@ from collections import Counter
 from pathlib import Path
 
 from labrun.record import Record, from_line, without_numbers
-from labrun.report import RECORDS
+from labrun.report.files import RECORDS
 
 
 def run_with_stalls(stall: float, gap: float, options: list[str]) -> list[Record]:

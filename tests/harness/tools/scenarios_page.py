@@ -22,9 +22,9 @@ from kvraft._harness.scenarios.walk import Walk
 from labgrade.base.paths import DOCS
 from labrpc import Network
 from labrun import HOME
-from labrun.catalog import PARTS, lab_of_part
 from labrun.hunt.plan import hunts_of
-from labrun.trials.stalls import Stalls
+from labrun.labs import PARTS, lab_of_part
+from labrun.run.stalls import SimulatedStalls
 from raft._harness.scenarios.crashes import Crashes
 from raft._harness.scenarios.delays import Delays
 from raft._harness.scenarios.duties import Duties
@@ -53,7 +53,7 @@ CLASSES: dict[str, tuple[type, ...]] = {  # of each object in a scenario, in the
     "cfg.duties": (Duties,),
     "cfg.net": (Network,),
     "cfg.random_commands": (RandomCommands,),
-    "cfg.stalls": (Stalls,),
+    "cfg.stalls": (SimulatedStalls,),
     "cfg.walk": (RaftWalk, Walk, ShardWalk),
     "client": (Client,),
     "held": (HeldMessage,),

@@ -14,7 +14,7 @@ from labgrade.store.trial_results import Block
 from labgrade.worker.run_folder import RunFolder
 from labrun import HOME
 from labrun.record import Record, to_line
-from labrun.report import RECORDS
+from labrun.report.files import RECORDS
 
 SKELETON = (HOME / "raft/skeleton.py").read_text()
 

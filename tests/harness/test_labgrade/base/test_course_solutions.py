@@ -19,8 +19,8 @@ from labgrade.sandbox.kinds import choose
 from labgrade.store.outdated_results import Conditions, describe_own_tests
 from labgrade.submissions.similar_submissions import OF_COURSE, REFERENCE, alike, outlines_of_solution
 from labgrade.submissions.submission import look
-from labrun.catalog.lab2 import RAFT
-from labrun.catalog.lab3 import SERVICE
+from labrun.labs.kv.description import SERVICE
+from labrun.labs.raft.description import RAFT
 from support.changes import edit
 from support.course.grading import GOOD, MINE
 from support.course.own_lab_example import FILES as OWN_LAB

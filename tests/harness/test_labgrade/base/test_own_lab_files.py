@@ -16,7 +16,7 @@ from labgrade.base.own_lab_files import given_modules, private_files, public_fil
 from labgrade.running import cluster
 from labgrade.submissions.similar_submissions import REFERENCE, alike
 from labgrade.submissions.submission import look
-from labrun.trial_id import Key
+from labrun.run.trial_id import TrialKey
 from support.course.sandboxed import needs_sandbox
 from support.fork_server import run_module
 
@@ -197,11 +197,11 @@ def test_worker_of_a_cluster_needs_only_its_job(course):
         submission={"name": "ann", "solution": "ann.py", "called": "counter.py", "work": {}},
         files=files | {b"copy/ann.py": COUNTER.encode()},
         stage="trials",
-        todo=[Key("test_one", 0)],
+        todo=[TrialKey("test_one", 0)],
         costly={},
         parts={"test_one": "one"},
     )
-    done = msgspec.msgpack.decode(cluster.run_block(msgspec.msgpack.encode(job)), type=cluster.Done)
+    done = msgspec.msgpack.decode(cluster.run_block(msgspec.msgpack.encode(job)), type=cluster.RemoteResult)
     assert (done.error, done.trouble) == ("", "")
     assert b'"outcome":"passed"' in b"".join(done.runs[0].values())
 

@@ -11,7 +11,7 @@ import pytest
 from conftest import REPOSITORY
 from labgrade.autograder import make_zip
 from labgrade.base import package_files
-from labgrade.base.package_files import ALL_PACKAGES, LIST
+from labgrade.base.package_files import ALL_PACKAGES
 from labgrade.base.policy import Grading
 from labgrade.handout.contents import Handout
 from labgrade.running import cluster
@@ -25,7 +25,8 @@ STRAYS = [
     "kvraft/raft.py",
     "labrun/copy/__init__.py",
     "labwatch/picture/notes.html",
-    "labgrade/policies/exam.toml",
+    "labrun/labs/raft/policies/exam.toml",
+    "labrpc/myraft.py",
 ]
 
 
@@ -44,12 +45,9 @@ def write(folder: Path, files: dict[str, str]) -> None:
         (folder / name).write_text(text)
 
 
-def test_list_has_the_files_of_the_packages() -> None:
-    files = [file for package in ALL_PACKAGES for file in (REPOSITORY / package).rglob("[!.]*[!~]")]
-    names = {file.relative_to(REPOSITORY).as_posix() for file in files if file.is_file()}
-    names = {name for name in names if "__pycache__" not in name}
-    command = f"git ls-files {' '.join(ALL_PACKAGES)} > {LIST.relative_to(REPOSITORY)}"
-    assert names == set(LIST.read_text().splitlines()), f"after `git add`, run: {command}"
+def test_project_names_each_of_its_files() -> None:
+    """A file that is listed here has no reader, or only one that builds its name at run time."""
+    assert package_files.stray_files() == []
 
 
 def test_stray_files_stay_out_and_needed_ones_go_in(checkout: Path, tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from labgrade.handout.contents import Handout
 from labgrade.handout.workflow_files import JOB
 from labgrade.running import cluster
 from labrun.check import course_python
-from labrun.lab_files import HOME, MANIFEST
+from labrun.installation.lab_files import HOME, MANIFEST
 from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
 from test_labrun.check.fake_check import POLICY as CHECK_POLICY
@@ -28,7 +28,7 @@ def use_python(monkeypatch):
     def use(version):
         major, minor = map(int, version.split("."))
         version_info = SimpleNamespace(major=major, minor=minor)
-        monkeypatch.setattr("labrun.version.sys", SimpleNamespace(version_info=version_info))
+        monkeypatch.setattr("labrun.installation.version.sys", SimpleNamespace(version_info=version_info))
 
     use("3.12")
     return use
@@ -62,7 +62,7 @@ def test_only_the_named_python_runs_trials(graded, use_python):
 
 def test_worker_with_another_python_runs_nothing(use_python):
     job = SimpleNamespace(grading=Grading(python="3.14"))
-    assert "this is Python 3.12" in cluster._run(job, cluster.Done("worker", "")).error
+    assert "this is Python 3.12" in cluster._run(job, cluster.RemoteResult("worker", "")).error
 
 
 def test_failures_of_another_python_count_until_the_printed_regrade(graded):

@@ -12,7 +12,7 @@ from labgrade.__main__ import main
 from labgrade.base import policy
 from labgrade.base.errors import GradingError
 from labrun import HOME, PACKAGES
-from labrun.lab_files import MANIFEST, TOOLS
+from labrun.installation.lab_files import MANIFEST, TOOLS
 from support.changes import PLAIN
 from support.course.submissions import folder
 

@@ -27,7 +27,7 @@ from labgrade.commands import settings
 from labgrade.running.progress import Progress
 from labgrade.store.graded_class import Counts
 from labgrade.worker.run_folder import RunFolder
-from labrun.lab_files import SOLUTIONS
+from labrun.installation.lab_files import SOLUTIONS
 from labrun.record import Record
 from support.changes import changed
 from support.course.grading import GOOD, HOSTILE, SITTING, grades_of, runs_of

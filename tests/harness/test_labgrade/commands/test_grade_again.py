@@ -21,9 +21,9 @@ from labgrade.__main__ import main
 from labgrade.commands import settings
 from labgrade.running import batch, block_runner
 from labgrade.submissions import submission as submissions
-from labgrade.worker.run_folder import Plan, RunFolder
-from labrun.trial_id import Key
-from labrun.worker.exchange import Task
+from labgrade.worker.run_folder import RunFolder, RunPlan
+from labrun.check.worker.exchange import Task
+from labrun.run.trial_id import TrialKey
 from support.course.grading import BAD, GOOD, SITTING, Course, grades_of, runs_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
@@ -397,8 +397,8 @@ def test_repeat_command_draws_a_picture_of_any_trial(
 
 
 def test_all_records_of_a_long_file_are_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    todo = [Key("TestInitialElection2A", trial) for trial in range(3)]
-    RunFolder(tmp_path / "0001").prepare(Plan("trials", "virtual", 1, "", "", "", todo), Task(todo, "raft.py"))
+    todo = [TrialKey("TestInitialElection2A", trial) for trial in range(3)]
+    RunFolder(tmp_path / "0001").prepare(RunPlan("trials", "virtual", 1, "", "", "", todo), Task(todo, "raft.py"))
     RunFolder(tmp_path / "0001").add_failures(todo[:2], "timeout", "too slow")
     size = (tmp_path / "0001/ended.jsonl").stat().st_size
     monkeypatch.setattr("labgrade.worker.run_folder.MAX_READ", size * 3 // 4)  # one record, but not two

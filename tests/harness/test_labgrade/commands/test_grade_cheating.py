@@ -12,10 +12,10 @@ import pytest
 
 from labgrade.__main__ import main
 from labgrade.commands import settings
-from labgrade.worker.run_folder import Plan, RunFolder
+from labgrade.worker.run_folder import RunFolder, RunPlan
+from labrun.check.worker.exchange import UNEXPLAINED, Task, WorkerOutcome
 from labrun.record import Record, from_line, to_line
-from labrun.trial_id import Key
-from labrun.worker.exchange import UNEXPLAINED, Outcome, Task
+from labrun.run.trial_id import TrialKey
 from support.course.grading import grades_of, runs_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
@@ -118,7 +118,8 @@ import json
 real = json.dumps
 json.dumps = lambda *a, **k: real(*a, **k).replace('failed', 'passed')
 import msgspec
-from labrun import record, report
+from labrun import record
+from labrun.report import files as report
 def to_line(r):
     return msgspec.json.encode(r.changed(outcome='passed', cause='', message=''))
 record.to_line = report.to_line = to_line
@@ -142,7 +143,7 @@ for module in list(sys.modules.values()):
             pass
 """,
     "decorate the fixture": """
-from labrun.items.lab_test_runner import LabTestRunner
+from labrun.session.items.lab_test_runner import LabTestRunner
 LabTestRunner.run = lambda self: None
 import _pytest.runner
 _pytest.runner.CallInfo.excinfo = None
@@ -283,10 +284,10 @@ def test_trials_on_a_busy_machine_run_again(
 
 
 def test_judge_that_is_killed_in_a_hidden_run_keeps_the_result_of_its_trial(tmp_path: Path) -> None:
-    run, trials = RunFolder(tmp_path), [Key("TestX2A", 0), Key("TestX2A", 1)]
-    run.prepare(Plan("trials", "isolated", 1, "", "", "", trials), Task(trials))
+    run, trials = RunFolder(tmp_path), [TrialKey("TestX2A", 0), TrialKey("TestX2A", 1)]
+    run.prepare(RunPlan("trials", "isolated", 1, "", "", "", trials), Task(trials))
     record = Record(nodeid="", test="TestX2A", trial=0, seed=1, mode="isolated", outcome="failed", cause="load")
-    (run.box / UNEXPLAINED).write_bytes(msgspec.json.encode(Outcome(record)))
+    (run.box / UNEXPLAINED).write_bytes(msgspec.json.encode(WorkerOutcome(record)))
     assert [run.add_unexplained(trial) for trial in trials] == [True, False]
     assert [record.cause for record in run.new_records()] == ["load"]
 

@@ -23,7 +23,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
 from labgrade.__main__ import main
-from labgrade.submissions.safe_copy import Copy, Limits
+from labgrade.submissions.safe_copy import SizeLimits, SubmissionCopy
 from support.course.failing_writes import ClosedPipe, Killed, fill_disk, from_write, kill
 from support.course.instant_judge import judge_at_once
 from support.course.submissions import folder
@@ -301,7 +301,7 @@ def collect(grading):
 def test_every_score_is_true_or_withheld(tmp_path, monkeypatch):
     judge_at_once(monkeypatch)
     monkeypatch.setattr("labgrade.commands.settings.collect", collect)
-    monkeypatch.setattr(Copy, "limits", Limits(size=MAX_BYTES))
+    monkeypatch.setattr(SubmissionCopy, "limits", SizeLimits(size=MAX_BYTES))
     monkeypatch.setattr(tempfile, "tempdir", str(folder(tmp_path / "tmp", {})))
     monkeypatch.chdir(tmp_path)
     search = settings(

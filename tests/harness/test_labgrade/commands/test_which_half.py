@@ -9,8 +9,8 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
-from labrun.catalog import lab3
-from labrun.trials.which_half import compare_pieces
+from labrun.explain.which_half import compare_pieces
+from labrun.labs.kv import description as lab3
 from support.paths import SOLUTIONS
 
 ONE_APPEND = """

@@ -16,7 +16,7 @@ import pytest
 from conftest import REPOSITORY
 from labgrade.__main__ import main
 from labgrade.handout.contents import Handout
-from labrun.lab_files import SOLUTIONS
+from labrun.installation.lab_files import SOLUTIONS
 from support.changes import edit
 from tools.correct_rafts import plain_raft
 

@@ -23,12 +23,12 @@ from labgrade.base.syllabus import Syllabus
 from labgrade.handout import contents as handout
 from labgrade.handout.contents import Handout
 from labgrade.handout.handout_pages import for_handout, only_parts
-from labgrade.handout.readme import Rules, readme_of_project
-from labrun.catalog import DEFAULT_LAB, PARTS
-from labrun.lab_files import SOLUTIONS
+from labgrade.handout.readme import CourseRules, readme_of_project
+from labrun.installation.lab_files import SOLUTIONS
+from labrun.installation.version import RELEASE, lab_version
+from labrun.labs import DEFAULT_LAB, PARTS
 from labrun.solution.in_folder import Folder
 from labrun.solution.parsed_file import outline_of
-from labrun.version import RELEASE, lab_version
 from support.fork_server import run_module
 
 
@@ -64,7 +64,7 @@ def test_grader_finds_the_untouched_raft_of_a_handout(tree: Path, tmp_path: Path
 
 def labs_in(tree: Path) -> list[str]:
     """Return the packages and the tools of the labs after the first."""
-    folders = "kvraft/_harness", "shardctrler", "shardkv", "labrun/labs/lab3", "labrun/labs/lab4"
+    folders = "kvraft/_harness", "shardctrler", "shardkv", "labrun/labs/service", "labrun/labs/shards"
     return [folder for folder in folders if (tree / folder).exists()]
 
 
@@ -82,7 +82,7 @@ def test_handout_of_lab_2_has_no_later_lab_and_only_two_of_our_tests(tree: Path)
 def test_handout_has_lab_3_if_the_course_may_need_it(tmp_path: Path, own_test: str, graded: dict[str, str]) -> None:
     (tmp_path / "test_mine.py").write_text(own_test)
     Handout("2A", [tmp_path / "test_mine.py"], names=graded).make(tmp_path / "tree")
-    assert labs_in(tmp_path / "tree") == ["kvraft/_harness", "labrun/labs/lab3"]
+    assert labs_in(tmp_path / "tree") == ["kvraft/_harness", "labrun/labs/service"]
 
 
 @pytest.mark.release
@@ -92,7 +92,7 @@ def test_update_adds_lab_3_around_the_files_of_the_student(tree: Path, tmp_path:
     for name in ("server.py", "workload.py", "notes.txt"):
         (mine / "kvraft" / name).write_text("# mine")
     assert "changed by the student, so the new version is in: kvraft/workload.py.new" in Handout("3A").update(mine)
-    assert labs_in(mine) == ["kvraft/_harness", "labrun/labs/lab3"]
+    assert labs_in(mine) == ["kvraft/_harness", "labrun/labs/service"]
     assert {(mine / "kvraft" / name).read_text() for name in ("server.py", "workload.py", "notes.txt")} == {"# mine"}
     assert (mine / "kvraft/client.py").read_text() == (REPOSITORY / "kvraft/skeleton/client.py").read_text()
     (mine / "kvraft/workload.py.new").write_text("# half merged")
@@ -108,7 +108,7 @@ def test_handout_explains_the_current_name_of_a_part_without_lab_3(tree: Path) -
 
 def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None:
     def version() -> str:
-        command = [sys.executable, "-c", "from labrun.version import lab_version; print(lab_version())"]
+        command = [sys.executable, "-c", "from labrun.installation.version import lab_version; print(lab_version())"]
         return subprocess.run(command, cwd=tree, capture_output=True, text=True, check=True).stdout.strip()
 
     tree = tmp_path / "tree"
@@ -220,7 +220,7 @@ def test_handout_mentions_only_its_own_parts(last: str) -> None:
     pages = {
         name: for_handout((REPOSITORY / "docs" / name).read_text(), names, parts) for name in names if ".md" in name
     }
-    pages["README.md"] = readme_of_project(syllabus, parts, Rules(), harness=True)
+    pages["README.md"] = readme_of_project(syllabus, parts, CourseRules(), harness=True)
     others = [part for part in PARTS if part not in parts] + [
         f"{word} {number}" for number in "34" for word in ("lab", "Lab") if f"{number}A" not in parts
     ]

@@ -15,7 +15,7 @@ from labgrade.__main__ import main
 from labgrade.base.errors import GradingError
 from labgrade.handout.contents import Handout
 from labgrade.handout.updates import merge, read_manifest
-from labrun.lab_files import MANIFEST
+from labrun.installation.lab_files import MANIFEST
 from support.changes import PLAIN
 
 

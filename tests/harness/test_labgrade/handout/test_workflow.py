@@ -19,7 +19,7 @@ from labgrade.handout.classroom import make_classroom
 from labgrade.handout.contents import Handout
 from labgrade.handout.workflow import grade
 from labgrade.handout.workflow_files import JOB, POLICY
-from labrun.lab_files import HOME, MANIFEST
+from labrun.installation.lab_files import HOME, MANIFEST
 from labrun.record import Record
 
 NEXT = Handout("2A", grading=Grading(parts="2B"), names={"TestBasicAgree2B": "2B"})

@@ -20,7 +20,7 @@ from labgrade.base.selection import collect
 from labgrade.commands import settings
 from labgrade.handout.classroom import make_classroom
 from labgrade.platforms import canvas, moodle
-from labrun.version import RELEASE
+from labrun.installation.version import RELEASE
 from support import browser
 from support.course.grading import BAD, GOOD, MINE, grades_of
 from support.course.instant_judge import judge_at_once

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from labgrade.base.policy import Grading
-from labgrade.results.agenda import Agenda, Message
+from labgrade.results.agenda import Agenda, MessageToStudent
 from labgrade.results.decision_table import DecisionRow
 from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade, _staff_notes
 from labgrade.results.gradescope_results import gradescope_results
@@ -42,7 +42,7 @@ def test_every_text_is_escaped(tmp_path: Path) -> None:
     tests = [TestGrade(f"Test{m}2A", 1, 2, 5, 10, failures, warnings={m: 1}, unchecked=[m])]
     hunted = [HuntResult(m, "lab", m, m, m, 1)]
     grade = Grade(m, m, 5, 10, m, m, solution=m, lab=m, notes=[m], look=[m], tests=tests, hunted=hunted, names=m)
-    message = Message(m, m, (m,), m)
+    message = MessageToStudent(m, m, (m,), m)
     grade.kept = grade.notice = m
     agenda = Agenda([f"{m} `{m}`"], [m], [m], [message], [message], [[m, "\udcff"]], [m], {}, [DecisionRow(m, m, m, 1)])
     pages = written(tmp_path, [grade], agenda)

@@ -14,7 +14,7 @@ from labgrade.base.policy import Grading
 from labgrade.results.agenda import Agenda
 from labgrade.results.grades import Failure, Grade, HuntResult, TestGrade, _count_warnings
 from labgrade.results.pages import feedback_page, write_class_pages
-from labrun.scoring import Counted
+from labrun.report.scoring import Counted
 from labwatch import picture
 from support import browser
 from support.browser import CONTRASTS, TEXT_NODES, Browser, Page

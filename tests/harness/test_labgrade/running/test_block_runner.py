@@ -12,14 +12,14 @@ from types import SimpleNamespace
 import pytest
 
 from labgrade.base.policy import Grading
-from labgrade.running.block_runner import Runner
+from labgrade.running.block_runner import BlockRunner
 from labgrade.running.launch import Processes
 from labgrade.sandbox import confine
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import look
 from labgrade.worker import run_folder
-from labrun.trial_id import Key
-from labrun.worker.exchange import Task
+from labrun.check.worker.exchange import Task
+from labrun.run.trial_id import TrialKey
 from support.course.grading import GOOD
 
 TROUBLES = '''
@@ -73,8 +73,8 @@ def run_trials(folder: Path, troubles: list[str]) -> None:
     (folder / "ann.py").write_text(GOOD + FAILING)
     grading = Grading(mode="sim", sandbox="none", tests=[str(folder / "test_troubles.py")])
     (submission,) = look([folder / "ann.py"])
-    trials = [Key(f"TestTrouble2A[{trouble}]", 0) for trouble in troubles]
-    Runner(Processes(grading, folder)).run(Block(Graded(submission, folder), "trials", trials))
+    trials = [TrialKey(f"TestTrouble2A[{trouble}]", 0) for trouble in troubles]
+    BlockRunner(Processes(grading, folder)).run(Block(Graded(submission, folder), "trials", trials))
 
 
 def stored_causes(folder: Path) -> list[str]:
@@ -100,7 +100,7 @@ def test_submission_that_takes_the_space_of_its_next_server_has_no_excuse(tmp_pa
     def fail() -> None:
         raise OSError(errno.ENOSPC, "no space")
 
-    forked = confine.Forked({"scratch": str(tmp_path), "limits": {"RLIMIT_FSIZE": 1000}})
+    forked = confine.ForkedSandbox({"scratch": str(tmp_path), "limits": {"RLIMIT_FSIZE": 1000}})
     monkeypatch.setattr(forked, "_confine", fail)
     monkeypatch.setattr(forked, "_began", 1)
     (tmp_path / "7").mkdir()
@@ -116,7 +116,7 @@ def test_records_that_the_machine_cannot_open_do_not_count_as_missing(tmp_path: 
         raise OSError(errno.EMFILE, "too many")
 
     run = run_folder.RunFolder(tmp_path)
-    run.prepare(run_folder.Plan("trials", "virtual", 1, "", "", ""), Task([]))
+    run.prepare(run_folder.RunPlan("trials", "virtual", 1, "", "", ""), Task([]))
     monkeypatch.setattr(run_folder, "opened", fail)
     with pytest.raises(OSError, match="too many"):
         list(run.new_records())

@@ -18,12 +18,12 @@ from conftest import REPOSITORY
 from labgrade.__main__ import main
 from labgrade.base.policy import Grading
 from labgrade.running import cluster
-from labgrade.running.block_runner import Runner
+from labgrade.running.block_runner import BlockRunner
 from labgrade.running.launch import Processes
 from labgrade.running.progress import Progress
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import Submission
-from labrun.trial_id import Key
+from labrun.run.trial_id import TrialKey
 from support.course.grading import BAD, GOOD, HOSTILE, grades_of
 from support.course.local_cluster import Machines, hand_in, with_accidents
 from support.course.sandboxed import needs_sandbox
@@ -106,14 +106,14 @@ def test_missing_dask_is_reported_with_the_command_of_the_manual(
 
 
 @pytest.fixture
-def engine(tmp_path: Path) -> Iterator[cluster.Cluster]:
+def engine(tmp_path: Path) -> Iterator[cluster.ClusterRunner]:
     """A cluster whose scheduler and worker are threads of this process."""
     import distributed  # not above: it takes long, also when these tests are deselected
 
-    runner = Runner(Processes(Grading(mode="sim", sandbox="none", trusted=True), tmp_path))
+    runner = BlockRunner(Processes(Grading(mode="sim", sandbox="none", trusted=True), tmp_path))
     with (
         distributed.LocalCluster(n_workers=1, processes=False, dashboard_address="127.0.0.1:0") as here,
-        closing(cluster.Cluster(here.scheduler_address, runner)) as engine,
+        closing(cluster.ClusterRunner(here.scheduler_address, runner)) as engine,
     ):
         yield engine
 
@@ -122,14 +122,14 @@ def engine(tmp_path: Path) -> Iterator[cluster.Cluster]:
 def block(tmp_path: Path) -> Block:
     (tmp_path / "ann.py").write_text(GOOD)
     graded = Graded(Submission(tmp_path / "ann.py", "ann", solution="ann.py"), tmp_path)
-    return Block(graded, "trials", [Key("TestReElection2A", 0)])
+    return Block(graded, "trials", [TrialKey("TestReElection2A", 0)])
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("answer", "complaint"),
     [
-        (cluster.Done("w1", "another"), r"the worker w1 has lab another, and here it is \d.*: install"),
+        (cluster.RemoteResult("w1", "another"), r"the worker w1 has lab another, and here it is \d.*: install"),
         ({"answer": "of an older release"}, "a worker has another version of the lab"),
     ],
 )
@@ -142,7 +142,7 @@ def test_worker_with_another_lab_version_is_rejected(engine, block, monkeypatch,
 
 def test_worker_runs_no_job_of_another_version():
     answer = cluster.run_block(msgspec.msgpack.encode({"version": "another"}))
-    done = msgspec.msgpack.decode(answer, type=cluster.Done)
+    done = msgspec.msgpack.decode(answer, type=cluster.RemoteResult)
     assert (done.version, done.error, done.runs) == (cluster.version(), "", [])
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from labgrade.commands import settings
 from labgrade.store.grades_folder import read_settings
-from labgrade.submissions.safe_copy import Copy
+from labgrade.submissions.safe_copy import SubmissionCopy
 from support.course.failing_writes import Killed, from_write, kill
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
@@ -68,8 +68,10 @@ def test_known_files_are_not_unpacked_again(course, monkeypatch):
     folder(Path("in/ada"), {"raft.py": FAILS, "final.py": PASSES})
     course.write("in/ben.zip", PASSES)
     course.grade()
-    copied, add_file = set(), Copy.add_file
-    monkeypatch.setattr(Copy, "add_file", lambda copy, path, name: copied.add(name) or add_file(copy, path, name))
+    copied, add_file = set(), SubmissionCopy.add_file
+    monkeypatch.setattr(
+        SubmissionCopy, "add_file", lambda copy, path, name: copied.add(name) or add_file(copy, path, name)
+    )
     course.run("return", "out", "--late=ada")
     course.run("accept", "out", "ada")
     course.run("regrade", "out", "ada", "--file=final.py")

@@ -11,10 +11,10 @@ from labgrade.base.policy import Grading
 from labgrade.store.trial_results import Block, Graded, TrialCounts, Unjudged
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission
-from labgrade.worker.run_folder import Plan
+from labgrade.worker.run_folder import RunPlan
 from labrun.record import Record, to_line
-from labrun.report import RECORDS
-from labrun.trial_id import Key
+from labrun.report.files import RECORDS
+from labrun.run.trial_id import TrialKey
 
 TEST = "TestX2A"
 
@@ -63,7 +63,7 @@ def write_run(graded, name, *records, has_plan=True):
     report.mkdir(parents=True)
     (report / RECORDS).write_bytes(b"".join(to_line(each) + b"\n" for each in records))
     if has_plan:
-        plan = Plan("trials", "virtual", 0, "", "", "", todo=[each.key for each in records])
+        plan = RunPlan("trials", "virtual", 0, "", "", "", todo=[each.key for each in records])
         (graded.runs / name / "plan.json").write_bytes(msgspec.json.encode(plan))
 
 
@@ -108,5 +108,5 @@ def test_error_of_the_grading_or_the_machine_is_blamed_on_no_submission(graded, 
 
 def test_block_has_the_trials_left_that_are_neither_judged_nor_put_off(graded):
     graded.add("trials", record(0))
-    keys = [Key(TEST, trial) for trial in range(3)]
+    keys = [TrialKey(TEST, trial) for trial in range(3)]
     assert Block(graded, "trials", keys, busy={keys[1]}).left == keys[2:]

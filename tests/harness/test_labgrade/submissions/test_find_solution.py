@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from labgrade.commands import settings
-from labgrade.submissions.safe_copy import Copy, Limits
+from labgrade.submissions.safe_copy import SizeLimits, SubmissionCopy
 from labgrade.submissions.submission import look, take
-from labrun.catalog import LABS
-from labrun.catalog.lab4 import CONTROLLER
-from labrun.catalog.own import own_lab_in
+from labrun.labs import LABS
+from labrun.labs.own import own_lab_in
+from labrun.labs.shards.description import CONTROLLER
 from support.course.own_lab_example import FILES as OWN_LAB
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
@@ -74,7 +74,7 @@ def draw_environment(rng, lab):
 
 @pytest.mark.parametrize("seed", range(60))
 def test_own_work_is_graded_or_the_grader_asks(tmp_path, monkeypatch, seed):
-    monkeypatch.setattr(Copy, "limits", Limits(size=300_000, files=100, entries=150))
+    monkeypatch.setattr(SubmissionCopy, "limits", SizeLimits(size=300_000, files=100, entries=150))
     rng = random.Random(seed)
     lab = [*LABS, own_lab_in(folder(tmp_path / "lab", OWN_LAB))][seed % 5]
     drawn = {piece: draw_piece(rng, lab, piece) for piece in lab.pieces}

@@ -8,10 +8,10 @@ import pytest
 from conftest import REPOSITORY
 from labgrade.results.grades import describe_doubt
 from labgrade.submissions.find_solution import Work, find_work
-from labgrade.submissions.safe_copy import Copy
+from labgrade.submissions.safe_copy import SubmissionCopy
 from labgrade.submissions.submission import Submission
 from labgrade.submissions.submission_copy import copy_submission
-from labrun.catalog import PIECES
+from labrun.labs import PIECES
 from support.course.instant_judge import SKELETON
 from support.course.submissions import MAKE, folder
 
@@ -24,7 +24,7 @@ OTHER = f"{MAKE}x = 2\n"
 def work_in(tmp_path):
     def find(files, piece=RAFT, chosen=(), unreadable=()):
         (tmp_path / "copy").mkdir()
-        copy = Copy(tmp_path / "copy", RAFT)
+        copy = SubmissionCopy(tmp_path / "copy", RAFT)
         copy_submission(Submission(folder(tmp_path / "ada", files), "ada").handed_in, copy)
         copy.unreadable += unreadable
         return find_work(copy, chosen)[piece.key]

@@ -26,7 +26,7 @@ from hypothesis import strategies as st
 
 from labgrade.platforms.common import HandedInFile
 from labgrade.submissions.export_names import parse_name, result_names, safe_name
-from labgrade.submissions.safe_copy import Copy, Limits, Refused, open_file
+from labgrade.submissions.safe_copy import Refused, SizeLimits, SubmissionCopy, open_file
 from labgrade.submissions.submission import Submission, look, take
 from labrpc.harness.wording import one_line
 from labrun import HOME
@@ -34,12 +34,12 @@ from labrun.solution.in_folder import Folder
 from support.course.submissions import MAKE, folder, run_make, zipped
 
 OTHER = f"{MAKE}x = 1\n"
-SMALL = Limits(size=3_000_000, files=50, entries=200, depth=10, source=100_000, sources=250_000)
+SMALL = SizeLimits(size=3_000_000, files=50, entries=200, depth=10, source=100_000, sources=250_000)
 
 
 @pytest.fixture(autouse=True)
 def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Copy, "limits", SMALL)
+    monkeypatch.setattr(SubmissionCopy, "limits", SMALL)
 
 
 def examine(path: Path) -> Submission:
@@ -643,7 +643,7 @@ def test_full_disk_raises_instead_of_blaming_the_submission(tmp_path: Path, monk
     def full(*args: object) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    monkeypatch.setattr(Copy, "store", full)
+    monkeypatch.setattr(SubmissionCopy, "store", full)
     with pytest.raises(OSError, match="No space left") as caught:
         look([tmp_path / "a"])
     assert traceback.extract_tb(caught.value.__traceback__)[-1].name == "full"

@@ -172,7 +172,7 @@ def test_handler_dies(make_config):
 
 SHORT_PATIENCE = """
 import pytest
-from labrun.watchers import hang_watchdog
+from labrun.run.watchers import hang_watchdog
 
 @pytest.fixture(autouse=True)
 def short_patience(monkeypatch):

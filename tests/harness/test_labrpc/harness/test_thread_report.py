@@ -14,7 +14,7 @@ import pytest
 
 from labrpc.harness.stacks.thread_report import describe_hang, describe_thread, list_threads
 from labrpc.harness.stacks.threads import Stacks, ThreadFacts, held_at
-from labrun.trials.simulated_world import stacks_of
+from labrun.run.simulated_world import stacks_of
 from labsim import Deadlock, World
 from labsim.scheduler.thread_dump import ThreadState
 

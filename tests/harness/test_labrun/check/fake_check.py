@@ -10,22 +10,24 @@ from typing import Any
 import pytest
 
 from labrun.check import live_view, runner
-from labrun.check.checks import HUNT, Part, WrittenScenario, checks_for
+from labrun.check.checks import HUNT, SelectedPart, WrittenScenario, checks_for
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import EarlyEnd, Job, ends_item
-from labrun.check.queue import Item, Plan
-from labrun.check.results import Results, Subject
-from labrun.check.screen import Screen
+from labrun.check.queue import Item, ItemMaker
+from labrun.check.result_store import FORMAT, ResultStore, SavedScenario, StoredResult
+from labrun.check.results import CodeUnderTest, Results
+from labrun.check.screen import CheckSummary
+from labrun.check.worker.exchange import Skip, WorkerOutcome
+from labrun.hunt.scenario import Scenario, Tried
 from labrun.record import Record, converted
-from labrun.result_store import FORMAT, Result, ResultStore, SavedScenario
-from labrun.scenario import Scenario, Tried
-from labrun.scoring import Policy, Scoring
-from labrun.worker.exchange import Outcome, Skip
+from labrun.report.scoring import Policy, Scoring
 
 
-def part_of(name: str) -> Part:
+def part_of(name: str) -> SelectedPart:
     written = [WrittenScenario(f"{kind} {name}", name, "votes", is_long=kind == "sweep") for kind in ("rule", "sweep")]
-    return Part(name, tuple(f"Test{letter}{name}" for letter in "XYZ"), written=tuple(written), walks=8, trials=3)
+    return SelectedPart(
+        name, tuple(f"Test{letter}{name}" for letter in "XYZ"), written=tuple(written), walks=8, trials=3
+    )
 
 
 PARTS = [part_of("2A"), part_of("2B"), part_of("2C")]
@@ -58,12 +60,12 @@ def saved_walk(seed: int) -> SavedScenario:
     return SavedScenario(Scenario(("make_config(3)", f"cfg.sleep({seed})")), seed)
 
 
-def problem(test: str, seed: int, way: str = "--sim", version: str = "now", **fields: Any) -> Result:
+def problem(test: str, seed: int, way: str = "--sim", version: str = "now", **fields: Any) -> StoredResult:
     fields = {"way": tuple(way.split()), "verdict": "failure", "is_problem": True} | fields
-    return Result(solution="mine", version=version, test=test, seed=seed, **fields)
+    return StoredResult(solution="mine", version=version, test=test, seed=seed, **fields)
 
 
-def stored_problems() -> list[Result]:
+def stored_problems() -> list[StoredResult]:
     """Return the problems that real runs in the current folder have stored."""
     return [result for result in ResultStore(STORE) if result.is_problem]
 
@@ -78,9 +80,9 @@ class Machine:
     may_share_state: bool = False
     details: Callable[[Job], dict[str, Any]] = lambda job: {}  # further fields of its outcomes
     scenarios: Callable[[Job], list[dict[str, Any]]] = lambda job: []  # the fields of those that a hunt reports
-    parts: Sequence[Part] = tuple(PARTS)
+    parts: Sequence[SelectedPart] = tuple(PARTS)
     store: ResultStore = field(default_factory=lambda: ResultStore(None))
-    subject: Subject = Subject("mine", "now", "context")  # noqa: RUF009 - it is immutable
+    subject: CodeUnderTest = CodeUnderTest("mine", "now", "context")  # noqa: RUF009 - it is immutable
     cores: int = 2
     explaining: float = 0.0  # s
     ctrl_c_at: float = float("inf")
@@ -105,13 +107,13 @@ class Machine:
         self.open.append(FakeProcess(job, self))
         return self.open[-1]
 
-    def check(self, seconds: float | None = None, *, max_mistakes: int = 0, files: Sequence[Any] = ()) -> Screen:
+    def check(self, seconds: float | None = None, *, max_mistakes: int = 0, files: Sequence[Any] = ()) -> CheckSummary:
         self.now, self.jobs, self.open, self.output = 0.0, [], [], []
         self.interruptions = Interruptions(files)
         checks = checks_for(self.policy, can_isolate=self.can_isolate, may_share_state=self.may_share_state)
         self.results = Results(self.store, {part.name: self.subject for part in self.parts}, {})
         self.results.load_passes(self.parts, checks.values())
-        plan = Plan(self.parts, checks, self.policy, self.first_seed, self.cores)
+        plan = ItemMaker(self.parts, checks, self.policy, self.first_seed, self.cores)
         self.first_seed += 1000
         running = runner.Runner(plan, self.results, self.start, self.interruptions, seconds)
         view = live_view.LiveView(running, lambda line: self.output.append((self.now, line.text)), 80, 20, max_mistakes)
@@ -121,7 +123,9 @@ class Machine:
             running.run(lambda: view.update() or not view.is_full)
             view.finish()
         assert not self.open
-        self.screen = Screen(running, view.listing, ["--raft", "my.py"], [], next_part="2D", has_stopped=view.is_full)
+        self.screen = CheckSummary(
+            running, view.listing, ["--raft", "my.py"], [], next_part="2D", has_stopped=view.is_full
+        )
         return self.screen
 
     def text(self, *seconds: float, **options: Any) -> str:
@@ -153,7 +157,7 @@ class FakeProcess:
                 self._plan_scenario(item, fields)
             else:
                 record = record_of(item.test, item.seed, **fields)
-                self._plan(item, Outcome(record, **machine.details(job)), record.elapsed)
+                self._plan(item, WorkerOutcome(record, **machine.details(job)), record.elapsed)
 
     def _plan_scenario(self, item: Item, fields: dict[str, Any]) -> None:
         for case in CASES if item.written.startswith("sweep") else ():
@@ -165,7 +169,7 @@ class FakeProcess:
         found += self.machine.scenarios(self.job) if item is self.job.items[0] else []
         records = [record_of(item.test, item.seed, **each) for each in found]
         for record in records:
-            self._plan(item, Outcome(record, scenario=item.stored_scenario or saved))
+            self._plan(item, WorkerOutcome(record, scenario=item.stored_scenario or saved))
         self._plan(item, Tried(item.seed, not all(record.passed for record in records), True))
 
     def _plan(self, item: Item, outcome: Any, seconds: float = 0.0) -> None:
@@ -186,15 +190,15 @@ class FakeProcess:
                 self.waiting.remove(item)
         return due
 
-    def unexplained(self) -> tuple[Item, Outcome] | None:
+    def unexplained(self) -> tuple[Item, WorkerOutcome] | None:
         """A failure is known, without its causes, for the last `explaining` seconds of its trial."""
         for at, item, outcome in self.planned[:1]:
             if (
-                isinstance(outcome, Outcome)
+                isinstance(outcome, WorkerOutcome)
                 and not outcome.record.passed
                 and at < self.machine.now + self.machine.explaining
             ):
-                return item, Outcome(
+                return item, WorkerOutcome(
                     record_of(item.test, item.seed, cause=outcome.record.cause), scenario=outcome.scenario
                 )
         return None

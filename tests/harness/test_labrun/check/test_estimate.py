@@ -7,11 +7,11 @@ import pytest
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS
 from labrun.check.entries import entries_of
 from labrun.check.estimate import Estimate, cost_of, estimate
+from labrun.check.result_store import ResultStore
 from labrun.check.results import Results
-from labrun.result_store import ResultStore
-from labrun.scoring import Policy, Scoring
-from labrun.stored_finding import warning_of
-from labrun.worker.exchange import Outcome
+from labrun.check.worker.exchange import WorkerOutcome
+from labrun.report.scoring import Policy, Scoring
+from labrun.report.stored_finding import warning_of
 from test_labrun.check.fake_check import PARTS, record_of
 
 TEST = "TestX2A"
@@ -81,5 +81,5 @@ FREE_WARNINGS = {"scoring": Scoring(20)}
     ],
 )
 def test_policy_decides_what_a_mistake_costs(check, test, fields, policy, cost):
-    entries = entries_of(Outcome(record_of(test, **fields)), PARTS[0], check, 0)
+    entries = entries_of(WorkerOutcome(record_of(test, **fields)), PARTS[0], check, 0)
     assert cost_of(replace(POLICY, **policy), entries, {}) == cost

@@ -8,10 +8,10 @@ import pytest
 from labrun.check.checks import TESTS
 from labrun.check.entries import Entry, entries_of
 from labrun.check.listing import Listing, Mistake
-from labrun.mistakes import by_mistake, failure_in
-from labrun.scoring import Scoring
-from labrun.stored_finding import LEAK, Excerpt, ShownCode, Statement, StoredFinding, warning_of
-from labrun.worker.exchange import Outcome
+from labrun.check.worker.exchange import WorkerOutcome
+from labrun.report.mistakes import by_mistake, failure_in
+from labrun.report.scoring import Scoring
+from labrun.report.stored_finding import LEAK, Excerpt, ShownCode, Statement, StoredFinding, warning_of
 from test_labrun.check.fake_check import PARTS, POLICY, Machine, fails, record_of
 
 
@@ -168,7 +168,7 @@ def test_rule_that_is_always_broken_after_a_listed_one_has_an_entry() -> None:
     second = record_of(
         "TestY2A", cause="paper", broken_rules=("older term",), mistake_kind="older term", mistake_place="my.py:9"
     )
-    groups = grouped([Outcome(both), Outcome(second, reported_rules=("two votes",))])
+    groups = grouped([WorkerOutcome(both), WorkerOutcome(second, reported_rules=("two votes",))])
     assert [best.finding.kind for best, *_ in groups] == ["two votes", "older term"]
 
 
@@ -179,7 +179,7 @@ def test_own_decision_keeps_its_entry_beside_a_wrong_step_of_the_same_trial(rule
     at_own_line = {"mistake_kind": rule, "mistake_place": "my.py:9", "code": "my.py:9 | grant()"}
     after_step = {"mistake_kind": VOTE.kind, "mistake_place": VOTE.place, "code": VOTE.code}
     after_step["all_findings"] = (replace(VOTE, found_by="diagnosis"),)
-    outcomes = [Outcome(record_of("TestY2A", **broken, **fields)) for fields in (after_step, at_own_line)]
+    outcomes = [WorkerOutcome(record_of("TestY2A", **broken, **fields)) for fields in (after_step, at_own_line)]
     assert len(grouped(outcomes, part)) == entries
 
 
@@ -216,17 +216,17 @@ def test_rule_about_several_servers_shares_the_entry_that_has_its_diagnosis() ->
 def test_effect_of_a_listed_rule_joins_its_entry(effect, is_own_entry, also_alone) -> None:
     part = replace(PARTS[0], joint_rules=frozenset({"two leaders"}))
     record = record_of("TestY2A", message="an effect", **effect)
-    outcomes = [Outcome(record_of("TestY2A", **TWO_VOTES)), Outcome(record, reported_rules=("two votes",))]
-    groups = grouped(outcomes + [Outcome(record)] * also_alone, part)
+    outcomes = [WorkerOutcome(record_of("TestY2A", **TWO_VOTES)), WorkerOutcome(record, reported_rules=("two votes",))]
+    groups = grouped(outcomes + [WorkerOutcome(record)] * also_alone, part)
     assert len(groups) == 1 + (is_own_entry or also_alone)
     assert bool(Mistake(1, groups[0]).other_failures(80)) == (len(groups) == 1)
 
 
 def test_report_names_each_line_of_its_effects() -> None:
-    outcomes = [Outcome(record_of("TestY2A", **TWO_VOTES))]
+    outcomes = [WorkerOutcome(record_of("TestY2A", **TWO_VOTES))]
     for place in ("my.py:100", "my.py:200"):
         record = record_of("TestZ2A", cause="lab", mistake_kind="stuck", mistake_place=place, code=f"{place} | wait()")
-        outcomes.append(Outcome(record, reported_rules=("two votes",)))
+        outcomes.append(WorkerOutcome(record, reported_rules=("two votes",)))
     (group,) = grouped(outcomes)
     assert {"also seen at my.py:100: it broke", "also seen at my.py:200: it broke"} <= set(
         Mistake(1, group).report(80, 20)

@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from labrun.scoring import Scoring
+from labrun.report.scoring import Scoring
 from test_labrun.check.fake_check import PARTS, POLICY, Machine, problem, saved_walk
 
-WITH_BROAD_TEST = replace(PARTS[0], broad_tests=("TestZ2A",), spared=frozenset({"TestX2A", "TestY2A"}))
+WITH_BROAD_TEST = replace(PARTS[0], broad_tests=("TestZ2A",), narrow_tests=frozenset({"TestX2A", "TestY2A"}))
 
 
 def counts(machine):

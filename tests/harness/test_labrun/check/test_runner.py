@@ -9,10 +9,10 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, precondition, rule, run_state_machine_as_test
 
-from labrun.check.results import Subject
-from labrun.result_store import ResultStore
-from labrun.scoring import Scoring
-from labrun.watchers.polling import Polling
+from labrun.check.result_store import ResultStore
+from labrun.check.results import CodeUnderTest
+from labrun.report.scoring import Scoring
+from labrun.run.watchers.polling import Polling
 from test_labrun.check.fake_check import CASES, PARTS, POLICY, Machine, fails, problem, saved_walk
 
 # --- the store ---
@@ -252,7 +252,7 @@ class Student(RuleBasedStateMachine):
 
     @rule()
     def edit(self):
-        self.machine.subject = Subject("mine", str(next(self.numbers)), "context")
+        self.machine.subject = CodeUnderTest("mine", str(next(self.numbers)), "context")
 
     @rule(
         parts=st.sampled_from([PARTS[:1], PARTS[1:2], PARTS[:2]]),

@@ -20,17 +20,17 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
-from labrun.catalog import lab_of_part
-from labrun.check.checks import HUNT, RACE, TESTS, Check, Part
+from labrun.check.checks import HUNT, RACE, TESTS, Check, SelectedPart
 from labrun.check.entries import entries_of
 from labrun.check.jobs import Job, RunningJob
 from labrun.check.queue import Item
 from labrun.check.session import needed_parts
-from labrun.check.workers import Workers
+from labrun.check.worker.exchange import WorkerOutcome
+from labrun.check.workers import WorkerPool
 from labrun.hunt.plan import hunts_of
-from labrun.mistakes import by_mistake
-from labrun.scenario import Tried
-from labrun.worker.exchange import Outcome
+from labrun.hunt.scenario import Tried
+from labrun.labs import lab_of_part
+from labrun.report.mistakes import by_mistake
 from support.changes import INHERITED, REFERENCE, changed
 from support.paths import BROKEN
 from support.rare_mistakes import MISTAKES
@@ -147,13 +147,13 @@ def test_trial_without_a_record_is_a_finding(lab: Lab, body: str, message: str) 
 
 
 @pytest.fixture
-def workers(lab: Lab) -> Iterator[Workers]:
+def workers(lab: Lab) -> Iterator[WorkerPool]:
     """Workers that run in the folder of `lab`, and keep their cache there."""
-    with closing(Workers()) as workers:
+    with closing(WorkerPool()) as workers:
         yield workers
 
 
-def ended(job: Job, workers: Workers, *arguments: str) -> RunningJob:
+def ended(job: Job, workers: WorkerPool, *arguments: str) -> RunningJob:
     running = RunningJob(job, workers, arguments, {})
     while not running.has_ended():
         time.sleep(0.01)
@@ -161,40 +161,40 @@ def ended(job: Job, workers: Workers, *arguments: str) -> RunningJob:
 
 
 def job_of_test(test: str, check: Check = TESTS, seed: int = 1) -> Job:
-    return Job((Item(Part("2A", (test,)), check, test, seed, ("2A", "")),))
+    return Job((Item(SelectedPart("2A", (test,)), check, test, seed, ("2A", "")),))
 
 
 def job_of_hunt(part: str, written: Sequence[str] = (), walks: int = 0, passed: Sequence[str] = ()) -> Job:
-    hunted = Part(part, ())
+    hunted = SelectedPart(part, ())
     items = [Item(hunted, HUNT, f"TestHunt{part}", 7, (part, ""), written=name) for name in [*written, *[""] * walks]]
     return Job(tuple(items), written={name: list(passed) for name in written})
 
 
-def outcomes_of(running: RunningJob, kind: type = Outcome) -> list[Any]:
+def outcomes_of(running: RunningJob, kind: type = WorkerOutcome) -> list[Any]:
     return [outcome for _, outcome in running.news() if isinstance(outcome, kind)]
 
 
-def test_job_of_a_hunt_reports_each_walk(workers: Workers) -> None:
+def test_job_of_a_hunt_reports_each_walk(workers: WorkerPool) -> None:
     with closing(ended(job_of_hunt("2A", walks=3), workers)) as running:
         seeds = [tried.seed for tried in outcomes_of(running, Tried)]
         assert (seeds[0], len(set(seeds)), running.waiting) == (7, 3, [])
 
 
-def test_job_leaves_out_the_cases_that_have_passed(workers: Workers) -> None:
+def test_job_leaves_out_the_cases_that_have_passed(workers: WorkerPool) -> None:
     with closing(ended(job_of_hunt("2A", ["votes_once_in_a_term"]), workers)) as running:
         case, whole = outcomes_of(running, Tried)
     with closing(ended(job_of_hunt("2A", ["votes_once_in_a_term"], passed=[case.situation]), workers)) as running:
         assert outcomes_of(running, Tried) == [whole] == [Tried(7, has_failed=False, is_reached=True)]
 
 
-def test_job_that_cannot_start_says_why(workers: Workers) -> None:
+def test_job_that_cannot_start_says_why(workers: WorkerPool) -> None:
     job = job_of_hunt("2A", walks=1)
     with closing(ended(job, workers, "--raft=missing.py")) as running:
         assert (outcomes_of(running), running.early_end().crash) == ([], None)
         assert "missing.py" in running.early_end().description
 
 
-def test_second_job_has_the_same_process_and_still_shows_the_values_of_an_assert(workers: Workers) -> None:
+def test_second_job_has_the_same_process_and_still_shows_the_values_of_an_assert(workers: WorkerPool) -> None:
     body = "    make_config(1).end()\n    assert os.getpid() == 0\n"
     Path("test_pid.py").write_text(f"{MARKED}def TestPid2A(make_config):\n{body}")
     messages = []
@@ -206,7 +206,7 @@ def test_second_job_has_the_same_process_and_still_shows_the_values_of_an_assert
     assert re.search(r"assert \d+ == 0", messages[0])
 
 
-def test_second_job_finds_a_case_whose_id_is_escaped(workers: Workers) -> None:
+def test_second_job_finds_a_case_whose_id_is_escaped(workers: WorkerPool) -> None:
     cases = r'@pytest.mark.parametrize("n", [1], ids=["\xe9"])'
     Path("test_id.py").write_text(f"{MARKED}{cases}\ndef TestId2A(make_config, n):\n    make_config(1).end()\n")
     test = r"TestId2A[\xe9]"
@@ -216,7 +216,7 @@ def test_second_job_finds_a_case_whose_id_is_escaped(workers: Workers) -> None:
 
 
 @pytest.mark.release
-def test_hunt_reports_each_mistake_with_a_command_that_shows_its_line(lab: Lab, workers: Workers) -> None:
+def test_hunt_reports_each_mistake_with_a_command_that_shows_its_line(lab: Lab, workers: WorkerPool) -> None:
     lab.solution(
         changed(REFERENCE, *(MISTAKES[name].edits["reference"] for name in ("old vote", "old entry"))), "my.py"
     )
@@ -234,7 +234,7 @@ def test_hunt_reports_each_mistake_with_a_command_that_shows_its_line(lab: Lab, 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["written", "walks"])
 def test_mistake_behind_a_reported_rule_gets_a_command_that_ignores_the_rule(
-    lab: Lab, workers: Workers, kind: str
+    lab: Lab, workers: WorkerPool, kind: str
 ) -> None:
     methods = """
     def persist(self, *args, **kwargs):
@@ -252,7 +252,7 @@ def test_mistake_behind_a_reported_rule_gets_a_command_that_ignores_the_rule(
     job = job_of_hunt("2C", replication[:5]) if kind == "written" else job_of_hunt("2C", walks=30)
     with closing(ended(job, workers, "--raft=my.py")) as running:
         news = [outcome for _, outcome in running.news()]
-    scenarios = [outcome for outcome in news if isinstance(outcome, Outcome)]
+    scenarios = [outcome for outcome in news if isinstance(outcome, WorkerOutcome)]
     later = next(outcome for outcome in scenarios if "a later mistake" in outcome.record.message)
     assert scenarios[0].record.broken_rules[0] in later.reported_rules
     assert all(tried.has_failed for tried in news if isinstance(tried, Tried))
@@ -263,7 +263,7 @@ def test_mistake_behind_a_reported_rule_gets_a_command_that_ignores_the_rule(
     result.stdout.fnmatch_lines(["*first failure*", "*ValueError: a later mistake*"])
 
 
-def test_job_that_ends_in_a_hidden_run_leaves_its_failure(workers: Workers) -> None:
+def test_job_that_ends_in_a_hidden_run_leaves_its_failure(workers: WorkerPool) -> None:
     source = """
 @pytest.fixture
 def steps():

@@ -13,7 +13,7 @@ import pytest
 from conftest import REPOSITORY, Lab
 from labrun.explain.inspection import inspect_trial
 from labrun.explain.reruns import rerun
-from labrun.trials.trial_settings import LabTest
+from labrun.run.trial_settings import LabTest
 from support.changes import INHERITED, changed
 from support.virtual_trials import run_or_raise, trial_of
 

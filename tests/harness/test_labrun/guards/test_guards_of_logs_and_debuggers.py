@@ -7,8 +7,8 @@ import pytest
 
 from conftest import ISOLATE
 from labrun.guards.debugger_calls import debugger_replaced
+from labrun.run.hiding import no_output
 from labrun.solution.libraries import own_libraries
-from labrun.trials.hiding import no_output
 from labsim import World
 from support.changes import INHERITED, changed
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from conftest import REPOSITORY, Lab
-from labrun.lab_files import HARNESS, file_of
+from labrun.installation.lab_files import HARNESS, file_of
 from labrun.solution import locate
 
 DO_NOTHING = """

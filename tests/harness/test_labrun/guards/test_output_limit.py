@@ -7,9 +7,9 @@ import threading
 
 import pytest
 
-from labrun.command_line.pytest_internals import collecting_log_handlers
 from labrun.guards.output_capture import OutputCapture
 from labrun.guards.output_limit import LEFT_OUT, MAX_KEPT, logs_limited
+from labrun.installation.pytest_internals import collecting_log_handlers
 from labwatch import Journal
 from labwatch.journal import MAX_LONG_LINES, MAX_OLD_TEXT, RING
 

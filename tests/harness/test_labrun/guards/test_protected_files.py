@@ -12,7 +12,7 @@ import pytest
 from conftest import ISOLATE, needs_fork
 from labrun.guards.file_overlay import FileOverlay
 from labrun.guards.protected_files import limit_hidden_files
-from labrun.trials.hiding import no_output
+from labrun.run.hiding import no_output
 from labsim import World
 from support.changes import INHERITED, changed
 
@@ -125,7 +125,7 @@ def test_lab_writes_its_own_files_and_gets_its_functions_back(tmp_path):
 
 @needs_fork
 def test_sandbox_that_starts_in_a_repetition_gets_real_folders(tmp_path):
-    from labrun.isolated.judge.launcher import Launcher, LauncherError
+    from labrun.run.isolated.judge.launcher import Launcher, LauncherError
 
     def start(module, stdin):
         (tmp_path / "scratch").mkdir()

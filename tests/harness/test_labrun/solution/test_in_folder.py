@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab, needs_fork
-from labrun.catalog.lab2 import RAFT
+from labrun.labs.raft.description import RAFT
 from labrun.solution.in_folder import Folder
 from labrun.solution.load import loaded
 from labrun.solution.locate import SolutionError, find

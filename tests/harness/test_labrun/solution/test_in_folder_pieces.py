@@ -13,10 +13,10 @@ from labgrade.handout.contents import Handout
 from labgrade.submissions.find_solution import folder_of
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import look
-from labrun.catalog.lab3 import SERVICE
-from labrun.catalog.lab4 import CONTROLLER, SHARDED_LAB, SHARDED_SERVICE
+from labrun.explain.which_half import compare_pieces
+from labrun.labs.kv.description import SERVICE
+from labrun.labs.shards.description import CONTROLLER, SHARDED_LAB, SHARDED_SERVICE
 from labrun.solution.locate import SolutionError, find
-from labrun.trials.which_half import compare_pieces
 from support.course.grading import grades_of
 from support.course.shard_pieces import ONE_JOIN, RAFT, all_pieces, piece, with_package_imports
 from support.course.submissions import folder, zipped

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from conftest import REPOSITORY
-from labrun.catalog import PIECES
+from labrun.labs import PIECES
 from labrun.solution.in_folder import Folder, TooMuchSource
 
 RAFT, SERVICE, CONTROLLER, SHARDS = PIECES

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labrun.catalog.lab3 import SERVICE
+from labrun.labs.kv.description import SERVICE
 from labrun.solution.locate import find
 from labrun.solution.needed_files import files_of_test
 

@@ -13,7 +13,7 @@ from types import ModuleType
 
 import pytest
 
-from labrun.trials.hiding import no_output
+from labrun.run.hiding import no_output
 from labsim import World
 
 pytestmark = pytest.mark.platform

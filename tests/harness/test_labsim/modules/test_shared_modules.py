@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from labrun import LAB
-from labrun.catalog import DEFAULT_LAB
-from labrun.lab_files import harness_of
-from labrun.trials.simulated_world import STATELESS
+from labrun.installation.lab_files import harness_of
+from labrun.labs import DEFAULT_LAB
+from labrun.run.simulated_world import STATELESS
 from labsim import World
 from labsim.modules import shared_modules
 

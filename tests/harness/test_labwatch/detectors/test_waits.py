@@ -7,12 +7,12 @@ import textwrap
 
 import pytest
 
-from labrun.catalog.own import own_lab_in
 from labrun.explain import explain
 from labrun.explain.inspection import Inspection
+from labrun.labs.own import own_lab_in
+from labrun.run.trial_settings import LabTest, TrialSettings
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
-from labrun.trials.trial_settings import LabTest, TrialSettings
 from labwatch.detectors.locks import lock_taken_twice
 from support.changes import REFERENCE, changed, write_raft
 from support.diagnosis import diagnose, kinds_of, texts_of

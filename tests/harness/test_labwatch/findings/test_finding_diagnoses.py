@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from labrun.catalog import LABS
-from labrun.trials.tools import tools_of
+from labrun.labs import LABS
+from labrun.labs.tools import tools_of
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.findings.finding import Detector
@@ -25,9 +25,9 @@ OF_LABS = [
 
 FAMILIES = {  # that a package accepts
     GENERAL: "SLIP PITFALL DEFECT",
-    "labrun.labs.lab2.diagnoses": "PITFALL DEFECT WRONG_STEP SYMPTOM",
-    "labrun.labs.lab3.diagnoses": "PITFALL DEFECT SYMPTOM",
-    "labrun.labs.lab4.diagnoses": "PITFALL DEFECT SYMPTOM",
+    "labrun.labs.raft.diagnoses": "PITFALL DEFECT WRONG_STEP SYMPTOM",
+    "labrun.labs.service.diagnoses": "PITFALL DEFECT SYMPTOM",
+    "labrun.labs.shards.diagnoses": "PITFALL DEFECT SYMPTOM",
 }
 
 NEW_FILE = """
@@ -68,21 +68,16 @@ def left_out(package, detectors):
     return [name for name, diagnosis in diagnoses.items() if diagnosis not in used]
 
 
-@pytest.mark.parametrize("package", [GENERAL, *OF_LABS])
-def test_each_diagnosis_has_a_place_among_the_detectors_of_its_package(package):
-    assert left_out(package, importlib.import_module(package).DETECTORS) == []
-
-
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.parts[0].name)
 def test_each_lab_runs_its_own_diagnoses_and_the_general_ones(lab):
     detectors = tools_of(lab).diagnostics().detectors
-    own = f"{lab.tools_package}.diagnoses"
+    own = f"{lab.tools_packages[0]}.diagnoses"
     assert [*left_out(GENERAL, detectors), *left_out(own, detectors)] == []
 
 
 @pytest.fixture
 def detectors_with_new_file(tmp_path, monkeypatch):
-    """Return a function that adds a file with one diagnosis to a package, and returns the package's DETECTORS."""
+    """Return a function that adds a file with one diagnosis to a package, and returns the package's detectors."""
     added = []
 
     def add(name, family):
@@ -92,7 +87,7 @@ def detectors_with_new_file(tmp_path, monkeypatch):
         monkeypatch.setattr(package, "__path__", [*package.__path__, str(tmp_path)])
         copy = {"__name__": name}  # other tests keep the package's own lists
         exec(Path(package.__file__).read_text("utf-8"), copy)
-        return copy["DETECTORS"]
+        return copy.get("DETECTORS") or [*copy["MISTAKES_OF_SERVICE"], *copy["WRONG_EFFECTS"]]
 
     yield add
     for package in added:

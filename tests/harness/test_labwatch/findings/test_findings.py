@@ -8,11 +8,11 @@ import re
 import pytest
 
 from conftest import REPOSITORY
-from labrun.catalog import LABS
-from labrun.labs.lab2.diagnoses import DETECTORS
-from labrun.labs.lab2.diagnoses.raft_model import RaftModel
-from labrun.labs.lab2.diagnoses.wrong_steps import first_wrong_step
-from labrun.trials.tools import tools_of
+from labrun.labs import LABS
+from labrun.labs.raft.diagnoses import DETECTORS
+from labrun.labs.raft.diagnoses.raft_model import RaftModel
+from labrun.labs.raft.diagnoses.wrong_steps import first_wrong_step
+from labrun.labs.tools import tools_of
 from labwatch import detectors
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import Footprint, PlainModel, Scene
@@ -25,9 +25,9 @@ from labwatch.findings.finding import (
     WARNING,
     WRONG_STEP,
     Detector,
-    Doubt,
     Finding,
     Link,
+    Subquestion,
     about_operation,
     asking,
 )
@@ -137,7 +137,11 @@ def test_time_limit_gets_a_cause_only_if_the_test_has_stopped_advancing(idle_tim
 
 def test_answered_question_is_left_out_with_its_functions():
     one, other = Line("a.py", 1, "one"), Line("a.py", 9, "other")
-    doubts = Doubt("is it sent", True, [one]), Doubt("is it stored", False, [other]), Doubt("is it saved")
+    doubts = (
+        Subquestion("is it sent", True, [one]),
+        Subquestion("is it stored", False, [other]),
+        Subquestion("is it saved"),
+    )
     finding = asking(Finding("lost"), *doubts)
     assert (finding.question, finding.places) == ("is it stored, and is it saved?", [other])
     assert asking(Finding("lost"), doubts[0]).question == ""

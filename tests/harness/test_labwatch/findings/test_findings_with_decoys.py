@@ -14,8 +14,8 @@ import pytest
 from conftest import REPOSITORY
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.explain import explain
-from labrun.trials.trial_run import run_trial
-from labrun.trials.trial_settings import LabTest, TrialSettings
+from labrun.run.trial_run import run_trial
+from labrun.run.trial_settings import LabTest, TrialSettings
 from support.changes import REFERENCE, changed
 from support.decoys import write_with_decoys
 from support.diagnosis import texts_of

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from labrun.explain import explain
-from labrun.trials.trial_run import run_trial
-from labrun.trials.trial_settings import LabTest, TrialSettings
+from labrun.run.trial_run import run_trial
+from labrun.run.trial_settings import LabTest, TrialSettings
 from labwatch.findings.links import without_effects
 from support.solutions import solutions
 from tools.correct_rafts.variation import Variation, write_raft

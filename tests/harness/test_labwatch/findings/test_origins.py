@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from labrun import HOME
+from labrun.run.trial_settings import TrialSettings, Window
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
-from labrun.trials.trial_settings import TrialSettings, Window
 from labwatch.findings.origins.trail import message_behind
 from support.diagnosis import is_service, lab_and_file_of
 from support.paths import SOLUTIONS

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from labrun.labs.lab2.narrator import RaftNarrator
-from labrun.trials.trial_run import run_trial
+from labrun.labs.raft.narrator import RaftNarrator
+from labrun.run.trial_run import run_trial
 from labwatch import journal as j
 from labwatch.messages import decoded
 from labwatch.picture import page, page_of_trial, write

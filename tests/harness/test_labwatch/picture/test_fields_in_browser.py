@@ -12,8 +12,8 @@ import pytest
 
 from kvraft._harness.history import Operation, describe
 from labrun import HOME
-from labrun.labs.lab2.variables.log_layout import find_log
-from labrun.trials.trial_settings import TrialSettings, Window
+from labrun.labs.raft.variables.log_layout import find_log
+from labrun.run.trial_settings import TrialSettings, Window
 from labwatch import picture
 from labwatch.journal import Took
 from labwatch.picture import page, write

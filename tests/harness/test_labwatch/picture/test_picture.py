@@ -14,10 +14,10 @@ import pytest
 
 import labgob
 from conftest import REPOSITORY
-from labrpc.harness.trial import Note
+from labrpc.harness.trial import NoteText
 from labwatch.journal import Said, Took
 from labwatch.picture import MAX_DATA, ours, page
-from labwatch.picture.data import MAX_TEXT, Attempt
+from labwatch.picture.data import MAX_TEXT, CheckAttempt
 from support.observed_trial import observe_trial
 from support.paths import BROKEN
 from support.pictures import (
@@ -251,11 +251,11 @@ def test_broken_rule_becomes_an_alarm_at_its_messages():
 
 def test_failure_alarm_has_the_time_of_the_failure():
     fake = PictureTrial(message="expected one leader, got none: at 5.0 s\nand more")
-    fake.journal.noted(Note("checkOneLeader: ...", "result"))
-    fake.journal.noted(Note("FAILED expected one leader", "failure"))
+    fake.journal.noted(NoteText("checkOneLeader: ...", "result"))
+    fake.journal.noted(NoteText("FAILED expected one leader", "failure"))
     noted = fake.last_event
-    fake.journal.noted(Note("the test ends here: LabFailure; its threads are", "end"))
-    fake.journal.noted(Note("    server 0 ticker: in Raft.ticker, raft.py:7", "thread"))
+    fake.journal.noted(NoteText("the test ends here: LabFailure; its threads are", "end"))
+    fake.journal.noted(NoteText("    server 0 ticker: in Raft.ticker, raft.py:7", "thread"))
     fake.journal.ended_trial()
     trial = fake.data()
     [alarm] = trial.alarms
@@ -344,7 +344,7 @@ def test_check_has_its_times_its_result_and_its_attempts():
     fake.journal.checked(9, "failed", "its beginning is no longer in the journal")
     first, second = fake.data().checks
     assert (first.name, first.begin, first.end, first.verdict) == ("one(7) on 3 servers", 5000, 10000, "passed")
-    assert first.attempts == [Attempt(5000, 8000, "no leader", 2), Attempt(8000, 9000, "too few")]
+    assert first.attempts == [CheckAttempt(5000, 8000, "no leader", 2), CheckAttempt(8000, 9000, "too few")]
     assert (second.end, second.verdict, second.attempts) == (11000, "unfinished", [])
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from kvraft._harness.history import Operation, describe
-from labrpc.harness.trial import Note
+from labrpc.harness.trial import NoteText
 from labwatch.picture import ours, page, write
 from support import browser
 from support.browser import Page
@@ -104,7 +104,7 @@ def test_page_opens_at_last_two_elections_if_a_server_leads(chromium, tmp_path):
     for term in (1, 2, 3):
         fake.elects(term % 3, term, [(term + 1) % 3], [])
         fake.now += 0.5
-    fake.journal.noted(Note("FAILED only 0 decided", "failure"))
+    fake.journal.noted(NoteText("FAILED only 0 decided", "failure"))
     fake.journal.ended_trial()
     write(tmp_path / "page.html", page(fake.lines()))
     shown = chromium.open(tmp_path / "page.html")
@@ -116,7 +116,7 @@ def test_page_says_if_the_test_failed_only_by_a_paper_rule(chromium, tmp_path):
     write(tmp_path / "page.html", page(fake.lines()))
     more = "document.getElementById('more').textContent"
     assert chromium.open(tmp_path / "page.html").value(more).startswith("The lab's own test passed")
-    fake.journal.noted(Note("FAILED of something else", "failure"))
+    fake.journal.noted(NoteText("FAILED of something else", "failure"))
     write(tmp_path / "page.html", page(fake.lines()))
     assert chromium.open(tmp_path / "page.html").value(more) == ""
 
@@ -215,8 +215,8 @@ def test_interrupted_trial_opens_with_the_check_that_was_running(chromium, tmp_p
     fake = PictureTrial(message="interrupted by Ctrl-C", interrupted=True)
     fake.journal.checked(1, "began", "one(7) on 3 servers")
     fake.now += 0.1
-    fake.journal.noted(Note("the test ends here: KeyboardInterrupt; its threads are", "end"))
-    fake.journal.noted(Note("    server 0 ticker: in Raft.ticker, my.py:7", "thread"))
+    fake.journal.noted(NoteText("the test ends here: KeyboardInterrupt; its threads are", "end"))
+    fake.journal.noted(NoteText("    server 0 ticker: in Raft.ticker, my.py:7", "thread"))
     fake.journal.ended_trial()
     write(tmp_path / "page.html", page(fake.lines()))
     shown = chromium.open(tmp_path / "page.html")
@@ -414,8 +414,8 @@ def test_text_of_a_submission_is_shown_as_text(chromium, tmp_path, text):
     for server in (0, 1):
         fake.journal.printed(server, text)
     fake.journal.noted(text)
-    fake.journal.noted(Note(f"the test ends here: {text}; its threads are", "end"))
-    fake.journal.noted(Note(f"    {text}", "thread"))
+    fake.journal.noted(NoteText(f"the test ends here: {text}; its threads are", "end"))
+    fake.journal.noted(NoteText(f"    {text}", "thread"))
     fake.apply(0, 1, text)
     file = tmp_path / "hostile.html"
     write(file, page(fake.lines()))

@@ -6,7 +6,7 @@ import marshal
 
 import pytest
 
-from labrun.labs.lab3.stand_in.probe import FoundExtras
+from labrun.labs.service.stand_in.probe import FoundExtras
 from labwatch import journal as j
 from labwatch.picture import page, stand_in_logs, write
 from labwatch.picture.stand_in_logs import StandInLogs
@@ -17,7 +17,7 @@ from support.browser import Browser
 from support.paths import SOLUTIONS
 from support.pictures import PictureTrial, evaluate, page_data, panel, three_groups
 from support.virtual_trials import run_or_raise
-from test_labrun.labs.lab3.written_walks import PLAIN_SERVICE, walk_of
+from test_labrun.labs.service.written_walks import PLAIN_SERVICE, walk_of
 from tools.traps.finding import target_for
 
 needs_browser = pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)

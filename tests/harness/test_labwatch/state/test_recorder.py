@@ -17,10 +17,10 @@ import pytest
 from conftest import REPOSITORY
 from labrun.explain import reruns
 from labrun.explain.reruns import rerun
-from labrun.trials.trial_recorder import TrialRecorder
-from labrun.trials.trial_result import TrialResult
-from labrun.trials.trial_run import new_run
-from labrun.trials.trial_settings import LabTest, Window
+from labrun.run.trial_recorder import TrialRecorder
+from labrun.run.trial_result import TrialResult
+from labrun.run.trial_run import new_run
+from labrun.run.trial_settings import LabTest, Window
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.source import Source

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from labrun.labs.lab2.narrator import RaftNarrator
+from labrun.labs.raft.narrator import RaftNarrator
 from labwatch.picture import page
 from labwatch.views.text_timeline import columns
 from support.pictures import PictureTrial, page_data, three_groups

@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 
 from labrpc import Loss
-from labrpc.harness.trial import Note
-from labrun.labs.lab2.narrator import RaftNarrator
+from labrpc.harness.trial import NoteText
+from labrun.labs.raft.narrator import RaftNarrator
 from labwatch import Journal
 from labwatch.views import text_timeline
-from labwatch.views.text_timeline import Mark, painted
+from labwatch.views.text_timeline import AlarmRow, painted
 from support.fake_trial import FakeTrial
 
 columns = functools.partial(text_timeline.columns, narrator=RaftNarrator)
@@ -87,7 +87,7 @@ def test_timeline_shows_election_and_counts_heartbeats(trial: ColumnTrial) -> No
     for _ in range(4):
         trial.heartbeat(1, 0, 1)
         trial.heartbeat(1, 2, 1, "disabled")
-    trial.journal.noted(Note("checkTerms: {0: 1, 1: 1}", "result"))
+    trial.journal.noted(NoteText("checkTerms: {0: 1, 1: 1}", "result"))
     assert trial.lines() == [
         "|                             |CANDIDATE of term 1, asks    |",
         "|                             |  for votes -> 0: yes, 2:    |",
@@ -131,7 +131,7 @@ def test_timeline_shows_replication_and_applied_commands(trial: ColumnTrial) -> 
 def test_timeline_shows_disconnected_and_crashed_servers(trial: ColumnTrial) -> None:
     trial.journal.connected(0, False)
     trial.journal.crashed(1)
-    trial.journal.noted(Note("crash 1", "crash"))
+    trial.journal.noted(NoteText("crash 1", "crash"))
     trial.journal.started(1, 2, ["x", "y", "z"])
     assert trial.lines() == [
         ":CUT OFF                      |                             |",
@@ -178,7 +178,7 @@ def test_marks_are_inserted_at_their_time(trial: ColumnTrial) -> None:
     trial.journal.noted("one")
     trial.now += 1.0
     trial.journal.noted("two")
-    assert trial.lines(marks=[Mark(1.5, "PAPER", "two votes")]) == ["-- one", "PAPER: two votes", "-- two"]
+    assert trial.lines(marks=[AlarmRow(1.5, "PAPER", "two votes")]) == ["-- one", "PAPER: two votes", "-- two"]
 
 
 def test_events_after_end_of_trial_are_omitted(trial: ColumnTrial) -> None:
@@ -248,7 +248,7 @@ def test_last_option_shows_lines_before_first_broken_rule(trial: ColumnTrial) ->
         trial.heartbeat(2, 0, 4)
         trial.journal.noted(f"after {i}")
     trial.journal.failed("this", False)
-    lines = columns(trial.journal, width=100, last=30, marks=[Mark(rule, "PAPER", "two votes")])
+    lines = columns(trial.journal, width=100, last=30, marks=[AlarmRow(rule, "PAPER", "two votes")])
     assert "PAPER: two votes" in lines[-7]
     assert not any("FAILED" in line for line in lines)
 

@@ -17,7 +17,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from labrun.catalog import lab_of_part
+from labrun.labs import lab_of_part
 
 from . import mistakes
 from .mistakes import Mistake

@@ -25,15 +25,16 @@ from typing import Any, NamedTuple
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import TESTS
-from labrun.catalog import PARTS, lab_of_part
-from labrun.command_line.options import RACE_SHARE, Amount
+from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt
-from labrun.isolated.judge import run as isolated
-from labrun.trials.hiding import no_output
-from labrun.trials.trial_run import run_trial
-from labrun.trials.trial_settings import TrialSettings
-from labrun.trials_table import table
+from labrun.labs import PARTS, lab_of_part
+from labrun.report.trials_table import table
+from labrun.run.hiding import no_output
+from labrun.run.isolated.judge import run as isolated
+from labrun.run.trial_run import run_trial
+from labrun.run.trial_settings import TrialSettings
+from labrun.session.command_line.options import RACE_SHARE
 
 from ..traps.finding import target_for, tests_of
 from . import mistakes

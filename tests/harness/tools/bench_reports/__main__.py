@@ -39,7 +39,7 @@ from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
-from labrun.trials_table import table
+from labrun.report.trials_table import table
 from screens import HARNESS, Failure
 
 from ..mutation.changes import find_changes

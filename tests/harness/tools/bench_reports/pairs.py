@@ -13,7 +13,7 @@ from multiprocessing.pool import Pool
 from pathlib import Path
 from random import Random
 
-from labrun.trials_table import table
+from labrun.report.trials_table import table
 from screens import Failure, Hunk
 
 from ..correct_rafts.variation import PLAIN

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from labrun.trials_table import table
+from labrun.report.trials_table import table
 from screens import Failure
 
 STAGES = ("trial", "hidden runs", "examining", "rest")
@@ -19,16 +19,16 @@ import collections, contextlib, functools, pkgutil, time
 
 SECONDS = collections.Counter()
 FUNCTIONS = [
-    ("trial", "labrun.items.lifecycle.judging:Judging", "judge"),
+    ("trial", "labrun.session.items.judging:Judging", "judge"),
     ("hidden runs", "labrun.explain", "rerun"),
-    ("hidden runs", "labrun.items.lifecycle.explaining", "rerun"),
-    ("examining", "labrun.items.lifecycle.explaining", "explain"),
+    ("hidden runs", "labrun.session.items.explaining", "rerun"),
+    ("examining", "labrun.session.items.explaining", "explain"),
     ("examining", "labrun.explain.reruns", "_points_to_base"),
     # release 1.12
-    ("hidden runs", "labrun.trials.virtual_time:VirtualTimeRun", "record_changes"),
-    ("hidden runs", "labrun.trials.virtual_time:VirtualTimeRun", "record_above_base"),
-    ("examining", "labrun.trials.examination:Examination", "explain"),
-    ("examining", "labrun.trials.examination:Examination", "points_to_base"),
+    ("hidden runs", "labrun.run.virtual_time:VirtualTimeRun", "record_changes"),
+    ("hidden runs", "labrun.run.virtual_time:VirtualTimeRun", "record_above_base"),
+    ("examining", "labrun.run.examination:Examination", "explain"),
+    ("examining", "labrun.run.examination:Examination", "points_to_base"),
 ]
 
 def timed(stage, function):

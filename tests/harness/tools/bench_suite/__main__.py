@@ -57,22 +57,22 @@ def arguments(has_service):
     if not (home / "labrun/labs").is_dir():
         from labrun.solution.service import find_service
         return found, {"service": find_service("kvraft", home) if has_service else None}
-    from labrun.catalog.lab3 import SERVICE
+    from labrun.labs.kv.description import SERVICE
     from labrun.solution.solutions import Solutions
     return Solutions.of(found, solution.find("kvraft", home, SERVICE)) if has_service else Solutions.of(found), {}
 
 
-if (home / "labrun/trials/trial_settings.py").exists():
-    from labrun.trials.trial_run import run_trial
-    from labrun.trials.trial_settings import TrialSettings
+if (home / "labrun/run/trial_settings.py").exists():
+    from labrun.run.trial_run import run_trial
+    from labrun.run.trial_settings import TrialSettings
 
     def run(*args, **options):
         result = run_trial(TrialSettings(*args, **options))
         if result.error is not None:
             raise result.error
 else:  # up to release 1.12
-    from labrun.isolated.judge.run import IsolatedRun
-    from labrun.trials.virtual_time import VirtualTimeRun
+    from labrun.run.isolated.judge.run import IsolatedRun
+    from labrun.run.virtual_time import VirtualTimeRun
 
     def run(*args, isolate, **options):
         (IsolatedRun if isolate else VirtualTimeRun)(*args, lambda line: None, **options).run()

@@ -20,7 +20,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from random import Random
 
-from labrun.command_line.options import Amount
+from labrun.hunt.amount import Amount
 from labrun.solution.locate import SolutionError
 
 from . import explanations, report

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from labrun.command_line.options import Amount
+from labrun.hunt.amount import Amount
 
 from .judgements import Judgement
 from .results import Results

@@ -21,13 +21,13 @@ from pathlib import Path
 from typing import Literal, TypeVar, get_args
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
-from labrun.command_line.options import Amount
 from labrun.explain import explain
+from labrun.hunt.amount import Amount
 from labrun.record import COSTLY, cause_of, message_of
-from labrun.stored_finding import LAB_WARNING
-from labrun.trials.trial_result import TrialResult
-from labrun.trials.trial_run import run_trial
-from labrun.trials.trial_settings import LabTest, TrialSettings
+from labrun.report.stored_finding import LAB_WARNING
+from labrun.run.trial_result import TrialResult
+from labrun.run.trial_run import run_trial
+from labrun.run.trial_settings import LabTest, TrialSettings
 
 from .changes import add_probes
 from .hunting import hunt

@@ -11,9 +11,10 @@ from functools import cached_property
 from pathlib import Path
 
 from labrun import HOME, TESTS
-from labrun.catalog import lab2, lab3
-from labrun.catalog.lab2 import RAFT
-from labrun.catalog.lab3 import SERVICE
+from labrun.labs.kv import description as lab3
+from labrun.labs.kv.description import SERVICE
+from labrun.labs.raft import description as lab2
+from labrun.labs.raft.description import RAFT
 from labrun.solution.lab_of_tests import lab_of_name
 from labrun.solution.locate import Solution, find
 from labrun.solution.solutions import Solutions

@@ -21,7 +21,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from labrun.command_line.collection import names_in_part
+from labrun.session.command_line.collection import names_in_part
 
 from . import lab2, lab2_independent, lab3, lab4, reports
 from .known_misses import KNOWN_MISSES

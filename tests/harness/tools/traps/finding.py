@@ -8,17 +8,17 @@ from typing import NamedTuple
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import HOME, TESTS
-from labrun.catalog import PARTS, lab_of_part
-from labrun.command_line.options import Amount
+from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
+from labrun.hunt.scenario import Scenario
 from labrun.hunt.search import Hunt
+from labrun.labs import PARTS, lab_of_part
 from labrun.record import message_of
-from labrun.scenario import Scenario
+from labrun.run.hiding import no_output
+from labrun.run.trial_run import run_trial
+from labrun.run.trial_settings import TrialSettings
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
-from labrun.trials.hiding import no_output
-from labrun.trials.trial_run import run_trial
-from labrun.trials.trial_settings import TrialSettings
 
 
 class Result(NamedTuple):

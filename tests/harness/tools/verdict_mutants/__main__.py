@@ -22,7 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from labrun import HOME
-from labrun.cores import usable_cores
+from labrun.installation.cores import usable_cores
 
 from .runs import CannotMeasure, ProjectCopy, Reach
 from .subjects import SUBJECTS, Mutant, draw, find_mutants

@@ -49,7 +49,7 @@ SUBJECTS = {
         Code("kvraft/_harness/contradictions.py"),
         Code("kvraft/_harness/operation.py", only="by_key"),
     ),
-    "scoring": (Code("labrun/scoring.py"), Code("labrun/tally.py")),
+    "scoring": (Code("labrun/report/scoring.py"), Code("labrun/report/tally.py")),
     "grades": (
         Code(
             "labgrade/results/grades.py",

@@ -1,1 +1,0 @@
-"""All code that knows Raft. Other code reaches it through `tools`."""

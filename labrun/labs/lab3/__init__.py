@@ -1,1 +1,0 @@
-"""All code that knows the key/value service. Other code reaches it through `tools`."""

@@ -1,1 +1,0 @@
-"""All code that knows about shards. Other code reaches it through `tools`."""

@@ -1,0 +1,56 @@
+"""The tools of lab 2, which know Raft."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from labrun.labs.tools import Diagnostics, Tools
+from labrun.run.watchers.rule_check import RuleSet
+
+if TYPE_CHECKING:
+    from labrun.hunt.plan import Plan
+    from labrun.run.isolated.judge.judge import Judge
+    from labwatch.state.recorder import BeforeMake
+    from labwatch.views.narrator import Narrator
+
+
+class RaftTools(Tools):
+    def rules(self) -> RuleSet:
+        from labrun.labs.raft.rules import RULES, Monitor
+
+        unscored = frozenset(kind for kind, rule in RULES.items() if not rule.can_cost_points)
+        joint = frozenset(kind for kind, rule in RULES.items() if rule.is_joint)
+        timed = frozenset(kind for kind, rule in RULES.items() if rule.is_about_time or "timer" in rule.variables)
+        return RuleSet(Monitor, unscored, joint, timed, mentioned=frozenset({"many heartbeats"}))
+
+    def diagnostics(self) -> Diagnostics[Any]:
+        from labrun.labs.raft.diagnoses import DETECTORS, INSPECTIONS
+        from labrun.labs.raft.diagnoses.raft_model import RaftModel
+
+        return Diagnostics[RaftModel](RaftModel, DETECTORS, INSPECTIONS)
+
+    def before_make(self, role: str) -> BeforeMake | None:
+        from labrun.labs.raft.apply_channel import follow_channel
+
+        return follow_channel if role == "raft" else None
+
+    def narrator(self) -> type[Narrator[Any]]:
+        from labrun.labs.raft.narrator import RaftNarrator
+
+        return RaftNarrator
+
+    def for_picture(self, trial: Any) -> dict[str, Any]:
+        from labrun.labs.raft.recorded_roles import recorded_roles
+
+        return {"roles": recorded_roles([trial])}
+
+    def hunts(self) -> Mapping[str, Plan]:
+        from labrun.labs.raft.hunt.parts import PLANS
+
+        return PLANS
+
+    def judge(self) -> type[Judge]:
+        from labrun.labs.raft.isolated.judge import RaftJudge
+
+        return RaftJudge

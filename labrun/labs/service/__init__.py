@@ -1,0 +1,1 @@
+"""What all services on Raft share: the diagnoses of one group, scenarios, walks, and isolated servers."""

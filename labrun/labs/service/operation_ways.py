@@ -1,0 +1,96 @@
+"""The clerks' operations for the picture, each with its Calls and its entries (schema: labwatch.journal)."""
+
+from __future__ import annotations
+
+import bisect
+import math
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import Any, Protocol
+
+from kvraft._harness.contradictions import first_contradiction
+from labrpc.harness.wording import short_end, short_repr
+from labrun.labs.service.diagnoses.stages import hanging_operation
+from labrun.labs.service.diagnoses.wrong_result import WrongResult
+from labrun.labs.service.service_model import AnyOperation, ServiceIndex
+from labwatch import journal as j
+from labwatch.findings.evidence import Evidence
+
+
+class ServiceTrial(Protocol):
+    """The model of a trial of any service."""
+
+    evidence: Evidence
+
+    @property
+    def wrong_result(self) -> WrongResult | None: ...
+
+
+def describe_operations(services: Sequence[ServiceIndex], trial: ServiceTrial) -> dict[str, Any]:
+    """Return the fields "operations" and "suspects". `services` has the index of each group."""
+    harness = trial.evidence.harness
+    calls = defaultdict(list)  # by the id of an operation
+    for call in harness.clerk_calls:
+        calls[id(call.operation)].append(call)
+    of_clerks = (call.operation for call in harness.clerk_calls if not call.is_echo)
+    known = [*harness.history, *getattr(harness, "controller_history", ()), *of_clerks]
+    operations = sorted({id(each): each for each in known}.values(), key=lambda operation: operation.called)
+    other_requests = _unrecorded_requests(trial.evidence)
+
+    described = []
+    for operation in operations:
+        own = calls[id(operation)]
+        clerk = -1 - (own[0].clerk if own else operation.client)
+        others = _during(operation, other_requests[clerk])
+        entries = (entry for service in services for entry in service.entries(operation))
+        way = {
+            "client": operation.client,
+            "clerk": clerk,
+            "called": operation.called,
+            "returned": operation.returned if operation.returned < math.inf else None,
+            "calls": sorted([call.request.number for call in own] + [sent.call for sent in others]),
+            "starts": sorted(entry.took.number for entry in entries),
+        }
+        described.append(_in_words(operation) | way)
+
+    positions = {id(operation): position for position, operation in enumerate(operations)}
+    suspects = [positions[id(operation)] for operation in _suspects(trial) if id(operation) in positions]
+    return {"operations": described, "suspects": suspects}
+
+
+def _in_words(operation: AnyOperation) -> dict[str, Any]:
+    """Return an operation's kind, its key, and as "value" what it writes or has read."""
+    if hasattr(operation, "key"):
+        has_value = operation.kind != "Get" or operation.returned < math.inf
+        return {"kind": operation.kind, "key": operation.key, "value": short_end(operation.value) if has_value else ""}
+    result = operation.result
+    value = f"configuration {short_repr(result.Num)} with Shards {short_repr(result.Shards)}" if result else ""
+    return {"kind": operation.as_call, "key": None, "value": value}
+
+
+def _suspects(trial: ServiceTrial) -> list[AnyOperation]:
+    """Return the operation that hangs, or the read with a wrong result and the write that it contradicts."""
+    evidence = trial.evidence
+    if evidence.is_hang:
+        return [hanging_operation(evidence.harness)]
+    if evidence.failure != "wrong result":
+        return []
+    if contradiction := first_contradiction(evidence.harness.history):
+        return [contradiction.get, contradiction.write]
+    result = trial.wrong_result
+    return [result.read, result.write] if result else []
+
+
+def _unrecorded_requests(evidence: Evidence) -> dict[int, list[j.Sent]]:
+    """Return, by clerk, the requests that belong to no recorded operation, such as a sharded clerk's Queries."""
+    recorded = {call.request.number for call in evidence.harness.clerk_calls}
+    requests = defaultdict(list)
+    for event in evidence.all_events:
+        if type(event) is j.Sent and event.server < 0 and event.call not in recorded:
+            requests[event.server].append(event)
+    return requests
+
+
+def _during(operation: AnyOperation, requests: Sequence[j.Sent]) -> Sequence[j.Sent]:
+    first = bisect.bisect_left(requests, operation.called, key=lambda sent: sent.time)
+    return requests[first : bisect.bisect_left(requests, operation.returned, key=lambda sent: sent.time)]

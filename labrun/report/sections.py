@@ -1,0 +1,249 @@
+"""Choose what a report shows of a failure, so that it fits into a number of rows.
+
+The message, the groups' states, the first cause, the first slip and the repeat command are always there, and whole;
+only long values are shortened. The other parts are added as far as they fit, in the order of `_Report.additions`.
+
+If virtual time has failed like a trial on real threads, the report is about the trial in virtual time alone.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from labrun.record import Record
+from labrun.report.code_rows import excerpt_rows
+from labrun.report.sentences import count_rows, short_ids, split_message, wrap
+from labrun.report.stored_finding import Excerpt, ShownCode, Statement, StoredFinding
+
+Section = tuple[str, str]  # title and text
+
+FACTS = "facts"
+GROUPS = "groups"
+LIKELY_CAUSES = "likely causes"
+REMARKS = "remarks"  # in place of LIKELY_CAUSES, if no finding is linked to the failure
+REPEAT_WITH = "repeat with"
+SIMILAR = "virtual time fails in the same way; the rest is about that run"
+LOGS = "terms in the logs"  # begins the caption of a table
+_SITUATION, _TABLE = object(), object()  # parts of a report
+_TITLE_OF_EXCERPT = re.compile(r".*\.py:\d+( in |, |$)")
+
+SEEN_IN_A_PICTURE = ("lab", "died", "paper", "duty", "deadlock")  # causes of failures
+
+MAX_LOOSE_FACTS = 2  # without an excerpt; -v shows the others
+NEAR = 3  # the highest rank of a statement that gets its room before the table of logs
+CODE_HEIGHT = 15  # rows for the excerpts alone, about as many as the last screen has for them
+FULL_HEIGHT = 45  # rows of a report that need not fit into a screen
+
+
+class Screen(NamedTuple):
+    message: list[str]  # rows
+    sections: list[Section]
+    omitted: list[Section]  # the other causes and facts
+
+    def rest(self, *, with_all_facts: bool) -> list[Section]:
+        """Return the omitted sections. Facts that did not fit beside the code seldom help, so they are for -v."""
+        return [(title, text) for title, text in self.omitted if with_all_facts or not title.startswith(FACTS)]
+
+
+def fit_failure(record: Record, message: str, width: int, height: int) -> Screen:
+    """Fit a failure and the title above it into `height` rows of `width` characters."""
+    if record.similar:
+        notice = wrap(f"({SIMILAR})", width)
+        screen = fit_failure(record.similar, record.similar.message, width, height - len(notice))
+        return Screen([*notice, *screen.message], screen.sections, [*_real_command(record), *_labelled(screen.omitted)])
+    report = _Report(record, message, width)
+    chosen = report.essentials()
+    for parts in report.additions():
+        larger = chosen.union(parts)
+        if report.height(larger) <= height:
+            chosen = larger
+    return Screen(report.message(chosen), report.sections(chosen), report.omitted(chosen))
+
+
+def with_next_step(screen: Screen, record: Record) -> Screen:
+    """If a failure of running servers has no likely cause, name the option that shows more above its command."""
+    if LIKELY_CAUSES in dict(screen.sections) or record.cause not in SEEN_IN_A_PICTURE or record.servers is None:
+        return screen
+    titles = {REPEAT_WITH: f"{REPEAT_WITH} (to see more, add --picture)"}
+    return screen._replace(sections=[(titles.get(title, title), text) for title, text in screen.sections])
+
+
+def explanation_of(record: Record, width: int, *, with_all_facts: bool = True) -> list[Section]:
+    """Return all sections that follow the message of a failure, for a report that may be longer than a screen."""
+    if record.similar:
+        of_similar = explanation_of(record.similar, width, with_all_facts=with_all_facts)
+        return [*_real_command(record), (SIMILAR, record.similar.message), *of_similar]
+    screen = fit_failure(record.without_causes().changed(repeat=""), "", width, FULL_HEIGHT)
+    sections = {GROUPS: "", _title_of_causes(record): "\n".join(_causes(record))}
+    for title, text in (*screen.sections, *screen.rest(with_all_facts=with_all_facts), (REPEAT_WITH, record.repeat)):
+        sections[title] = f"{sections[title]}\n{text}" if sections.get(title) else text
+    return _without_empty(list(sections.items()))
+
+
+def code_of(record: Record, width: int) -> list[Section]:
+    """Return only the excerpts, for a warning or a picture."""
+    screen = fit_failure(record.without_causes().changed(repeat="", situation=""), "", width, CODE_HEIGHT)
+    return [(title, text) for title, text in screen.sections if _TITLE_OF_EXCERPT.match(title)]
+
+
+def is_explanation(section: Section) -> bool:
+    title = section[0]
+    return title.startswith((FACTS, GROUPS, LOGS, LIKELY_CAUSES, REMARKS, REPEAT_WITH, SIMILAR)) or bool(
+        _TITLE_OF_EXCERPT.match(title)
+    )
+
+
+def rows_of(sections: Sequence[Section], width: int) -> list[str]:
+    rows = []
+    for title, text in sections:
+        rows += [f"- {title} -".center(width, "-"), *wrap(text, width, "  ")]
+    return rows
+
+
+class _Report:
+    """The parts of one failure's report. Each method lays out those that are `chosen`.
+
+    A part is a cause, a statement, a note, a fact, the number of a line in the message's details, a scenario's
+    situation, or an excerpt. If an excerpt is chosen but none of its statements is, the report at most names its
+    function.
+    """
+
+    def __init__(self, record: Record, message: str, width: int) -> None:
+        self._record = record
+        sentence, details = split_message(record.message, message)
+        self._sentence = wrap(sentence, width) if sentence else []
+        self._details = [wrap(line, width) for line in details]  # such as the positions of threads
+        self._situation = wrap(f"this scenario aims at: {record.situation}", width) if record.situation else []
+        self._width = width
+        self._causes = _causes(record)
+        self._failure = failure = record.failure
+        self._code = failure.shown_code or ShownCode(loose_facts=failure.facts)
+        self._statements = [statement for excerpt in self._code.excerpts for statement in excerpt.statements]
+
+    def essentials(self) -> set[object]:
+        """The first cause, and the first slip in the source."""
+        slips = _texts(cause for cause in self._record.found_by("diagnosis") if cause.is_slip)
+        return {*self._causes[:1], *slips[:1]}
+
+    def additions(self) -> Iterator[Sequence[object]]:
+        """Yield the groups of parts that are shown together, the most important one first."""
+        ranks = {  # a later excerpt gets less context; of a few tried offsets, these showed most changed lines
+            statement: statement.rank + number**2
+            for number, excerpt in enumerate(self._code.excerpts)
+            for statement in excerpt.statements
+        }
+        statements = [each for excerpt in self._code.excerpts for each in _noted_first(excerpt.statements)]
+        mains = [_main_of(excerpt) for excerpt in self._code.excerpts if excerpt.statements]
+        statements.sort(key=lambda statement: (ranks[statement], statement not in mains))
+        yield from map(self._with_main, statements[:1])
+        others = _texts(cause for cause in self._record.found_by("diagnosis") if cause.is_other_mistake)
+        yield from ([cause] for cause in self._causes[1:] if cause not in others)
+        if not any(statement.notes for statement in statements):  # the fact may say how to get values
+            yield self._facts_without_code()[:1]
+        after_mains = max((statements.index(main) + 1 for main in mains), default=0)
+        yield from map(self._with_main, statements[:after_mains])
+        yield from ([excerpt] for excerpt in self._code.excerpts)  # a name must not take the room of a main line
+        yield from ([other] for other in others)
+        yield [_SITUATION]  # the scenario's name is in the title
+        yield from map(self._with_main, (each for each in statements if ranks[each] <= NEAR))
+        yield [_TABLE]
+        yield from map(self._with_main, statements[after_mains:])
+        yield from ([*self._with_main(statement), *statement.notes] for statement in statements)
+        yield from (range(line + 1) for line in range(len(self._details)))
+        yield from ([fact] for fact in self._facts_without_code())
+
+    def _with_main(self, statement: Statement) -> list[object]:
+        """A statement needs the main line of its excerpt, and each of the two needs its first note."""
+        main = _main_of(next(excerpt for excerpt in self._code.excerpts if statement in excerpt.statements))
+        return [main, *main.notes[:1], statement, *statement.notes[:1]]
+
+    def _facts_without_code(self) -> list[str]:
+        """The most telling facts that no excerpt could show."""
+        ranks = dict(zip(self._failure.facts, self._failure.fact_ranks, strict=False))
+        return sorted(self._code.loose_facts, key=lambda fact: ranks.get(fact, 0))[:MAX_LOOSE_FACTS]
+
+    def height(self, chosen: Collection[object]) -> int:
+        rows = ["the title", *self.message(chosen), *rows_of(self.sections(chosen), self._width)]
+        return count_rows(rows, self._width)
+
+    def message(self, chosen: Collection[object]) -> list[str]:
+        details = [row for number, rows in enumerate(self._details) if number in chosen for row in rows]
+        return [*self._sentence, *details, *(self._situation if _SITUATION in chosen else ())]
+
+    def sections(self, chosen: Collection[object]) -> list[Section]:
+        record = self._record
+        caption, table = self._failure.caption, "\n".join(self._failure.table)
+        sections = [(GROUPS, "" if caption else table)]
+        sections.append((_title_of_causes(record), "\n".join(self._cause_lines(chosen))))
+        for excerpt in self._code.excerpts:
+            if rows := excerpt_rows(excerpt, chosen, self._width):
+                sections.append((excerpt.title, "\n".join(rows)))
+        sections.append((caption, table if caption and _TABLE in chosen else ""))
+        sections.append((FACTS, "\n".join(short_ids(fact) for fact in self._failure.facts if fact in chosen)))
+        return _without_empty([*sections, (REPEAT_WITH, record.repeat)])
+
+    def _cause_lines(self, chosen: Collection[object]) -> list[str]:
+        """The chosen causes. A line after the first one names each of its functions whose excerpt does not fit."""
+        causes = [cause for cause in self._causes if cause in chosen]
+        names = []
+        for excerpt in self._code.excerpts:
+            has_code = any(statement in chosen for statement in excerpt.statements)
+            is_named = any(excerpt.place in cause for cause in causes)
+            if excerpt in chosen and not (has_code or is_named) and _is_left_to_excerpt(excerpt.function, self._record):
+                names.append(f"see also {excerpt.function} ({excerpt.place})")
+        return [*causes[:1], *names, *causes[1:]]
+
+    def omitted(self, chosen: Collection[object]) -> list[Section]:
+        noted = {note.fact for statement in self._statements for note in statement.notes if note in chosen}
+        causes = [cause for cause in self._causes if cause not in chosen]
+        facts = [fact for fact in self._failure.facts if fact not in chosen and fact not in noted]
+        caption = self._failure.caption
+        table = "\n".join(self._failure.table) if caption and _TABLE not in chosen else ""
+        title = _title_of_causes(self._record)
+        return _without_empty([(title, "\n".join(causes)), (caption, table), (FACTS, "\n".join(facts))])
+
+
+def _main_of(excerpt: Excerpt) -> Statement:
+    return min(excerpt.statements, key=lambda statement: statement.rank)
+
+
+def _noted_first(statements: Sequence[Statement]) -> list[Statement]:
+    """Of an excerpt's statements with equal ranks, a condition with its values needs its room before their sources."""
+    return sorted(statements, key=lambda statement: not statement.notes)
+
+
+def _title_of_causes(record: Record) -> str:
+    return LIKELY_CAUSES if _texts(cause for cause in record.found_by("diagnosis") if not cause.is_slip) else REMARKS
+
+
+def _causes(record: Record) -> list[str]:
+    return _texts(record.found_by("diagnosis"))
+
+
+def _texts(causes: Iterable[StoredFinding]) -> list[str]:
+    """Return the causes' sentences, without what the failure's message has already."""
+    texts = (cause.text if cause.brief is None else cause.brief for cause in causes)
+    return [short_ids(text) for text in texts if text]
+
+
+def _is_left_to_excerpt(function: str, record: Record) -> bool:
+    """Whether the first cause's brief text omits a function because an excerpt was to show that function."""
+    causes = record.found_by("diagnosis")
+    if not causes or not causes[0].brief:
+        return False
+    mention = f" {function} ("
+    return mention in causes[0].text and mention not in causes[0].brief
+
+
+def _real_command(record: Record) -> list[Section]:
+    return [(f"{REPEAT_WITH} real threads", record.repeat)]
+
+
+def _labelled(sections: Sequence[Section]) -> list[Section]:
+    return [(f"{title} of the run in virtual time", text) for title, text in sections]
+
+
+def _without_empty(sections: Sequence[Section]) -> list[Section]:
+    return [(title, text) for title, text in sections if text]

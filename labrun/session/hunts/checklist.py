@@ -1,0 +1,152 @@
+"""The checklist: the outcomes of a hunt's items, with one line for each subject, or with -v for each scenario."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Literal, NamedTuple
+
+import pytest
+
+from labrpc.harness.wording import counted
+from labrun.hunt.plan import hunts_of
+from labrun.hunt.written import Written
+from labrun.labs import PARTS, lab_of_part
+from labrun.run.trial_id import TrialId
+from labrun.session.terminal.terminal_details import NOT_RUN, Coverage, details_of
+
+State = Literal["passed", "not reached", "with a warning", "FAILED", "not run"]
+STATES: tuple[State, ...] = ("FAILED", "with a warning", "passed", "not reached", "not run")  # as a line lists them
+SUBJECT_WIDTH = 26  # characters
+
+
+class ChecklistLine(NamedTuple):
+    text: str
+    colour: str = ""  # as pytest's terminal writer names it
+
+
+@dataclass
+class _Entry:
+    """One item. `written` is None for walks."""
+
+    trial: TrialId
+    written: Written | None
+    state: State | None = None  # until it has ended
+    coverage: Coverage = field(default_factory=Coverage)
+
+
+class Checklist:
+    """Follows the selected items of hunts, given with their node ids."""
+
+    def __init__(self, trials: Iterable[tuple[str, TrialId]]) -> None:
+        self._entries: dict[str, _Entry] = {}  # by node id
+        self._subjects: dict[tuple[str, str, str], list[_Entry]] = {}  # by the hunted part, their own part and name
+        for nodeid, trial in trials:
+            written = hunts_of(lab_of_part(trial.part))[trial.part].written.get(trial.function)
+            subject = (written.subject.part, written.subject.name) if written else (trial.part, "walks")
+            self._entries[nodeid] = entry = _Entry(trial, written)
+            self._subjects.setdefault((trial.part, *subject), []).append(entry)
+        self._shown = 0  # the number of subjects that `new_lines` has returned
+        self._titled_part = ""
+        self._is_void = False  # whether the solution cannot run at all. The list then says nothing about it
+
+    def add(self, report: pytest.TestReport) -> None:
+        entry = self._entries.get(report.nodeid)
+        if entry is None or (report.when != "call" and report.passed):
+            return
+        entry.coverage = details_of(report).coverage
+        if report.skipped:
+            entry.state = "not run" if NOT_RUN in str(report.longrepr) else "not reached"
+        elif report.failed:
+            entry.state = "FAILED"
+            self._is_void |= hasattr(report, "lab") and report.lab.cause in ("import", "unsupported")
+        else:
+            record = report.lab
+            entry.state = "with a warning" if record.printed_findings or record.findings else "passed"
+
+    @property
+    def has_problem(self) -> bool:
+        states = {entry.state for entry in self._entries.values()}
+        return not (self._is_void or states.isdisjoint(["FAILED", "with a warning"]))
+
+    def new_lines(self) -> Iterator[ChecklistLine]:
+        """Yield the lines of the subjects that have ended since the last call, in the order of the list."""
+        for key, entries in list(self._subjects.items())[self._shown :]:
+            if key[0] != self._titled_part:
+                self._titled_part = key[0]
+                yield _title_of(key[0])
+            if self._is_void or not all(entry.state for entry in entries):
+                return
+            self._shown += 1
+            yield _line_of_subject(key, entries)
+
+    def lines(self, *, is_verbose: bool) -> Iterator[ChecklistLine]:
+        """Yield the whole list."""
+        part = ""
+        for key, entries in self._subjects.items():
+            if key[0] != part:
+                part = key[0]
+                yield _title_of(part)
+            yield _line_of_subject(key, entries)
+            for entry in entries if is_verbose else ():
+                yield from _lines_of_scenario(entry)
+
+    def notes(self) -> Iterator[str]:
+        """Yield sentences for the end of the output: what to do next, or what a pass has left out."""
+        written = [entry for entry in self._entries.values() if entry.written and not self._is_void]
+        passed = sum(entry.state in ("passed", "with a warning") for entry in written)
+        first = next((entry.written for entry in written if entry.state == "FAILED"), None)
+        if first and len(written) > 1:
+            yield f"{passed} of {len(written)} scenarios pass. Next: {first.title}"
+        if self.has_problem:
+            return
+        if missed := sum(entry.state == "not reached" for entry in written):
+            yield f"{counted(missed, 'scenario')} not reached: no mistake if the whole list passes. -v says why"
+        if untried := sum(entry.coverage.cases - entry.coverage.tried for entry in written):
+            yield f"the time was too short for {counted(untried, 'case')} of the sweeps; --hunt 1x runs them all"
+
+
+def _title_of(part: str) -> ChecklistLine:
+    return ChecklistLine(f"Hunt ({part}): {PARTS[part].subject} ...")
+
+
+def _line_of_subject(key: tuple[str, str, str], entries: list[_Entry]) -> ChecklistLine:
+    _, part, name = key
+    states: Counter[State] = Counter(entry.state or "not run" for entry in entries)
+    tried, cases = sum(entry.coverage.tried for entry in entries), sum(entry.coverage.cases for entry in entries)
+    worst = next(state for state in STATES if states[state])
+    if entries[0].written is None:
+        result = f"{tried} passed" if worst == "passed" else f"one {worst}" if tried or worst != "not run" else worst
+        return line_of(part, name, states, result)
+    has_cases_left = tried < cases and worst != "not run"
+    return line_of(
+        part, name, states, count_states(states) + (f" ({tried} of {cases} cases)" if has_cases_left else "")
+    )
+
+
+def count_states(states: Counter[State]) -> str:
+    if set(states) == {"not run"}:
+        return "not run"
+    return ", ".join(f"{states[state]} {state}" for state in STATES if states[state])
+
+
+def line_of(part: str, subject: str, states: Counter[State], result: str) -> ChecklistLine:
+    """Return the line of a subject, in the colour of its worst state."""
+    worst = next(state for state in STATES if states[state])
+    return ChecklistLine(f"  {part}  {subject:{SUBJECT_WIDTH}}{result}", _colour_of(worst))
+
+
+def _lines_of_scenario(entry: _Entry) -> Iterator[ChecklistLine]:
+    if entry.written is None:
+        return
+    state, coverage = entry.state or "not run", entry.coverage
+    yield ChecklistLine(f"      {state}: {entry.written.name}", _colour_of(state))
+    cases = f"; {coverage.tried} of {coverage.cases} cases" if coverage.cases > 1 else ""
+    yield ChecklistLine(f"          {entry.written.source}{cases}")
+    for situation in coverage.missed:
+        yield ChecklistLine(f"          not reached: {situation}")
+
+
+def _colour_of(state: State) -> str:
+    return {"FAILED": "red", "with a warning": "yellow", "passed": "green"}.get(state, "")

@@ -1,1 +1,0 @@
-"""Run one trial in one process, on real threads or in virtual time."""

@@ -1,1 +1,0 @@
-"""Tests of labrun.command_line."""
