@@ -345,7 +345,23 @@ class Config(shared.Config, RaftGroup):
     def snapshot_arrival(
         self, has: str, snapshot: int, committed: int, last: int, service: str = "idle"
     ) -> SnapshotArrival:
-        """Return a context manager, in which a leader's snapshot is on its way to a follower with this state."""
+        """Return a context manager, in which a leader's snapshot is on its way to a follower with this state.
+
+        Of three servers, the first leader commits entries 1 to 5, and is then cut off; it is `arrival.follower`. Its
+        successor, `arrival.leader`, takes a snapshot at index 10. `snapshot`, `committed` and `last` are the last index
+        in the follower's own snapshot, its commit index, and the index of its last entry.
+
+        `has` says what the follower has received from the new leader:
+            "entries of an older term": nothing
+            "the leader's entries": an AppendEntries, whose reply was lost
+            "another snapshot": an InstallSnapshot, whose reply was lost
+
+        `service` is the state of the follower's service:
+            "idle": it waits for a message
+            "busy": it has received the last committed entry, and will call Snapshot before it receives again
+            "behind": the same, but two more entries wait
+            "installing": it pauses when it has received a snapshot, before CondInstallSnapshot
+        """
         return SnapshotArrival(self, self.scenario, self.delays, FollowerState(has, snapshot, committed, last, service))
 
 

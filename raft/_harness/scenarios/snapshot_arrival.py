@@ -36,7 +36,7 @@ REPLY_TIME = 0.05  # s; without a delay, a leader may flood a follower that wait
 
 
 class FollowerState(NamedTuple):
-    """The follower when the snapshot arrives. docs/scenarios.md describes the values."""
+    """The follower when the snapshot arrives. `Config.snapshot_arrival` describes the values."""
 
     has: str  # one of CONTENTS
     snapshot: int

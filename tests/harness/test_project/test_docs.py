@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import inspect
 import io
 import pkgutil
 import re
@@ -129,8 +130,11 @@ def test_rows_of_a_scenarios_calls_are_up_to_date() -> None:
     assert PAGES["scenarios.md"] == scenarios_page.render(PAGES["scenarios.md"]), f"run {scenarios_page.COMMAND}"
 
 
-def test_each_call_of_a_printed_scenario_is_documented() -> None:
+def test_each_call_of_a_printed_scenario_is_in_the_manual_or_has_a_docstring() -> None:
+    """The manual sends its readers to `help` for the calls that it does not list."""
     documented = set(re.findall(r"\.(\w+)\(", PAGES["scenarios.md"] + PAGES["api.md"]))
+    for classes in scenarios_page.CLASSES.values():
+        documented.update(name for cls in classes for name, member in inspect.getmembers(cls) if member.__doc__)
     assert {"wait_for_transfer", "count_held", "hide_commits", "check_majority"} <= scenarios_page.printed_calls()
     assert scenarios_page.printed_calls() - documented == set()
 

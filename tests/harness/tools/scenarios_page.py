@@ -1,4 +1,4 @@
-"""Generate the tables of calls in docs/scenarios.md from the calls' signatures and docstrings.
+"""Generate the tables of calls in docs/scenarios.md from the calls' signatures and their docstrings' summaries.
 
     python -m tests.harness.tools.scenarios_page
 
@@ -75,7 +75,7 @@ def render(page: str) -> str:
             methods = [getattr(cls, name) for cls in classes if hasattr(cls, name)]
             if not methods:
                 raise LookupError(f"{PAGE.name} has a row for {owner}.{name}, which does not exist")
-            line = _format_row(f"{row['result'] or ''}{owner}.{name}", methods[-1 if "4B" in section else 0])
+            line = _format_row(f"{row['result'] or ''}{owner}.{name}", methods[0])
         lines.append(line)
     return "\n".join(lines) + "\n"
 
@@ -83,7 +83,8 @@ def render(page: str) -> str:
 def _format_row(call: str, method: Callable[..., object]) -> str:
     if not method.__doc__:
         raise LookupError(f"{method.__qualname__} needs a docstring")
-    return f"| `{call}{_format_parameters(method)}` | {' '.join(method.__doc__.split())} |"
+    summary = inspect.cleandoc(method.__doc__).partition("\n\n")[0]
+    return f"| `{call}{_format_parameters(method)}` | {' '.join(summary.split())} |"
 
 
 def _format_parameters(method: Callable[..., object]) -> str:
