@@ -42,7 +42,6 @@ that version by itself. Without uv, install it, and write `python{python}` for `
 
 """
 WORKFLOW_PYTHON = "3.12"  # up to version 1.8, every workflow had it. Students may rely on it, so no default is older
-ROW_OF_PAGE = re.compile(r"^\| \[[^]]+\]\(docs/(?P<page>[\w-]+\.md)\) \|.*\n", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -95,9 +94,7 @@ def readme_of_project(syllabus: Syllabus, parts: Sequence[str], rules: Rules, *,
     ]
     more = rules.section + (HARNESS.format(piece=syllabus.piece.name) if harness else "")
     values = _describe_parts(syllabus, parts, rules) | {"hand_in_later": "".join(hand_in), "more": more}
-    text = Template(only_parts(template(README), parts)).substitute(values)
-    pages = syllabus.pages_of(parts)
-    return ROW_OF_PAGE.sub(lambda row: row[0] if row["page"] in pages else "", text)
+    return Template(only_parts(template(README), parts)).substitute(values)
 
 
 def readme_of_own_lab(syllabus: Syllabus, parts: Sequence[str], rules: Rules, tools: str) -> str:

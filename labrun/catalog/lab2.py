@@ -61,8 +61,8 @@ LAB = Lab(
     ),
     pieces=(RAFT,),
     pages=(
-        "assignment.md",
         "students.md",
+        "assignment.md",
         "api.md",
         "debugging.md",
         "check.md",
@@ -70,7 +70,7 @@ LAB = Lab(
         "virtual-time.md",
         "rules.md",
         "hunting.md",
-        "scenarios.md",
+        "limits.md",
         "picture.png",
     ),
     package="raft",
