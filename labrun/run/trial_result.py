@@ -14,7 +14,7 @@ from labrpc.harness.config import Trial
 from labrpc.harness.failures import kind_of
 from labrun.record import cause_of
 from labrun.run.evidence import complaints_of_labgob, describe_error, has_facts, line_at
-from labrun.run.trial_settings import TrialSettings
+from labrun.run.trial_settings import FOR_PICTURE, TrialSettings
 from labrun.run.watchers.busy_loops import BusyLoop
 from labrun.run.watchers.rule_check import PaperBroken, RuleCheck
 from labrun.solution.locate import Solution
@@ -93,14 +93,14 @@ class TrialResult:
         return self.settings.tools.diagnostics().examine(gather_evidence(self))
 
     def without_plain_recording(self) -> TrialResult:
-        """Move a recording that has only changes to `all_changes`. An explanation needs conditions and waits, too."""
-        window = self.settings.window
-        if window is None or not window.only_changes:
+        """Move a picture's recording to `all_changes`. An explanation needs conditions, waits and whole values."""
+        if self.settings.window != FOR_PICTURE:
             return self
         return replace(self, settings=replace(self.settings, window=None), recording=None, all_changes=self.recording)
 
+    @functools.cached_property
     def as_pictured(self) -> TrialResult:
-        """Return the result with the recording that its picture shows."""
+        """The result with the recording that its picture shows."""
         if self.all_changes is None:
             return self
         return replace(self, settings=replace(self.settings, shared_source=self.source), recording=self.all_changes)

@@ -57,6 +57,10 @@ class Window(NamedTuple):
     until: float | None = None
     only_changes: bool = False  # without conditions and waits, which only the facts about a mistake need
     omits_base: bool = False  # the first of several pieces
+    shortens: bool = False  # long strings and bytes, of which a picture shows only the ends
+
+
+FOR_PICTURE = Window(only_changes=True, shortens=True)
 
 
 @dataclass(frozen=True)

@@ -117,11 +117,11 @@ class VirtualTimeRun(WorldRun):
         from labrun.run.trial_recorder import TrialRecorder  # takes time, and passing trials do without
 
         references = self.settings.solutions.reference_files()
-        since, until, only_changes, omits_base = self.settings.window
+        since, until, only_changes, omits_base, shortens = self.settings.window
         is_recorded = self._is_above_base if omits_base else self._is_recorded
         source = TrialResult(self.settings).source
         self._recorder = recorder = TrialRecorder(source, is_recorded, references, since, until, only_changes)
-        recorder.checks_borrowed = omits_base
+        recorder.checks_borrowed, recorder.shortens = omits_base, shortens
         try:
             yield
         finally:

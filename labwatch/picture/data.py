@@ -93,9 +93,10 @@ class Mark(msgspec.Struct):
     text: str
 
 
-class EntryMarks(msgspec.Struct, array_like=True):
+class EntryMarks(msgspec.Struct):
     """The way of a command through the log, as positions among the marks."""
 
+    index: int  # in the log
     accepted: int
     applied: list[int]
     replaced: list[int]  # where a server has applied another command at its index
@@ -345,7 +346,12 @@ class PictureData:
         for applied, command in self._applied.get((self._group_of(took.server), took.index or 0), ()):
             firsts.setdefault((self.marks[applied].server, command == own_command), applied)
         own = [applied for (_, is_own), applied in firsts.items() if is_own]
-        return EntryMarks(mark, own, [applied for (_, is_own), applied in firsts.items() if not is_own])
+        return EntryMarks(
+            min(took.index or 0, MAX_EXACT),
+            mark,
+            own,
+            [applied for (_, is_own), applied in firsts.items() if not is_own],
+        )
 
     def _group_of(self, server: int) -> int:
         return max(first for first in self._firsts if first <= server)

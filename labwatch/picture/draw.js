@@ -503,9 +503,9 @@ class Painter {
     this.c.font = `10px ${FONT}`;
     this.c.fillStyle = this.theme.muted;
     this.words.forEach((word) => this.putText(...word));
-    const labelled = new Set(this.marked());
+    const labelled = new Set(this.marked().toReversed()); // the last Call of an operation has its answer
     if (chosen.hover !== undefined) labelled.add(chosen.hover);
-    const all = this.seen <= MOST_LABELS ? this.inView.subarray(0, this.seen) : [];
+    const all = this.seen <= MOST_LABELS && chosen.operation === undefined ? this.inView.subarray(0, this.seen) : [];
     for (const i of [...all.filter((i) => this.trial.messages.kind[i] === "between"), ...all]) labelled.add(i);
     for (const i of labelled) this.putLabels(i);
   }
@@ -768,9 +768,9 @@ class Painter {
     c.strokeStyle = theme.chosen;
     c.lineWidth = 1;
     line(c, this.x(chosen.moment), this.layout.top, this.x(chosen.moment), this.layout.height);
-    const entries = operation?.entries.map(([accepted, applied]) => [accepted, applied]) ?? [];
+    const ofEntries = operation?.entries.flatMap(({ accepted, applied }) => [accepted, ...applied]) ?? [];
     c.lineWidth = 2.5;
-    for (const mark of chosen.mark === undefined ? entries.flat(2) : [chosen.mark]) {
+    for (const mark of chosen.mark === undefined ? ofEntries : [chosen.mark]) {
       c.beginPath();
       c.arc(this.x(trial.marks.time[mark]), this.laneY(trial.marks.server[mark]), 9, 0, 7);
       c.stroke();

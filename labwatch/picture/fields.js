@@ -127,7 +127,7 @@ function whyUnrecorded({ fields, isRaft }) {
 
 // --- in the panel ---
 
-// The fields and the log of a server, and the fields of its service. `show` selects an item of the picture.
+// The fields of a server's service, and its own fields and log. `show` selects an item of the picture.
 // `entry` is the index of a log entry to mark.
 function fieldDetails(trial, { server, time, entry }, show) {
   if (!isRecorded(trial, time)) return [make("p", { class: "quiet note" }, whyUnrecorded(trial))];
@@ -154,7 +154,7 @@ function fieldDetails(trial, { server, time, entry }, show) {
       ? valueList(log.owner, entries, before, { "data-part": "log" }, `${entry}`)
       : make("p", { class: "quiet" }, "no entries"),
   ];
-  return [...Object.keys(trial.fields.variables).flatMap(section), ...(log ? logSection : [])];
+  return [...Object.keys(trial.fields.variables).toReversed().flatMap(section), ...(log ? logSection : [])];
 }
 
 // Rows of [name, node], each with its last change. A long list shows its end, or the rows up to the one named `marked`.

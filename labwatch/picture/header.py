@@ -96,6 +96,7 @@ class MoveHeader(msgspec.Struct):
     t: float
     text: str
     calls: list[int]
+    takings: list[tuple[float, Server, str]] = []  # when and where each of the two groups takes the configuration
 
 
 class Head(msgspec.Struct):

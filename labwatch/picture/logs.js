@@ -62,9 +62,10 @@ function firstIndex(trial, server, time, items) {
   return snapshotAt(trial, server, time) + (log.has_placeholder ? 0 : 1);
 }
 
-// The command of an entry as text.
-function commandOf(trial, { owner }, { node }) {
-  return owner.text(owner.part(node, trial.fields.log.command) ?? node, MAX_COMMAND);
+// The command of an entry as text. After a snapshot, the first entry may be only a placeholder, and counts as having none.
+function commandOf(trial, { owner, entries }, entry) {
+  if (entry === entries[0] && trial.snapshots.some(([, , index]) => index >= entry.index)) return "";
+  return owner.text(owner.part(entry.node, trial.fields.log.command) ?? entry.node, MAX_COMMAND);
 }
 
 // The columns of the figure: [{from, to, cells}], with a cell for each server: {snapshot}, {}, or {term, applied,
@@ -82,8 +83,8 @@ function logColumns(trial, logs, applied) {
       return log && index < log.first ? { snapshot: true } : {};
     });
     for (const cell of cells.filter(({ term }) => term !== undefined)) {
-      const commands = [...new Set(cells.filter(({ term }) => term === cell.term).map(({ command }) => command))];
-      cell.variant = commands.length > 1 ? String.fromCharCode(97 + commands.indexOf(cell.command)) : "";
+      const commands = [...new Set(cells.filter(({ term, command }) => term === cell.term && command).map(({ command }) => command))];
+      cell.variant = cell.command && commands.length > 1 ? String.fromCharCode(97 + commands.indexOf(cell.command)) : "";
     }
     const key = JSON.stringify(cells, ["snapshot", "term", "applied", "variant"]);
     columns.push({ from: (columns.at(-1)?.to ?? 0) + 1, to: index, cells, key });
@@ -127,7 +128,7 @@ function fillLogs(trial, chosen, show) {
     if (snapshot) return make("td", { class: "compacted", title: `${range(column)}: in a snapshot` });
     if (term === undefined) return make("td");
     const isSingle = column.from === column.to;
-    const words = `server ${server}, index ${range(column)}, term ${term}${applied ? ", applied" : ""}${isSingle ? `: ${command}` : ""}`;
+    const words = `server ${server}, index ${range(column)}, term ${term}${applied ? ", applied" : ""}${isSingle && command ? `: ${command}` : ""}`;
     const attributes = {
       class: `term${Math.abs(term) % TERM_COLOURS}${applied ? " applied" : ""}${variant && " variant"}`,
       title: words,

@@ -162,8 +162,9 @@ function isInMinority(trial, server, others) {
   return others.length > 0 && size - others.length <= size / 2;
 }
 
+const serversNamed = (servers) => `server${servers.length > 1 ? "s" : ""} ${servers.join(", ")}`;
 const describeApart = (others) => `partitioned from ${others.join(", ")}`;
-const describeBarred = ([client, , , servers]) => `client ${client} cannot reach server${servers.length > 1 ? "s" : ""} ${servers.join(", ")}`;
+const describeBarred = ([client, , , servers]) => `client ${client} cannot reach ${serversNamed(servers)}`;
 
 // How the network restricts a server, given its state; "" if it does not.
 const restrictionOf = ({ down, cut, apart }) => (down ? "" : cut ? "disconnected" : apart.length ? describeApart(apart) : "");

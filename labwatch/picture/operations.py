@@ -38,8 +38,9 @@ def operations_data(trial: PictureData) -> dict[str, Any]:
                 "shard": operation.shard,
             }
         )
-    moves = [
-        {"shard": move.shard, "time": from_header(move.t), "text": move.text, "calls": messages_of(move.calls)}
-        for move in head.moves
-    ]
+    moves = []
+    for move in head.moves:
+        takings = [{"time": from_header(time), "server": server, "text": text} for time, server, text in move.takings]
+        about = {"shard": move.shard, "time": from_header(move.t), "text": move.text}
+        moves.append(about | {"calls": messages_of(move.calls), "takings": takings})
     return {"operations": operations, "suspects": [suspects[i] for i in head.suspects if i in suspects], "moves": moves}

@@ -408,6 +408,7 @@ const LEGEND = [
   ["", "thin line under a server: a Call of its that has not returned yet"],
   ["", "line above a server: a handler of its that has not returned yet"],
   ["", "a box: an operation of a client, filled if it writes, with a red frame if the failure is about it", OPERATIONS],
+  ["", "blue circles: where the marked operation was accepted and applied", OPERATIONS],
   ["", "a green line through the boxes: the order that the checker found", (trial) => trial.history],
   ["", "✖ failure, ▲ data race"],
   ["", "◆ rule of the paper, ≠ applied differently, ✕ no order of the operations continues", RAFT],

@@ -7,7 +7,7 @@ server to both sides of a partition.
 from __future__ import annotations
 
 import itertools
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -16,7 +16,7 @@ from labwatch.picture.header import OperationHeader
 from labwatch.trial_model import handlers_of
 from labwatch.views.narrator import microseconds
 
-SETTLING_TIME = 1000  # us in which the harness changes the ends of a client, one after the other
+SETTLING_TIME = 1000  # us in which the harness changes several ends, one after the other
 
 
 class _Periods:
@@ -56,18 +56,17 @@ class Reachability:
         return {
             "down": [row[:3] for row in self._down.until(end)],
             "cut": [row[:3] for row in self._cut.until(end)],
-            "apart": [row for row in self._apart.until(end) if row[1] < row[2]],
+            "apart": [row for row in self._apart.until(end) if row[2] - row[1] > SETTLING_TIME],
             "barred": list(self._barred_clients(end)),
         }
 
     def _barred_clients(self, end: int) -> Iterator[tuple[int, int, int, list[int]]]:
-        """A test may give a client's number to a new clerk. Then the old one's limits end with its last operation."""
-        newest = {client: clerk for clerk, client in self._clients.items()}
+        """If several clerks share a client's number, the limits of each end with its last operation."""
+        clerks = Counter(self._clients.values())
         for clerk, begin, until, servers in self._barred.until(end):
             client = self._clients.get(clerk, -1 - clerk)
-            is_replaced = newest.get(client, clerk) != clerk
             last_return = self._last_returns.get(clerk)
-            last = min(until, microseconds(last_return)) if is_replaced and last_return else until
+            last = min(until, microseconds(last_return)) if clerks[client] > 1 and last_return else until
             if last - begin > SETTLING_TIME and (clerk in self._clients or not self._clients):
                 yield client, begin, last, servers
 

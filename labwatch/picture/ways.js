@@ -1,7 +1,8 @@
 // The way of an operation: its Calls, its entries in the log, where they were applied, and the moves of its shard.
 // A step is {time, text, what}, where `what` selects the item that shows the step.
 
-const MAX_STEPS = 60; // that the panel lists
+const END_STEPS = 15; // that the panel lists at each end of a long way, until the reader asks for all
+const SAME_TIME = 50000; // us within which the test crashes or starts several servers
 
 // Such as "server 4 of group 100".
 const serverName = (trial, server) => `server ${server}${trial.groupOf[server] ? ` of ${trial.groupOf[server].name}` : ""}`;
@@ -13,79 +14,113 @@ function answerTo({ messages: m }, operation) {
 }
 
 // The last move of the operation's shard before it, the moves during it, and the next one, which must carry a write.
+// Operations that conflict get all moves between them, because any of these may have lost a value.
 function movesOf(trial, operation) {
+  const operations = trial.suspects.includes(operation) ? trial.suspects : [operation];
+  const begin = Math.min(...operations.map(({ called }) => called));
+  const end = Math.max(...operations.map(({ returned }) => returned));
   const moves = trial.moves.filter(({ shard }) => shard === operation.shard);
-  const during = moves.filter(({ time }) => time > operation.called && time <= operation.returned);
-  const before = moves.findLast(({ time }) => time <= operation.called);
-  const after = !isRead(operation) && moves.find(({ time }) => time > operation.returned);
-  return [before, ...during, after].filter(Boolean);
+  const before = moves.findLast(({ time }) => time <= begin);
+  const after = !isRead(operation) && moves.find(({ time }) => time > end);
+  return [before, ...moves.filter(({ time }) => time > begin && time <= end), after].filter(Boolean);
 }
 
 // The result of a Call in a few words.
 function resultOfCall(trial, i) {
   const m = trial.messages;
-  if (m.isLost[i]) return `no reply: ${trial.texts[m.fate[i]].replace("disabled", "unreachable")}`;
-  if (m.back[i] !== NEVER) return trial.texts[m.answer[i]];
+  const [answer, fate] = [trial.texts[m.answer[i]], trial.texts[m.fate[i]]];
+  if (m.isLost[i]) return answer ? `${answer}, but this reply is lost` : `no reply: ${fate.replace("disabled", "unreachable")}`;
+  if (m.back[i] !== NEVER) return answer;
   return m.began[i] !== NEVER && m.ended[i] === NEVER ? "its handler has not returned" : "no reply yet";
 }
 
-// A step for each kind of Call, at its first time. Calls are of one kind if `describe` gives them the same text.
-function callSteps(trial, calls, describe) {
-  const { sent } = trial.messages;
-  const kinds = new Map();
-  for (const i of calls) {
-    const text = `${describe(i)} → ${resultOfCall(trial, i)}`;
-    if (!kinds.has(text)) kinds.set(text, []);
-    kinds.get(text).push(i);
-  }
-  return [...kinds].map(([text, alike]) => ({
-    time: sent[alike[0]],
-    text: alike.length > 1 ? `${text} (${alike.length} times, until ${seconds(sent[alike.at(-1)])})` : text,
-    what: { message: alike[0] },
-  }));
+// A Call stands at the time of its answer, after the steps of its handler.
+function callStep(trial, i, request) {
+  const m = trial.messages;
+  const time = m.ended[i] === NEVER ? m.sent[i] : m.ended[i];
+  return { time, text: `${request} → ${resultOfCall(trial, i)}`, what: { message: i, server: m.to[i] }, isCall: true };
 }
 
-function entrySteps(trial, [accepted, applied, [rival]]) {
+function entrySteps(trial, { index, accepted, applied, replaced }) {
   const k = trial.marks;
-  const step = (mark, text) => ({ time: k.time[mark], text: `server ${k.server[mark]} ${text}`, what: { mark } });
   const words = (mark) => trial.texts[k.text[mark]];
-  const index = words(accepted).match(/index (\S+), term \S+$/)[1];
-  const fate = applied.length ? "" : ". No server applies this entry";
-  const steps = [step(accepted, `accepts ${words(accepted)}${fate}`), ...applied.map((mark) => step(mark, `applies it at index ${index}`))];
-  if (rival === undefined) return steps;
-  const verb = k.time[rival] < k.time[accepted] ? "has already applied" : "applies";
-  const time = Math.max(k.time[rival], k.time[accepted]);
-  return [...steps, { ...step(rival, `${verb} another command at index ${words(rival)}`), time }];
+  const step = (mark, text) => ({ time: Math.max(k.time[mark], k.time[accepted]), text, what: { mark } });
+  const servers = (marks) => serversNamed(marks.map((mark) => k.server[mark]));
+  const isPending = !applied.length && !replaced.length;
+  return [
+    step(accepted, `server ${k.server[accepted]} accepts ${words(accepted)}${isPending ? ". It is not applied by the end" : ""}`),
+    applied.length > 0 && step(applied[0], `index ${index} is applied, as applyCh shows, on ${servers(applied)}`),
+    replaced.length > 0 && step(replaced[0], `another command is applied on ${servers(replaced)}, at index ${words(replaced[0])}`),
+  ].filter(Boolean);
 }
 
-function moveSteps(trial, { shard, time, text, calls }) {
+function moveSteps(trial, { shard, time, text, calls, takings }) {
   const m = trial.messages;
   const track = trial.tracks?.rows.findIndex(({ name }) => name === `shard ${shard}`);
-  const describe = (i) => `${partyOf(trial, m.server[i])} calls ${methodOf(trial, i)} on ${partyOf(trial, m.to[i])}`;
-  return [{ time, text, what: track >= 0 ? { track, time } : { time } }, ...callSteps(trial, calls, describe)];
+  const request = (i) => `${partyOf(trial, m.server[i])} sends ${trial.texts[m.label[i]]} to ${serverName(trial, m.to[i])}`;
+  return [
+    { time, text, what: track >= 0 ? { track, time } : { time } },
+    ...takings.map((taking) => ({ ...taking, what: { server: taking.server, time: taking.time } })),
+    ...calls.map((i) => callStep(trial, i, request(i))),
+  ];
 }
 
-function returnStep(trial, operation) {
-  const answer = answerTo(trial, operation);
-  if (answer === undefined) return { time: operation.returned, text: "it returns without a reply", what: { time: operation.returned } };
+// The crashes and restarts, while an operation is open, of the servers that it calls. Those at one time are one step.
+function outageSteps(trial, { calls, called, returned }) {
+  const servers = new Set(calls.map((i) => trial.messages.to[i]));
+  const spans = trial.down.filter(([server]) => servers.has(server));
+  const steps = [];
+  for (const [verb, place] of [["crash", 1], ["restart", 2]]) {
+    const during = spans.filter((span) => span[place] > called && span[place] < returned).sort((a, b) => a[place] - b[place]);
+    while (during.length) {
+      const time = during[0][place];
+      const together = during.splice(0, during.findLastIndex((span) => span[place] < time + SAME_TIME) + 1);
+      steps.push({ time, text: `${verb} of ${serversNamed(together.map(([server]) => server))}`, what: { time } });
+    }
+  }
+  return steps;
+}
+
+// The request that has got the operation's answer, and the return.
+function finalSteps(trial, operation, answer) {
   const m = trial.messages;
+  const time = operation.returned;
+  if (answer === undefined) return operation.isOpen ? [] : [{ time, text: "it returns without a reply", what: { time } }];
+  const server = serverName(trial, m.to[answer]);
   const state = stateWords(serverAt(trial, m.to[answer], m.ended[answer]));
-  const text = `it returns with the answer of ${serverName(trial, m.to[answer])} (${state})`;
-  return { time: operation.returned, text, what: { message: answer, server: m.to[answer] } };
+  const what = { message: answer, server: m.to[answer] };
+  return [
+    { time: m.sent[answer], text: `${methodOf(trial, answer)} to ${server}`, what },
+    { time, text: `it returns with the answer of ${server} (${state}): ${resultOfCall(trial, answer)}`, what },
+  ];
 }
 
 function wayOf(trial, operation) {
   const m = trial.messages;
   const answer = answerTo(trial, operation);
-  const describe = (i) => `${methodOf(trial, i)}${m.sent[i] > operation.returned ? " again" : ""} to ${serverName(trial, m.to[i])}`;
+  const request = (i) => `${methodOf(trial, i)}${m.sent[i] > operation.returned ? " again" : ""} to ${serverName(trial, m.to[i])}`;
   const steps = [
-    ...callSteps(trial, operation.calls.filter((i) => i !== answer), describe),
-    ...callSteps(trial, operation.calls.filter((i) => i === answer), describe),
+    ...operation.calls.filter((i) => i !== answer).map((i) => callStep(trial, i, request(i))),
     ...operation.entries.flatMap((entry) => entrySteps(trial, entry)),
     ...movesOf(trial, operation).flatMap((move) => moveSteps(trial, move)),
-    ...(operation.isOpen ? [] : [returnStep(trial, operation)]),
+    ...outageSteps(trial, operation),
+    ...finalSteps(trial, operation, answer),
   ];
-  return steps.sort((a, b) => a.time - b.time);
+  return withoutRepeats(steps.sort((a, b) => a.time - b.time));
+}
+
+// Count equal Calls instead of listing them, unless another kind of step lies between them.
+function withoutRepeats(steps) {
+  const kept = [];
+  const firsts = new Map(); // by text
+  for (const step of steps) {
+    if (!step.isCall) firsts.clear();
+    const first = firsts.get(step.text);
+    if (first) Object.assign(first, { count: (first.count ?? 1) + 1, until: step.time });
+    else kept.push(step);
+    if (!first && step.isCall) firsts.set(step.text, step);
+  }
+  return kept.map((step) => (step.count ? { ...step, text: `${step.text} (${step.count} times, until ${seconds(step.until)})` } : step));
 }
 
 // --- in the panel ---
@@ -95,7 +130,6 @@ function operationDetails(trial, operation, picture) {
   const link = (what, ...text) => make("li", {}, make("button", { onclick: () => picture.follow(what) }, ...text));
   const barred = trial.barred.filter(([client, begin, end]) => client === operation.client && begin <= operation.returned && end > operation.called);
   const others = trial.suspects.includes(operation) ? trial.suspects.filter((other) => other !== operation) : [];
-  const steps = wayOf(trial, operation);
   const isUnlogged = trial.hasWays && !operation.entries.length;
   return [
     make("h2", {}, nameOf(operation)),
@@ -104,8 +138,7 @@ function operationDetails(trial, operation, picture) {
     others.length > 0 && make("h3", { class: "failure" }, "it conflicts with"),
     others.length > 0 && make("ul", { class: "plain" }, ...others.map((other) => link({ operation: other.i }, `${nameOf(other)}, ${timesOf(other)}`))),
     trial.hasWays && make("h3", {}, "its way"),
-    trial.hasWays && make("ol", { class: "plain way" }, ...steps.slice(0, MAX_STEPS).map(({ time, text, what }) => link(what, make("b", {}, seconds(time, 4)), ` ${text}`))),
-    steps.length > MAX_STEPS && make("p", { class: "quiet" }, `and ${steps.length - MAX_STEPS} later steps`),
+    trial.hasWays && stepList(wayOf(trial, operation), link),
     isUnlogged && make("p", {}, "The lab has recognised it in no command that Start accepted."),
     ...placeDetails(trial, operation),
     make(
@@ -115,6 +148,19 @@ function operationDetails(trial, operation, picture) {
       ...[-1, 1].map((by) => neighbourButton(trial, operation, by, picture)),
     ),
   ];
+}
+
+function stepList(steps, link) {
+  const items = (some) => some.map(({ time, text, what }) => link(what, make("b", {}, seconds(time, 4)), ` ${text}`));
+  const list = make("ol", { class: "plain way" });
+  const middle = steps.slice(END_STEPS, -END_STEPS);
+  const unfold = () => {
+    list.replaceChildren(...items(steps));
+    list.children[END_STEPS].firstChild.focus();
+  };
+  const more = make("li", {}, make("button", { class: "quiet", onclick: unfold }, `show ${middle.length} more steps`));
+  list.append(...(middle.length > 1 ? [...items(steps.slice(0, END_STEPS)), more, ...items(steps.slice(-END_STEPS))] : items(steps)));
+  return list;
 }
 
 function placeDetails({ history }, { place, isCandidate }) {

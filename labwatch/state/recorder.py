@@ -39,14 +39,15 @@ from labwatch.state.recording import (
     Recording,
 )
 from labwatch.state.tracked_objects import Node, Place, TrackedObjects
-from labwatch.state.values import Value
+from labwatch.state.values import Opaque, Value, value_text
 from labwatch.state.visits import Visits, hook_name
 
 __tracebackhide__ = True
 
-# Both values are guesses.
+# These values are guesses.
 MAX_STACK = 6  # the number of the solution's innermost frames that an Origin keeps
 MAX_VARIABLE_DEPTH = 3  # the levels to which the local variables are copied when the solution raises an exception
+MAX_TEXT = 100  # characters of a string that `shortens` keeps
 
 _HOOKS = ("wrote", "changed", "called", "built", "read", "decided", "looped", "waited", "raised")
 _REPORTED = (0, 0, 0, 0), None  # ends the operands of a loop whose beginning has been recorded
@@ -104,6 +105,7 @@ class Recorder:
         self._is_copying = False  # whether the changes being reported only give an object's fields as they are
         self._is_refreshing = False  # whether they were made earlier, by an unknown line
         self._aliases: dict[tuple[Place, Place], Alias] = {}
+        self.shortens = False  # whether a change keeps only the text that stands for a long string
         self.checks_borrowed = False  # see `note_borrowed`
         self._borrowed: list[tuple[object, Value]] = []  # each with a copy
         self._reply_types: dict[int, type] = {}  # by the number of a Call that has not reached its handler
@@ -406,6 +408,8 @@ class Recorder:
     def _on_change(self, place: Place, old: Value, new: Value, start: int | None, length: int) -> None:
         (owner, path), origin = place, self._origin()
         is_initial = self._is_copying or any(owner == each for each, _ in self._making.get(origin.ident, ()))
+        if self.shortens:
+            old, new = _shortened(old), _shortened(new)
         self.recording.changes.append(Change(owner, origin, path, old, new, start, length, is_initial))
 
     def _on_alias(self, first: Place, second: Place) -> None:
@@ -465,6 +469,12 @@ class _ReportingJournal(j.Journal):
             self.count += 1
             self._on_event(event)
         return event
+
+
+def _shortened(value: Value) -> Value:
+    """A value that grows with each Append would take memory in proportion to the square of its length."""
+    is_long = isinstance(value, str | bytes) and len(value) > MAX_TEXT
+    return Opaque(value_text(value, MAX_TEXT)) if is_long else value
 
 
 def _owner_of(node: Node | None) -> Owner | None:

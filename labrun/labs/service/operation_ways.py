@@ -54,7 +54,7 @@ def describe_operations(services: Sequence[ServiceIndex], trial: ServiceTrial) -
         described.append(_in_words(operation) | way)
 
     positions = {id(operation): position for position, operation in enumerate(operations)}
-    suspects = [positions[id(operation)] for operation in _suspects(trial) if id(operation) in positions]
+    suspects = [positions[id(operation)] for operation in _suspects(services[0], trial) if id(operation) in positions]
     return {"operations": described, "suspects": suspects}
 
 
@@ -68,17 +68,26 @@ def _in_words(operation: AnyOperation) -> dict[str, Any]:
     return {"kind": operation.as_call, "key": None, "value": value}
 
 
-def _suspects(trial: ServiceTrial) -> list[AnyOperation]:
-    """Return the operation that hangs, or the read with a wrong result and the write that it contradicts."""
+def _suspects(service: ServiceIndex, trial: ServiceTrial) -> list[AnyOperation]:
+    """Return the operation that hangs or that a minority has served, or a wrong read and its conflicting write."""
     evidence = trial.evidence
     if evidence.is_hang:
         return [hanging_operation(evidence.harness)]
+    if evidence.failure == "served by a minority":
+        return [operation for operation in service.operations if _is_served_by_minority(service, operation)][:1]
     if evidence.failure != "wrong result":
         return []
     if contradiction := first_contradiction(evidence.harness.history):
         return [contradiction.get, contradiction.write]
     result = trial.wrong_result
     return [result.read, result.write] if result else []
+
+
+def _is_served_by_minority(service: ServiceIndex, operation: AnyOperation) -> bool:
+    answer = service.answer(operation)
+    if answer is None or operation.returned == math.inf or service.applied_entries(operation):
+        return False
+    return service.trial.servers[answer.server].was_cut_off(answer.sent, answer.ended)
 
 
 def _unrecorded_requests(evidence: Evidence) -> dict[int, list[j.Sent]]:

@@ -237,6 +237,9 @@ class ServiceIndex:
             has_kind = _words(call.operation.kind) in command
             return is_in_handler(call), _similarity(call, command), has_kind, _waits_during(call, took), call.sent
 
+        # A read of the key "49" has all the words of a write of the value "49" to that key.
+        kinds = [kind for kind in (self.read_kind, *self.write_kinds) if _words(kind) in command]
+        is_named_read = kinds == [self.read_kind]
         with_value: dict[str, list[ClerkCall]] = defaultdict(list)  # several clerks may write one value
         without_value = []
         for operation in self._recent_operations(took.time):
@@ -244,7 +247,7 @@ class ServiceIndex:
             waiting = [call for call in self.calls(operation) if _waits_during(call, took) or is_in_handler(call)]
             if not value:
                 without_value += waiting
-            elif _is_command_for(took.command, command, value, self.calls(operation)[0]):
+            elif not is_named_read and _is_command_for(took.command, command, value, self.calls(operation)[0]):
                 with_value[value] += waiting or self.calls(operation)[:1]
 
         # A value may occur in a command only as a part of another one, as "red" does in "red-2".

@@ -51,5 +51,11 @@ def _describe_moves(way: ShardWay) -> list[dict[str, Any]]:
         until = min(later, default=math.inf)
         between = way.calls_of(*groups, since=move.time)
         calls = [call.sent.call for call in between if call.sent.time < until and way.is_about_shard(call)]
-        moves.append({"shard": move.shard, "t": move.time, "text": str(move), "calls": calls})
+        takings = []
+        for group in (move.old, move.new):
+            if (change := group.taking_of(move.number)) and change is not group.taking_of(move.number + 1):
+                server = change.owner.server
+                text = f"{group.name} takes configuration {move.number}, first on server {server}"
+                takings.append((change.time, server, text))
+        moves.append({"shard": move.shard, "t": move.time, "text": str(move), "calls": calls, "takings": takings})
     return moves

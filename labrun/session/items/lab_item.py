@@ -13,7 +13,7 @@ from labrun.explain.similar_failure import symptom_of
 from labrun.installation import pytest_internals
 from labrun.report.scoring import PaperRules
 from labrun.run.trial_run import TrialRun, new_run
-from labrun.run.trial_settings import LabTest, TrialSettings, Window
+from labrun.run.trial_settings import FOR_PICTURE, LabTest, TrialSettings, Window
 from labrun.session.command_line.seeds import Seeds
 from labrun.session.command_line.settings import FIXTURE, Settings, get_settings, hunt_test_settings
 from labrun.session.debugging.progress import progress_line
@@ -113,7 +113,7 @@ class LabItem:
             race_share=settings.race_share,
             keep_journal=settings.trials == 1 or settings.sim_check or settings.columns,
             sim_check=settings.sim_check,
-            window=Window(only_changes=not settings.watch) if settings.watch or settings.picture else None,
+            window=Window() if settings.watch else FOR_PICTURE if settings.picture else None,
             ends_floods=self.item.get_closest_marker("hunt") is not None,
         )
 

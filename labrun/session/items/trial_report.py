@@ -180,8 +180,8 @@ class TrialReport:
         folder, name = report_folder(self._config), f"{self._record.file_name}.html"
         try:
             path = (folder / "pictures" if folder else picture_folder(self._config)) / name
-            recording = self._result.as_pictured().recording
-            write(path, page_of_trial(journal, self._whole_header, recording, self._narrator))
+            recording = self._result.as_pictured.recording
+            write(path, page_of_trial(journal, self._header, recording, self._narrator))
             self._record = self._record.changed(picture=f"pictures/{name}" if folder else str(path))
         except Exception as e:
             self._picture_error = _describe_error(e)
@@ -194,7 +194,7 @@ class TrialReport:
         name = f"logs/{record.file_name}.jsonl"
         path = folder / name
         path.parent.mkdir(parents=True, exist_ok=True)
-        journal.write(path, **self._whole_header)
+        journal.write(path, **self._header)
         lines = [
             f"{record.test}, seed {record.seed}: {record.message}",
             *record.failure.facts,
@@ -212,14 +212,15 @@ class TrialReport:
         return tools_of(self._lab).narrator()
 
     @cached_property
-    def _whole_header(self) -> dict[str, Any]:
+    def _header(self) -> dict[str, Any]:
         """The fields that describe the trial in its journal (schema: labwatch.journal)."""
         if self._trial is None:
-            return self._header
-        return self._header | self._trial.evidence() | tools_of(self._lab).for_picture(self._result.as_pictured().model)
+            return self._common_header
+        of_lab = tools_of(self._lab).for_picture(self._result.as_pictured.model)
+        return self._common_header | self._trial.evidence() | of_lab
 
     @cached_property
-    def _header(self) -> dict[str, Any]:
+    def _common_header(self) -> dict[str, Any]:
         """The fields that all labs have."""
         record = self._record
         origin = self._journal.origin if self._journal else 0.0
@@ -261,8 +262,8 @@ class TrialReport:
         from labwatch.views.text_timeline import AlarmRow
 
         return [
-            *(AlarmRow(broken["t"], "PAPER", broken["message"]) for broken in self._header["broken"]),
-            *(AlarmRow(race["t"], "RACE", race["summary"]) for race in self._header["races"]),
+            *(AlarmRow(broken["t"], "PAPER", broken["message"]) for broken in self._common_header["broken"]),
+            *(AlarmRow(race["t"], "RACE", race["summary"]) for race in self._common_header["races"]),
         ]
 
     def _sections(self, captured_output: Sequence[Section]) -> list[Section]:

@@ -38,13 +38,13 @@ def test_operation_of_a_test_has_its_calls_its_entry_and_the_server_that_answere
     assert "client 2: Put('1', '15')" in panel(shown)
     assert_in_order(
         way(shown),
-        r"server 1 accepts Start\(<Op Put 1 15 .*index 3, term 1. No server applies this entry",
-        r"PutAppend to server 3 → \(Err='OK'\)",
+        r"server 1 accepts Start\(<Op Put 1 15 .*index 3, term 1$",
+        "another command is applied on servers .*, at index 3",
+        "PutAppend to server 3$",
         r"server 3 accepts Start\(<Op Put 1 15 .*term 2$",
-        "server 3 applies it",
-        r"it returns with the answer of server 3 \(leader, term 2\)",
+        r"index \d+ is applied, .* on servers 3(, \d){4}$",
+        r"it returns with the answer of server 3 \(leader, term 2\): \(Err='OK'\)",
     )
-    assert len([step for step in way(shown) if "applies it" in step]) == 5
 
     shown.click_on(".way button", "it returns")
     assert "client 2 → server 3" in panel(shown)
@@ -55,6 +55,8 @@ def test_operation_of_a_test_has_its_calls_its_entry_and_the_server_that_answere
 
 def test_partition_and_the_reach_of_clients_are_drawn(chromium, minority_answers):
     shown = chromium.open(minority_answers, height=1100)
+    assert "answer of server 1" in panel(shown)  # the page opens on an operation that the minority has served
+    shown.press("Escape")
     shown.click_on("#fit")
     texts = [text for text, _ in drawn_texts(shown)]
     assert texts.count("partitioned from 0, 2, 3") == 2
@@ -67,7 +69,7 @@ def test_partition_and_the_reach_of_clients_are_drawn(chromium, minority_answers
 
     click_on_operation(shown, "o.client === 2")
     assert "client 2 cannot reach servers 0, 2, 3" in panel(shown)
-    assert_in_order(way(shown), "No server applies this entry", r"answer of server 1 \(.*partitioned from 0, 2, 3\)")
+    assert_in_order(way(shown), "another command is applied", r"answer of server 1 \(.*partitioned from 0, 2, 3\)")
 
 
 def test_connect_joins_a_server_to_both_sides_and_a_client_gets_its_servers_back():
@@ -101,7 +103,7 @@ def test_wrong_history_opens_on_the_operations_that_conflict_and_follows_the_sha
     assert evaluate(shown, in_view) == [True, True]
     shown.click_on("#panel button", "Append(")
     accepts = r"accepts Start\(<PutAppendArgs"
-    assert_in_order(way(shown), accepts, r"configuration \d+ moves shard", "calls InstallShards", accepts, "it returns")
+    assert_in_order(way(shown), accepts, r"configuration \d+ moves shard", "sends InstallShards", accepts, "it returns")
 
 
 def test_operation_of_part_4b_has_the_refusal_of_the_wrong_group_and_the_move(chromium, tmp_path):
@@ -117,14 +119,44 @@ def test_operation_of_part_4b_has_the_refusal_of_the_wrong_group_and_the_move(ch
         "Query to server . of the controller",
         r"it returns with the answer of server \d+ of group 10\d",
     )
-    assert any("calls InstallShards" in step for step in way(shown))
+    assert_in_order(way(shown), r"group 10\d takes configuration", "sends InstallShards")
+
+
+def test_correct_service_with_snapshots_has_no_false_labels(chromium, tmp_path):
+    """In this test, three clerks are "client 0", some values equal their keys, and logs begin with placeholders."""
+    shown = chromium.open(picture_of_run(tmp_path, "-k", "TestSnapshotRPC3B"))
+    commands = "o.entries.map(({ accepted }) => trial.texts[trial.marks.text[accepted]])"
+    for kind, accepted in evaluate(shown, f"trial.operations.map((o) => [o.kind, {commands}])"):
+        assert accepted
+        assert all(f"<Op {kind} " in command for command in accepted)
+
+    is_barred = "([, begin, end, servers]) => begin < m.sent[i] && m.sent[i] < end && servers.includes(m.to[i])"
+    answered = "trial.operations.flatMap((o) => o.calls).filter((i) => !m.isLost[i])"
+    assert evaluate(shown, f"((m) => {answered}.filter((i) => trial.barred.some({is_barred})))(trial.messages)") == []
+
+    count_variants = "(picture.choose({ time }), document.querySelectorAll('.variant').length)"
+    assert set(evaluate(shown, f"trial.snapshots.map(([time]) => time + 1000).map((time) => {count_variants})")) == {0}
+
+
+@pytest.mark.release
+def test_way_has_lost_replies_and_a_long_one_unfolds(chromium, tmp_path):
+    shown = chromium.open(picture_of_run(tmp_path, "-k", "TestUnreliableOneKey3A"))
+    texts = evaluate(shown, "[...new Set(trial.operations.flatMap((o) => wayOf(trial, o).map(({ text }) => text)))]")
+    assert any(re.search(r"Err='OK'.*, but this reply is lost", text) for text in texts)
+
+    steps = "Array.from({ length: 40 }, (_, time) => ({ time, text: 'step' }))"
+    shown.value(
+        f"byId('panel').replaceChildren(stepList({steps}, (_, ...text) => make('li', {{}}, make('button', {{}}, ...text))))"
+    )
+    shown.click_on(".way button", "show 10 more steps")
+    assert len(way(shown)) == 40
 
 
 def test_page_opens_on_the_operation_that_hangs(chromium, tmp_path):
     service = SOLUTIONS / "broken_services/waits_for_ever.py"
     shown = chromium.open(picture_of_run(tmp_path, "-k", "TestOnePartition3A", "--service", service))
     assert "it has not returned" in panel(shown)
-    assert_in_order(way(shown), "to server 1 → its handler has not returned", "No server applies this entry")
+    assert_in_order(way(shown), "to server 1 → its handler has not returned", "another command is applied")
 
 
 def test_operation_of_the_controller_can_be_followed(chromium, tmp_path):
@@ -132,7 +164,7 @@ def test_operation_of_the_controller_can_be_followed(chromium, tmp_path):
     shown.press("/")
     shown.type("Leave([1]),")
     shown.press("Enter")
-    assert_in_order(way(shown), "Leave to server", "accepts Start", "applies it", "it returns with the answer")
+    assert_in_order(way(shown), "Leave to server", "accepts Start", "is applied", "it returns with the answer")
 
 
 def test_invalid_operations_in_a_header_give_a_page(chromium, tmp_path):
