@@ -503,7 +503,8 @@ class Painter {
     this.c.font = `10px ${FONT}`;
     this.c.fillStyle = this.theme.muted;
     this.words.forEach((word) => this.putText(...word));
-    const labelled = new Set(this.marked().toReversed()); // the last Call of an operation has its answer
+    const isNews = (i) => chosen.operation === undefined || this.trial.messages.kind[i] !== "repeat";
+    const labelled = new Set(this.marked().filter(isNews).toReversed()); // the last Call of an operation has its answer
     if (chosen.hover !== undefined) labelled.add(chosen.hover);
     const all = this.seen <= MOST_LABELS && chosen.operation === undefined ? this.inView.subarray(0, this.seen) : [];
     for (const i of [...all.filter((i) => this.trial.messages.kind[i] === "between"), ...all]) labelled.add(i);

@@ -49,7 +49,7 @@ function entrySteps(trial, { index, accepted, applied, replaced }) {
   const isPending = !applied.length && !replaced.length;
   return [
     step(accepted, `server ${k.server[accepted]} accepts ${words(accepted)}${isPending ? ". It is not applied by the end" : ""}`),
-    applied.length > 0 && step(applied[0], `index ${index} is applied, as applyCh shows, on ${servers(applied)}`),
+    applied.length > 0 && step(applied[0], `Raft applies index ${index} on ${servers(applied)}`),
     replaced.length > 0 && step(replaced[0], `another command is applied on ${servers(replaced)}, at index ${words(replaced[0])}`),
   ].filter(Boolean);
 }

@@ -198,7 +198,8 @@ def never_lowers_its_commit_index(make_config: Callable[..., Config]) -> None:
         leader, follower, other = scenario.wait_for_leader()
         cfg.delays.drop_replies([follower], [leader])
         cfg.delays.hold_replies([other], [leader], containing="apple")
-        scenario.start(leader, *range(1, 11), "apple")
+        scenario.start(leader, "apple", *range(1, 10), "cherry")  # none is committed, so there is no snapshot yet
+        scenario.wait_until_received([other], "cherry")
         scenario.wait_until_held([other], [leader])
         cfg.delays.drop_requests([leader], [other])
         cfg.delays.hold_requests([leader], [follower], containing="banana")

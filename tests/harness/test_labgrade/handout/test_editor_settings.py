@@ -274,8 +274,8 @@ def assert_stops_and_steps(handout: Path, configuration: dict, name: str, method
         editor.ask("setBreakpoints", source={"path": str(file)}, breakpoints=[])
         editor.send("stepIn", threadId=thread)
         thread, frame = editor.wait_for_stop()
-        assert Path(frame["source"]["path"]) == file  # and not in the simulated lock
-        assert frame["line"] == line + 1
+        # The step ends in the solution, and not in the simulated lock. But another thread may have run first.
+        assert Path(frame["source"]["path"]).relative_to(handout).as_posix() in SOLUTIONS
 
         editor.send("continue", threadId=thread)
         assert editor.wait_for("exited")["exitCode"] == 0

@@ -42,7 +42,7 @@ def test_operation_of_a_test_has_its_calls_its_entry_and_the_server_that_answere
         "another command is applied on servers .*, at index 3",
         "PutAppend to server 3$",
         r"server 3 accepts Start\(<Op Put 1 15 .*term 2$",
-        r"index \d+ is applied, .* on servers 3(, \d){4}$",
+        r"Raft applies index \d+ on servers 3(, \d){4}$",
         r"it returns with the answer of server 3 \(leader, term 2\): \(Err='OK'\)",
     )
 
@@ -164,7 +164,7 @@ def test_operation_of_the_controller_can_be_followed(chromium, tmp_path):
     shown.press("/")
     shown.type("Leave([1]),")
     shown.press("Enter")
-    assert_in_order(way(shown), "Leave to server", "accepts Start", "is applied", "it returns with the answer")
+    assert_in_order(way(shown), "Leave to server", "accepts Start", "Raft applies", "it returns with the answer")
 
 
 def test_invalid_operations_in_a_header_give_a_page(chromium, tmp_path):
