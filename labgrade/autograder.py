@@ -135,7 +135,7 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
         )
         (graded,) = batch.graded_class
         g = grade(batch.graded_class, graded, lateness)
-        return gradescope_results(replace(g, final_score=g.score), policy.rule)  # nobody can answer a question here
+        return gradescope_results(replace(g, final_score=g.score), policy.scoring)  # nobody can answer a question here
 
 
 def _protect(files: Sequence[Path]) -> None:

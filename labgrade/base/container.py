@@ -34,7 +34,7 @@ class Container:
         if policy.virtual("trials"):
             # CPU time: on half a CPU, four tests may hang, and a slow solution can still pass.
             policy = replace(policy, timeout=min(policy.limit, self.seconds / 10))
-        if policy.rule == "all":
+        if policy.scoring.needs_all_trials:
             policy = replace(policy, give_up=1)  # the test has lost its points, and the others need the time
         return policy
 

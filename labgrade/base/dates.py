@@ -1,4 +1,10 @@
-"""Read the dates that the staff writes: the policy's `due`, and the cells of a class list."""
+"""Read the dates that the staff writes: the policy's `due`, and the cells of a class list.
+
+2026-12-04                           the end of that day
+2026-12-04 23:59 America/New_York
+12/31/2026 11:59 PM GMT-5
+31 Dec 2026, 23:59                   a day in words is first rewritten with digits
+"""
 
 from __future__ import annotations
 
@@ -9,16 +15,13 @@ from collections.abc import Iterable, Mapping
 from datetime import date, datetime, timedelta, timezone, tzinfo
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 
-DATE = re.compile(
-    r"(?P<first>\d+)(?P<separator>[-./])(?P<second>\d+)(?P=separator)(?P<third>\d+)"
-    r"(?:[ T,]+(?P<hour>\d+):(?P<minute>\d\d)(?::(?P<seconds>\d*)[\d.]*)?(?: ?(?P<meridiem>[AP])\.?M\b\.?)?)?"
-    # After a date alone, "+2" may mean two days
-    r"(?P<offset>(?(hour) ?| (?![-+]\d\d?$))(?:GMT|UTC|Z|(?=[-+]))"
-    r"(?:(?P<sign>[-+])(?P<hours>\d\d?):?(?P<minutes>\d\d)?)?)?"
-    # A name needs its slash, because "EST" would mean winter time all year
-    r"(?(offset)|(?: (?P<zone_name>[A-Z]+(?:/[\w+-]+)+))?)",
-    re.IGNORECASE,
-)
+_DAY = r"(?P<first>\d+)(?P<separator>[-./])(?P<second>\d+)(?P=separator)(?P<third>\d+)"
+_TIME = r"[ T,]+(?P<hour>\d+):(?P<minute>\d\d)(?::(?P<seconds>\d*)[\d.]*)?(?: ?(?P<meridiem>[AP])\.?M\b\.?)?"
+# After a time, the space before an offset is optional. After a day alone, "+2" is no offset: it may mean two days.
+_BEFORE_OFFSET = r"(?(hour) ?| (?![-+]\d\d?$))"
+_OFFSET = r"(?:GMT|UTC|Z|(?=[-+]))(?:(?P<sign>[-+])(?P<hours>\d\d?):?(?P<minutes>\d\d)?)?"  # "UTC", "GMT+1", "-05:00"
+_ZONE_NAME = r" (?P<zone_name>[A-Z]+(?:/[\w+-]+)+)"  # it needs its slash, because "EST" would mean winter time all year
+DATE = re.compile(f"{_DAY}(?:{_TIME})?(?:(?P<offset>{_BEFORE_OFFSET}{_OFFSET})|{_ZONE_NAME})?", re.IGNORECASE)
 END_OF_DAY = (23, 59)
 DAY_IN_WORDS = re.compile(r"(?P<day>.*?\d{4}(?:年.*?日)?)(?:,? (?:at |um )?(?P<rest>.+))?")
 LANGUAGES = ["en", "de", "es", "fr", "it", "ja", "nl", "pt", "sv"]  # those in which the grader reads Moodle's worksheet
@@ -26,7 +29,7 @@ FIRST_ZONE, LAST_ZONE = timezone(timedelta(hours=14)), timezone(timedelta(hours=
 NO_SUCH_OFFSET = "there is no such offset from UTC"
 
 SPREADSHEET_ORDERS = {".": False}
-"""Whether the month comes first, by separator. Spreadsheets write dots only in countries where the day comes first."""
+"""By separator: whether the month comes first. With dots, as in 4.12.2026, a spreadsheet never puts it first."""
 
 
 class AmbiguousDateError(ValueError):

@@ -2,6 +2,7 @@
 
 The lab's folder may contain anything, such as policies, submissions and grades. So only these files ever leave it:
 lab.toml, the tests, the skeleton, the pages, a conftest.py, and the modules and data files that these need.
+`lab.subject` is the piece that students write.
 """
 
 from __future__ import annotations
@@ -41,14 +42,20 @@ def public_files(lab: Lab, more_tests: Iterable[Path] = ()) -> dict[str, Path]:
 
 
 def given_modules(lab: Lab, more_tests: Iterable[Path] = ()) -> dict[str, Path]:
-    """Return the public files that a solution may use, by their paths from its folder. Raises GradingError."""
+    """Return the public files that a solution may use, by the paths that lead to them from the solution's folder.
+
+    These are the modules, and the data files that the skeleton needs. Raises GradingError.
+    """
     tests = list(more_tests)
-    skeleton, programs = lab.home / lab.subject.files[0].skeleton, _programs(lab, tests)
-    given, of_skeleton = {}, _with_needed(lab, skeleton) if skeleton.is_file() else []
+    skeleton = lab.home / lab.subject.files[0].skeleton
+    programs = _programs(lab, tests)
+    needed_by_skeleton = _with_needed(lab, skeleton) if skeleton.is_file() else []
+    given = {}
     for name, file in public_files(lab, tests).items():
-        if file not in programs and (file.suffix == ".py" or file in of_skeleton):
-            is_beside = skeleton.is_file() and file.is_relative_to(skeleton.parent)
-            given[file.relative_to(skeleton.parent).as_posix() if is_beside else name] = file
+        if file in programs or (file.suffix != ".py" and file not in needed_by_skeleton):
+            continue
+        is_in_skeletons_folder = skeleton.is_file() and file.is_relative_to(skeleton.parent)
+        given[file.relative_to(skeleton.parent).as_posix() if is_in_skeletons_folder else name] = file
     return given
 
 

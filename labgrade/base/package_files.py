@@ -22,9 +22,8 @@ from labrun.solution.needed_files import files_on_path, imported_by, with_data
 
 ALL_PACKAGES = (*PACKAGES, "labgrade")
 ONLY_IN_WHEEL = ("labrun/lab", "labgrade/docs", "labgrade/harness_tests")  # a checkout has them outside the packages
-ROOTS = re.compile(  # the files that code finds by their places, and not by their names
-    r"\w+/(__init__\.py|__main__\.py|py\.typed)|labrun/labs/\w+/description\.py|.*/(diagnoses|detectors)/\w+\.py"
-)
+ROOTS = re.compile(r"\w+/(__init__\.py|__main__\.py|py\.typed)")
+DIAGNOSES = re.compile(r"(labrun/labs/\w+/diagnoses|labwatch/detectors)/\w+\.py")  # the lab finds them by their places
 _TOP = "|".join(ALL_PACKAGES)
 MODULE = re.compile(rf"\b(?:{_TOP})(?:\.\w+)+")
 FROM_IMPORT = re.compile(rf"from ((?:{_TOP})[\w.]*) import (\([^)]*\)|.*)")
@@ -61,14 +60,11 @@ def _is_built_in_policy(name: str) -> bool:
 
 def _names_in_project(files: Mapping[str, Path]) -> set[str]:
     """Return the files that the project needs. Parsing all of them would take seconds, so this searches their text."""
-    data = defaultdict(list)  # the files outside the students' packages, by the name with which code would open them
-    for name in files:
-        if not name.startswith(tuple(f"{package}/" for package in STUDENT_PACKAGES)):
-            for spelling in {posixpath.basename(name), posixpath.basename(name).removesuffix(".in")}:
-                data[spelling].append(name)
-    modules = {*(module for lab in LABS for module in lab.harness_modules), *map(module_of, SOLUTIONS.values())}
-    harness = (name for module in modules for name in _files_of_module(module))
-    waiting = [*filter(ROOTS.fullmatch, files), *harness]
+    data = defaultdict(list)  # by the name with which code would open a file
+    for name in filter(_may_be_data, files):
+        for spelling in {posixpath.basename(name), posixpath.basename(name).removesuffix(".in")}:
+            data[spelling].append(name)
+    waiting = list(_first_files(files))
     found = set()
     while waiting:
         name = waiting.pop()
@@ -84,6 +80,24 @@ def _names_in_project(files: Mapping[str, Path]) -> set[str]:
         for word in set(QUOTED.findall(text)):
             waiting += [other for other in data.get(word, ()) if other.startswith(f"{posixpath.dirname(name)}/")]
     return found
+
+
+def _may_be_data(name: str) -> bool:
+    """Many modules have "raft.py" in a string. Only the grader opens Python files of its own by their names."""
+    package = name.partition("/")[0]
+    return package not in STUDENT_PACKAGES and (package == "labgrade" or not name.endswith(".py"))
+
+
+def _first_files(files: Mapping[str, Path]) -> Iterator[str]:
+    """Yield the files that are needed although no other file names them."""
+    modules = list(map(module_of, SOLUTIONS.values()))
+    for lab in LABS:
+        modules += [*lab.harness_modules, f"{lab.tools_packages[-1]}.description"]
+    for module in modules:
+        yield from _files_of_module(module)
+    for name, file in files.items():
+        if ROOTS.fullmatch(name) or (DIAGNOSES.fullmatch(name) and b"\n@diagnosis(" in file.read_bytes()):
+            yield name
 
 
 def _files_of_module(module: str) -> Iterator[str]:

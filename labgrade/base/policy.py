@@ -435,13 +435,6 @@ def describe_strictness(g: Grading) -> str:
     return f"{trials}, and a {rule} {cost}"
 
 
-def describe_rule(g: Grading) -> str:
-    """Say how trials become points, without a full stop."""
-    if g.rule == "all":
-        return "A test gives its points if all of its trials pass, and no points if one fails"
-    return "A test gives points in proportion to its trials that pass"
-
-
 def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
     """Describe the policy to students, in Markdown.
 
@@ -450,7 +443,7 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
     option = "" if g.mode == "real" else f" (`--{g.mode}`)"
     how = f"in {MODES[g.mode]}{option}, with each server in a process of its own (`--isolate`)"
     said = [f"Each test of {g.syllabus.in_words(tests.values())} has {counted(g.trials, 'trial')} {how}"]
-    said.append(describe_rule(g))
+    said.append(g.scoring.in_words())
     if g.warning_cost:
         what = "a labgob warning, or a thread that outlives Kill"
         if g.paper in ("warn", "safety"):

@@ -39,7 +39,7 @@ def explain(options: argparse.Namespace) -> None:
 def _describe(results: ClassResults, name: str, test: str) -> list[str]:
     g, grading = results.grades[name], results.course.grading
     files = take_failure_files(results.trials.submissions[name].folder, g)
-    lines = describe_grade(g, grading.rule, test)
+    lines = describe_grade(g, grading.scoring, test)
     lines.insert(1, f"mode {grading.mode}, seeds starting at {grading.seed}")
     if hidden := [t.test for t in g.tests if t.is_hidden and test in ("", t.test)]:
         lines.insert(0, f"Do not share this text with students: it has the details of the hidden {listed(hidden)}")

@@ -28,6 +28,7 @@ from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, shown_path
 from labrun.labs.description import Piece
+from labrun.report.scoring import Scoring
 
 SOLUTION, SKELETON = "solution", "skeleton"  # the names of the submissions
 
@@ -57,7 +58,7 @@ def verify(grading: Grading, processes: int) -> int:
             grade(batch.graded_class, graded, Lateness(ON_TIME)) for graded in batch.graded
         ]
     print(*closing_table(grades, grading, tests), sep="\n")
-    print(*_describe_losses(solution, grading.rule), sep="\n")
+    print(*_describe_losses(solution, grading.scoring), sep="\n")
     print(describe_strictness(grading))
     verdicts = [_judge_solution(solution), *map(_judge_skeleton, skeletons)]
     for is_right, text in verdicts:
@@ -115,13 +116,13 @@ def _copy_skeleton(grading: Grading, piece: Piece, to: Path) -> Path:
     return to / piece.main_file
 
 
-def _describe_losses(g: Grade, rule: str) -> list[str]:
+def _describe_losses(g: Grade, scoring: Scoring) -> list[str]:
     """The solution's failures and staff notes, between empty lines."""
     lines = []
     for t in g.tests:
         if t.failures and not g.reason:
             lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
-            lines += [f"  {line}".rstrip() for line in describe_test(t, rule)]
+            lines += [f"  {line}".rstrip() for line in describe_test(t, scoring)]
     if g.look:
         lines += ["", *(f"note on the solution: {note}" for note in g.look)]
     return [*lines, ""]

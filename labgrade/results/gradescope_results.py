@@ -8,9 +8,10 @@ from typing import Any
 from labgrade.results.grades import Grade, without_secrets
 from labgrade.results.pages.rendering import state
 from labgrade.results.texts import describe_submission, describe_test
+from labrun.report.scoring import Scoring
 
 
-def gradescope_results(g: Grade, rule: str) -> dict[str, Any]:
+def gradescope_results(g: Grade, scoring: Scoring) -> dict[str, Any]:
     """The useful fields of Gradescope's specification. The autograder adds the execution time."""
     g = without_secrets(g)
     tests = [
@@ -20,7 +21,7 @@ def gradescope_results(g: Grade, rule: str) -> dict[str, Any]:
             "score": t.score,
             "max_score": t.max_score,
             "status": "passed" if state(t) == "good" else "failed",
-            "output": "\n".join(describe_test(t, rule)),
+            "output": "\n".join(describe_test(t, scoring)),
             "output_format": "text",
             "tags": sorted({f.cause for f in t.failures if f.cause}),
             "visibility": "after_published" if t.is_hidden else "visible",

@@ -64,8 +64,8 @@ def _write_submissions(results: ClassResults) -> Iterator[tuple[str, bytes]]:
             elif (folder / kind).exists():
                 shutil.rmtree(folder / kind)
         page = feedback_page(g, grading, files)
-        text = "\n".join(describe_grade(without_secrets(g), grading.rule))
-        files["results.json"] = json.dumps(gradescope_results(g, grading.rule)).encode()
+        text = "\n".join(describe_grade(without_secrets(g), grading.scoring))
+        files["results.json"] = json.dumps(gradescope_results(g, grading.scoring)).encode()
         files["feedback.txt"] = f"{text}\n".encode(errors="replace")
         files["feedback.html"] = page
         for file, data in files.items():

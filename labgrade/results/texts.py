@@ -17,6 +17,7 @@ from labgrade.results.grades import (
     paper_summary,
 )
 from labrpc.harness.wording import counted, joined, shown_seeds
+from labrun.report.scoring import Scoring
 from labrun.report.trials_table import table
 from labrun.session.command_line import shell
 
@@ -24,9 +25,9 @@ MESSAGE = 200  # the most characters of a message in a table
 NAMES = 30  # the most characters of students' names in a table
 
 
-def describe_test(t: TestGrade, rule: str) -> list[str]:
+def describe_test(t: TestGrade, scoring: Scoring) -> list[str]:
     """The lines that a student reads about a test."""
-    lines = [f"{t.passed} of {t.trials} trials passed" + (", and all must pass" if rule == "all" else "")]
+    lines = [f"{t.passed} of {t.trials} trials passed" + (", and all must pass" if scoring.needs_all_trials else "")]
     for failure in t.failures:
         lines += ["", failure.message]
         for cause in failure.causes:
@@ -136,7 +137,7 @@ def describe_submission(g: Grade) -> list[str]:
     return list(filter(None, [lateness, g.reason, graded, *g.choices, *g.notes, *unchecked, judged]))
 
 
-def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
+def describe_grade(g: Grade, scoring: Scoring, test: str = "") -> list[str]:
     """All lines that a student reads about a submission, or about one of its tests."""
     g = on_class_scale(g)
     who = f"{g.name} ({g.names})" if g.names else g.name
@@ -147,7 +148,7 @@ def describe_grade(g: Grade, rule: str, test: str = "") -> list[str]:
     for t in g.tests:
         if test in ("", t.test) and not g.reason:
             lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
-            lines += [f"  {line}".rstrip() for line in describe_test(t, rule)]
+            lines += [f"  {line}".rstrip() for line in describe_test(t, scoring)]
     if test:
         return lines
     for found in g.hunted:

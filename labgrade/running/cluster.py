@@ -3,9 +3,9 @@
 Everyone who can connect to the scheduler can run programs on all workers.
 
 The grader sends blocks of trials to the workers. A RemoteBlock contains a copy of the submission, the course's own
-tests and the grading. The worker returns the records (Done), and the grader stores them like those of its own machine.
-In virtual time a seed gives the same record on every machine, except for the seconds that the trial took. A grading may
-therefore begin on a cluster and continue without one.
+tests and the grading. The worker returns the records (RemoteResult), and the grader stores them like those of its own
+machine. In virtual time a seed gives the same record on every machine, except for the seconds that the trial took. A
+grading may therefore begin on a cluster and continue without one.
 
 - Each worker needs the grader's version of the lab; with another one, the grading ends with an error that names the
   worker. The scheduler does not need the lab.
@@ -210,7 +210,7 @@ class ClusterRunner:
 
 
 def run_block(data: bytes) -> bytes:
-    """Run an encoded RemoteBlock and return an encoded Done. Run nothing if the grader has another version."""
+    """Run an encoded RemoteBlock and return an encoded RemoteResult. Run nothing if the grader has another version."""
     done = RemoteResult(f"{os.uname().nodename}, process {os.getpid()}", version())
     if msgspec.msgpack.decode(data)["version"] == version():
         try:

@@ -1,8 +1,12 @@
 """Compute which files count for each submission, from all its versions and the staff's decisions.
 
-Canvas's numbers put the versions in order. Otherwise their dates do: a version has the date of the first download
-that had it, or of Gradescope's last export. So files that come back never replace newer ones unasked. They may undo a
-repair, or the student may have gone back to them, and nothing in the files tells which.
+For example, Monday's download has Ada's files A, Tuesday's has B, and on Wednesday the staff unpacks Monday's zip
+again. B still counts, because a version has the date of the first download that had it. But Ada may have gone back to
+A, and nothing in the files tells. So A is the `rival`, about which the grader asks.
+
+The staff may also *repair* a submission, by editing its files inside a download. A later download can undo that, so it
+raises the same question. On Canvas, the number of the upload (`Submission.upload`) orders the versions before their
+dates do. On Gradescope, the last export does.
 """
 
 from __future__ import annotations
@@ -53,15 +57,16 @@ class Current:
 
     def may_be_left_over(self, piece: str) -> bool:
         """Whether a download that was unpacked over an earlier one has added a rival of the piece's graded file."""
-        s = self.upload
-        work = s.work.get(piece)
+        upload = self.upload
+        work = upload.work.get(piece)
         if self.correction or not work:
             return False
         for before in self.versions:
             old = before.work.get(piece, work)
-            is_old = work.outlines == old.outlines or any(main in old.others for main in work.files[:1])
-            has_more = len((*work.others, *work.strays, *s.skipped)) > len((*old.others, *old.strays, *before.skipped))
-            if before.path in s.paths and is_old and has_more:
+            had_graded_file = work.outlines == old.outlines or any(main in old.others for main in work.files[:1])
+            ungraded_now = (*work.others, *work.strays, *upload.skipped)
+            ungraded_before = (*old.others, *old.strays, *before.skipped)
+            if before.path in upload.paths and had_graded_file and len(ungraded_now) > len(ungraded_before):
                 return True
         return False
 
@@ -141,19 +146,21 @@ def _last_upload(versions: Sequence[Submission]) -> tuple[Submission, Submission
 
 
 def _newest_of(candidates: Sequence[Submission], *, is_one_upload: bool) -> tuple[Submission, Submission | None]:
+    """Return the version whose content has appeared last, and a rival. `candidates` are in the order of their dates."""
     newest = list(dict.fromkeys(each.content for each in candidates))[-1]
-    own = [each for each in candidates if each.content == newest]
-    first = candidates.index(own[0])
-    rivals = [each for each in candidates[first:] if each.content != newest]
-    paths = {each.path for each in own}
-    in_place = [each for each in candidates[:first] if each.path in paths]
-    if is_one_upload or in_place:
+    copies = [each for each in candidates if each.content == newest]
+    first = candidates.index(copies[0])
+    rivals = [each for each in candidates[first:] if each.content != newest]  # older contents that have come back
+    paths = {each.path for each in copies}
+    overwritten = [each for each in candidates[:first] if each.path in paths]  # so the newest content may be a repair
+    if is_one_upload or overwritten:
         # Either content of one upload may be a repair. And a repair in an old download may be younger than the
-        # student's next files, because Moodle's files have the times of their uploads.
-        since = 0 if is_one_upload else candidates.index(in_place[0])
-        known = {each.content for each in (*candidates[:since], *in_place)}
-        rivals += [each for each in candidates[since:first] if each.content not in known]
-    return max(own, key=lambda each: (each.date, each.path)), next(iter(rivals), None)
+        # student's next files, because Moodle's files have the times of their uploads. So each content that has
+        # appeared since the overwritten version is a rival, too.
+        start = 0 if is_one_upload else candidates.index(overwritten[0])
+        outdated = {each.content for each in (*candidates[:start], *overwritten)}
+        rivals += [each for each in candidates[start:first] if each.content not in outdated]
+    return max(copies, key=lambda each: (each.date, each.path)), next(iter(rivals), None)
 
 
 def _last_of_each_piece(s: Submission, choices: Sequence[Choose]) -> list[str]:

@@ -20,7 +20,7 @@ class Check:
     """A way to run the solution."""
 
     name: str
-    options: tuple[str, ...]  # as in Result.way
+    options: tuple[str, ...]  # as in StoredResult.way
     row: str  # its line of the checklist
     manner: str  # for sentences about a test
     needs_only_broad_tests: bool = False  # whether "Done" needs no trial of `SelectedPart.narrow_tests`
@@ -98,7 +98,7 @@ class SelectedPart:
     joint_rules: frozenset[str] = frozenset()  # as in RuleSet
     written: tuple[WrittenScenario, ...] = ()  # in the order of the hunt
     walks: int = 0  # that "Done" needs; none without a hunt
-    trials: int = 1  # these two as in the catalog
+    trials: int = 1  # these two as in the lab's description
     broad_tests: tuple[str, ...] = ()
     narrow_tests: frozenset[str] = frozenset()  # the lab's other tests, if there are broad ones
 

@@ -1,4 +1,4 @@
-"""The two kinds of scenario as the bodies of a test (labrun.run.virtual_time.Body)."""
+"""The two kinds of scenario as the bodies of a test (labrun.run.trial_settings.Body)."""
 
 from __future__ import annotations
 

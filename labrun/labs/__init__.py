@@ -18,7 +18,9 @@ FOLDER = Path(__file__).parent
 def _find_labs() -> tuple[Lab, ...]:
     labs: list[Lab] = []
     for file in FOLDER.glob("*/description.py"):
-        labs += importlib.import_module(f"{__name__}.{file.parent.name}.description").LABS
+        package = f"{__name__}.{file.parent.name}"
+        if f'"{package}.' in file.read_text(encoding="utf-8"):  # a backup of a folder names the original's tools
+            labs += importlib.import_module(f"{package}.description").LABS
     first, *later = sorted(labs, key=lambda lab: (lab.number, lab.name))
     return first, *(lab for lab in later if (lab.home / lab.package / "_harness").is_dir())
 

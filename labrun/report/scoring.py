@@ -11,7 +11,7 @@ stored settings. A field of `Scoring` gets the policy's key of the same name, so
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal, NamedTuple
 
 import msgspec
@@ -63,6 +63,18 @@ class Scoring:
     def of(cls, settings: Mapping[str, Any]) -> Scoring:
         """Take each field from the settings of a grading."""
         return msgspec.convert(without_confirm(settings), cls)
+
+    @property
+    def needs_all_trials(self) -> bool:
+        """Whether one failed trial costs a test all its points, however many others pass."""
+        trials = max(self.trials, 2)
+        return replace(self, trials=trials).share(Counted(trials, trials - 1)) == 0
+
+    def in_words(self) -> str:
+        """Tell students how trials become points, without a full stop."""
+        if self.rule == "all":
+            return "A test gives its points if all of its trials pass, and no points if one fails"
+        return "A test gives points in proportion to its trials that pass"
 
     def share(self, trials: Counted) -> float:
         """The share of its points that a test earns, from 0 to 1."""

@@ -53,7 +53,7 @@ class ThreadEnded(GreenletExit):
 
 
 class Interrupt(ThreadEnded):
-    """An Ended that CPython raises between two bytecodes of an OS thread."""
+    """A ThreadEnded that CPython raises between two bytecodes of an OS thread."""
 
 
 QUIET: Any = Interrupt.__init__

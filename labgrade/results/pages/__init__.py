@@ -21,7 +21,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from labgrade.base.policy import MODES, Grading, describe_rule
+from labgrade.base.policy import MODES, Grading
 from labgrade.base.scratch import keep_only, update_file
 from labgrade.platforms import platform_called
 from labgrade.results.agenda import Agenda
@@ -89,7 +89,7 @@ def feedback_page(g: Grade, grading: Grading, files: Mapping[str, bytes]) -> byt
 
 def _describe_scoring(g: Grade, grading: Grading) -> str:
     """Say how trials become points. Mention trials without a record only if the grade has any."""
-    text = describe_rule(grading)
+    text = grading.scoring.in_words()
     if not is_finished(g):
         counts = "count as failed" if grading.not_run == "fail" else "do not count, but at least one trial must pass"
         text += f"; trials without a record {counts}"

@@ -28,7 +28,7 @@ Invariants:
   through a socket that is closed by then (`preparation`).
 - The fork server runs no line of the submission, so no server inherits anything from another.
 - A save takes effect before everything that its server sends later.
-- Nothing here knows a protocol. A lab adds its messages and checks in subclasses of `Judge`, of the proxy `Server`, and
+- Nothing here knows a protocol. A lab adds its messages and checks in subclasses of `Judge`, of `ServerProxy`, and
   of a process's `Maker` (`JudgeTools.judge`).
 
 Limits: outside the grader's sandbox, servers can still share files, and are not confined. The judge sees only what

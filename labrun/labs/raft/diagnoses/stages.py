@@ -1,5 +1,8 @@
 """The stages of Raft, in order. If a test waits in vain, the first stage that has not happened is the cause.
 
+For example, if a server asks for votes and gets them, but never leads, the report is about `leads`. The stages are
+judged in the trial's last seconds, after the test's last change of the network (`LastPhase`).
+
 A stage needs only the journal, so it also explains code that is not written yet, and trials without a recording.
 """
 
@@ -37,28 +40,32 @@ WITHOUT_STATE = ("too slow", "snapshot too large")  # kinds of failures that no 
 
 @detects("stalled stage", STAGE)
 def stalled_stage(trial: RaftModel) -> Iterator[Finding]:
-    """After a wrong result that no wrong step explains, the stage's facts are shown without its sentence."""
+    """Report the first stage that is missing. A finding without a sentence only supplies facts and code."""
     evidence, phase = trial.evidence, LastPhase(trial)
-    has_own_facts = evidence.failure == "no return" and trial.serves_the_test  # that message has threads and lines
     if evidence.error is None:
-        is_calm = not any(call.lost for call in trial.calls.values()) and phase.calm < phase.since / 10
-        if is_calm and len(trial.leaders) > 1:  # the test warns that the term has changed
-            yield first_missing([*UNWRITTEN, election_stages.sends_heartbeats], phase) or election_stages.new_election(
-                phase
-            )
+        yield from _needless_election(trial, phase)
         return
+    has_own_facts = evidence.failure == "no return" and trial.serves_the_test  # that message has threads and lines
     if not phase.servers or evidence.failure in WITHOUT_STATE or has_own_facts:
         return
     leader = phase.leader
     if found := first_missing(UNWRITTEN, phase):
         yield replace(found, explains=(HINT,))
-    elif leader and not phase.has_majority and not phase.newest:
+    elif leader and not phase.has_majority and not phase.newest:  # a minority's leader, which has been silent
         yield Finding(facts=recorded(phase, StageFacts.role, leader))
     elif found := first_missing([*STAGES, log_stages.has_entry_of_its_term, election_stages.keeps_its_command], phase):
-        is_cause = found.observation and has_stalled(trial) and phase.has_majority
+        is_cause = found.observation and has_stalled(trial) and phase.has_majority  # and not after a wrong result
         yield replace(found, explains=(HINT,)) if is_cause else replace(found, observation="")
     elif leader:
         yield Finding(facts=recorded(phase, StageFacts.last_command, leader))
+
+
+def _needless_election(trial: RaftModel, phase: LastPhase) -> Iterator[Finding]:
+    """The test has passed, but warns that the term has changed. Explain that if nothing has disturbed the servers."""
+    is_calm = not any(call.lost for call in trial.calls.values()) and phase.calm < phase.since / 10
+    if is_calm and len(trial.leaders) > 1:
+        missing = first_missing([*UNWRITTEN, election_stages.sends_heartbeats], phase)
+        yield missing or election_stages.new_election(phase)
 
 
 @detects(FLOOD, SYMPTOM)

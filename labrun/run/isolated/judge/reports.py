@@ -62,12 +62,12 @@ class Reports:
         """The failure that the next method of Config raises. Its class may be the world's copy of LabFailure."""
         return self._trial.failure
 
-    # --- to be called by threads, not by the scheduler ---
+    # --- These methods may wait for a lock. So a thread must call them: the scheduler cannot wait. ---
 
     def fail(self, failure: LabFailure) -> None:
         """Keep a failure, which the next method of Config raises."""
         self._note(f"FAILED in the background: {failure}", "failure")
-        self.observer.failed(str(failure), True)
+        self.observer.failed(str(failure), background=True)
         self._trial.fail_later(failure)
 
     def thread_died(self, me: int, frame: wire.Died) -> None:

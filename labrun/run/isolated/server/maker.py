@@ -12,7 +12,7 @@ __tracebackhide__ = True
 
 
 class LabChannel(Protocol):
-    """Carries a lab's own messages to its subclass of the judge's `Server`."""
+    """Carries a lab's own messages to its subclass of the judge's `ServerProxy`."""
 
     number: int  # of the server in the trial; negative for a client
 

@@ -27,6 +27,10 @@ STRAYS = [
     "labwatch/picture/notes.html",
     "labrun/labs/raft/policies/exam.toml",
     "labrpc/myraft.py",
+    "labrun/labs/raft/raft.py",
+    "labrun/labs/raft/diagnoses/raft_old.py",
+    "labrun/labs/raft_old/description.py",
+    "labrun/solution/solution.py",
 ]
 
 

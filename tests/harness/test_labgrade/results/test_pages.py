@@ -90,7 +90,7 @@ def test_trials_tell_whether_a_test_of_0_points_has_passed(tmp_path: Path, passe
     pages = written(tmp_path, [grade], Agenda())
     assert f">{status}</span>" in pages["ada/feedback.html"]
     assert f"1 {status}" in pages["index.html"]
-    assert gradescope_results(grade, "all")["tests"][0]["status"] == status
+    assert gradescope_results(grade, Grading().scoring)["tests"][0]["status"] == status
 
 
 @pytest.mark.slow

@@ -463,7 +463,7 @@ def test_trial_without_a_recording_says_how_to_get_one(lab: Lab) -> None:
 )
 def test_graded_failure_says_how_to_get_a_recording(options: str, cause: Cause, advice: str) -> None:
     failure = grades.Failure("no leader", [1], f"pytest {options} --seed 1", cause=cause)
-    lines = describe_test(SimpleNamespace(passed=0, trials=1, failures=[failure], warnings={}), "all")
+    lines = describe_test(SimpleNamespace(passed=0, trials=1, failures=[failure], warnings={}), Scoring(1))
     after_command = lines[lines.index(f"    repeat with: {failure.repeat}") + 1 :]
     after_command = [line for line in after_command if "on Windows: " not in line]
     assert after_command == [f"    To see which lines changed your servers' fields, {advice}."] * bool(advice)

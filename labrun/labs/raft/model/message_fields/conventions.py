@@ -27,7 +27,7 @@ AS_IN_THE_PAPER = Numbering()
 
 @dataclass(frozen=True)
 class Conventions:
-    """A solution's conventions. `Fields.decode` applies them, so that each Message has the paper's meaning."""
+    """A solution's conventions. `Fields.decode` applies them, so that each RaftMessage has the paper's meaning."""
 
     numberings: Mapping[str, Numbering] = field(default_factory=dict)  # of the paper's indices, by name in FIGURE
     # These three describe the further fields in a successful reply to AppendEntries, by their names in the class:

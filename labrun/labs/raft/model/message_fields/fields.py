@@ -136,7 +136,7 @@ class Fields:
         return value
 
     def set_in(self, own: tuple[Any, ...]) -> list[str]:
-        """Return the names of the fields whose values in Message.own are not their defaults, which may be unknown."""
+        """Return the names of the fields in RaftMessage.own that lack their defaults, which may be unknown."""
         names = []
         for (name, default), value in zip(self.own, own, strict=True):
             if value != default and (value or default):  # empty values, such as None and 0, count as equal
