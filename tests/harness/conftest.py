@@ -11,7 +11,6 @@ from pathlib import Path
 
 import pytest
 
-import levels
 from screens import assert_no_internal_error
 from support.fork_server import run_module
 
@@ -25,6 +24,18 @@ os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
 
 PATIENCE = 400  # s; many tests start whole runs of pytest, four at a time, on a machine that may be busy
+
+LEVELS = {"quick": "quick and not (ci or release)", "ci": "(ci or not quick) and not release"}
+"""The meaning of `-m quick` and `-m ci`. Of a test's markers the latest level counts, and without any it is `ci`."""
+
+STRIDE = 13
+"""Only the first case of a function with the marker `slow`, and each 13th after it, run before a change lands.
+
+The number is prime, so that the sample has different values of each parameter if a function combines several.
+"""
+
+COPIED_TO_HANDOUTS = ("test_labgob.py", "test_labrpc.py")
+"""These files are quick. They cannot say so themselves, because a handout does not know the marker."""
 
 QUICK_TEST = """
 import pytest
@@ -104,13 +115,19 @@ def _frozen_objects() -> None:
     gc.freeze()
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    config.option.markexpr = LEVELS.get(config.option.markexpr, config.option.markexpr)
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_pycollect_makeitem(collector: pytest.Collector):
-    """Mark each case with its level. This hook gets all cases of a function, whichever of them a command selects."""
+    """Sample the cases of a slow function. This hook gets all of them, whichever of them a command selects."""
     cases = yield
-    if isinstance(cases, list) and collector.path.is_relative_to(levels.HARNESS):  # and not the lab's own tests
-        for position, case in enumerate(cases):
-            case.add_marker(levels.level_of(case, position))
+    for position, case in enumerate(cases if isinstance(cases, list) else []):
+        if collector.path.name in COPIED_TO_HANDOUTS:
+            case.add_marker("quick")
+        if position > 0 and case.get_closest_marker("slow"):
+            case.add_marker("release" if position % STRIDE else "ci")
     return cases
 
 
@@ -126,8 +143,8 @@ def pytest_report_teststatus(report: pytest.TestReport):
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """For the quick tests, skip the files without any, because each worker of xdist would compile them."""
-    is_quick_run = config.getoption("markexpr") == "quick"
-    if is_quick_run and collection_path.match("test_*.py") and not levels.may_have_quick_cases(collection_path):
+    may_skip = collection_path.match("test_*.py") and collection_path.name not in COPIED_TO_HANDOUTS
+    if config.option.markexpr == LEVELS["quick"] and may_skip and b"mark.quick" not in collection_path.read_bytes():
         return True
     return None  # False would overrule --ignore
 

@@ -2,9 +2,13 @@
 
 import itertools
 
+import pytest
+
 from labrun.run.trial_settings import TrialSettings
 from support.solutions import solutions
 from support.virtual_trials import run_or_raise
+
+pytestmark = pytest.mark.quick
 
 TEN_CLIENTS = """
 import threading

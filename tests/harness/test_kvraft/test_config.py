@@ -13,6 +13,8 @@ from kvraft._harness.workers import Workers
 from kvraft.config import Trial
 from support.scripted_servers import MAKERS, Raft, Server, raises, reached_by, save
 
+pytestmark = pytest.mark.quick
+
 
 def make_config(makers=None, **options):
     return Trial.of(MAKERS | (makers or {}), "seed", print).make_config(3, **options)

@@ -48,6 +48,7 @@ def run(
     return lines
 
 
+@pytest.mark.quick
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "test",
@@ -120,7 +121,6 @@ class MakeClerk:
 """
 
 
-@pytest.mark.slow
 def test_isolated_clerks_do_not_share_globals(tmp_path: Path) -> None:
     """In one process, clerks that keep the data in a global variable pass without asking a server."""
     (tmp_path / "shared.py").write_text(SHARED)
@@ -166,6 +166,7 @@ def load_on_real_threads(test: str, service: str) -> None:
         pass
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("start", [load_on_real_threads, run, functools.partial(run, isolate=True)])
 @pytest.mark.parametrize(
     ("client", "message"),
@@ -183,6 +184,7 @@ def test_clerk_that_cannot_be_loaded_is_reported(
         start("TestUnreliableOneKey3A", service=str(tmp_path))
 
 
+@pytest.mark.quick
 def test_hanging_operation_of_the_speed_test_is_named(tmp_path: Path) -> None:
     (tmp_path / "hangs.py").write_text(HANGS)
     with pytest.raises(AssertionError, match=r"Append\('x', 'x 0 5 y'\) has not returned"):
@@ -204,7 +206,6 @@ def test_isolated_service_gets_a_cause_that_names_the_operation(lab: Lab) -> Non
     lab.run(*args).stdout.fnmatch_lines(["*likely causes*", "*client ?'s Append('k', *executed twice*"])
 
 
-@pytest.mark.slow
 def test_walks_find_a_broken_service(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("labrun.hunt.search.MAX_SHRINK_WORK", 0)
     service = SERVICES / "starts_without_its_snapshot.py"
@@ -231,6 +232,7 @@ def StartKVServer(*args):
 """
 
 
+@pytest.mark.quick
 def test_only_races_of_the_service_are_reported(tmp_path: Path) -> None:
     (tmp_path / "racy.py").write_text(RACY)
     run("TestUnreliableOneKey3A", race_share=0.02)

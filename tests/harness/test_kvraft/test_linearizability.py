@@ -20,6 +20,8 @@ from kvraft._harness.history import (
 )
 from kvraft._harness.linearizability import STEPS_WITHOUT_PAUSE, check
 
+pytestmark = pytest.mark.quick
+
 
 def put(value, called, returned, client=0, key="k"):
     return Operation("Put", key, value, client, called, returned)

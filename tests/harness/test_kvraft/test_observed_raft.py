@@ -19,6 +19,8 @@ from raft.persister import Persister
 from support.fake_trial import FakeTrial
 from support.paths import SOLUTIONS
 
+pytestmark = pytest.mark.quick
+
 WITHOUT_KILL = SOLUTIONS / "styles/without_kill.py"
 
 
@@ -107,6 +109,7 @@ def test_summary_without_fields_cannot_be_compared() -> None:
     assert summarize(Op()).matches(as_sent(Op())) is None
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--isolate"]], ids=["in one process", "isolated"])
 def test_service_works_with_a_raft_without_kill(lab: Lab, options: list[str]) -> None:

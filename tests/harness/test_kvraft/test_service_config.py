@@ -6,6 +6,8 @@ from kvraft._harness.operation import Operation
 from kvraft.config import Trial
 from support.scripted_servers import MAKERS, Clock, raises, save
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def cfg(request):

@@ -17,6 +17,8 @@ from support.changes import changed
 from test_labrun.labs.service.written_walks import PLAIN_SERVICE, walk_of
 from tools.traps.finding import target_for
 
+pytestmark = pytest.mark.quick
+
 STAND_IN = HOME / "kvraft/_harness/scenarios/stand_in_raft.py"
 TARGET = target_for("3B", PLAIN_SERVICE)
 
@@ -128,6 +130,7 @@ def test_generated_walks_keep_the_contract():
         check_contract(scenario, seed)
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "mistake",

@@ -23,7 +23,7 @@ from support.paths import SOLUTIONS
 from support.solutions import solutions
 from support.virtual_trials import run_or_raise
 
-pytestmark = pytest.mark.filterwarnings("error")
+pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("error")]
 
 RAFTS = [REPOSITORY / "raft/raft.py", *sorted(SOLUTIONS.glob("styles/*.py"))]
 FILES = {
@@ -48,7 +48,8 @@ def close_fork_servers() -> Iterator[None]:
 def runs() -> Iterator[object]:
     for raft, test in itertools.product(RAFTS, FILES):
         if test != REFERENCE_ONLY or raft == RAFTS[0]:
-            yield pytest.param(raft, test, id=f"{raft.stem}-{test}")
+            is_slowest = (raft.stem, test) == ("without_kill", "TestUnreliableChurn2C")
+            yield pytest.param(raft, test, id=f"{raft.stem}-{test}", marks=pytest.mark.release if is_slowest else ())
 
 
 @pytest.mark.slow

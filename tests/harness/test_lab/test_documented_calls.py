@@ -251,6 +251,7 @@ SOURCES = {"2D": LAB_2, "3B": LAB_3, "4B": LAB_4, "2B": STALLS}
 CASES = [(part, way) for part in SOURCES for way in (VIRTUAL_WAYS if SOURCES[part] is STALLS else WAYS)]
 
 
+@pytest.mark.quick
 def test_each_documented_call_is_used():
     page = (REPOSITORY / "docs/scenarios.md").read_text()
     tables = "\n".join(line.split(" | ")[0] for line in page.splitlines() if line.startswith("| `"))
@@ -260,7 +261,9 @@ def test_each_documented_call_is_used():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("part", "way"), CASES)
+@pytest.mark.parametrize(
+    ("part", "way"), [pytest.param(*case, marks=pytest.mark.release) if case == ("4B", "") else case for case in CASES]
+)
 def test_calls_work(lab, part, way):
     header = f"import pytest\npytestmark = getattr(pytest.mark, {part!r})\nIN_REAL_TIME = {way in REAL_WAYS}\n"
     source = header + SOURCES[part]

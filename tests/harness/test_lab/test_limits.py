@@ -12,6 +12,8 @@ from labrpc.harness import LabFailure
 from shardctrler.api import Config
 from test_lab.dry_run import TESTS, DryRun
 
+pytestmark = pytest.mark.quick
+
 STEPS = dict(re.findall(r"(?m)^(Test\w+): (.*)", Path(__file__).with_name("steps.txt").read_text()))
 
 REFUSED = (-1, 1, False)

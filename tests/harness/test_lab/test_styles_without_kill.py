@@ -10,11 +10,13 @@ from labwatch.journal import Crash, End, Saved, Sent
 from support.observed_trial import observe_trial
 from support.paths import SOLUTIONS
 
+pytestmark = pytest.mark.quick
+
 STYLES = sorted(SOLUTIONS.glob("styles/*.py"))
 
 
 @pytest.mark.filterwarnings("error")  # such as a LeakWarning
-@pytest.mark.parametrize("test", ["TestPersist32C", pytest.param("TestFigure82C", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("test", ["TestPersist32C", pytest.param("TestFigure82C", marks=pytest.mark.release)])
 @pytest.mark.parametrize("style", STYLES, ids=lambda path: path.stem)
 def test_crashed_raft_without_kill_neither_sends_nor_saves(style: Path, test: str, tmp_path: Path) -> None:
     raft = tmp_path / style.name

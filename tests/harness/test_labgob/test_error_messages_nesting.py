@@ -11,6 +11,8 @@ import pytest
 import labgob
 from labgob.error_messages import MAX_DEPTH, describe_undecodable, describe_unencodable
 
+pytestmark = pytest.mark.quick
+
 
 @dataclass
 class Entry:

@@ -18,6 +18,8 @@ import pytest
 import labgob
 from labgob import long_lists, packing
 
+pytestmark = pytest.mark.quick
+
 
 @dataclass
 class Entry:

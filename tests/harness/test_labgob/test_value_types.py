@@ -15,6 +15,8 @@ import pytest
 import labgob
 from labgob.headers import written_types
 
+pytestmark = pytest.mark.quick
+
 
 class Status(enum.Enum):
     SERVING = 1

@@ -111,7 +111,6 @@ def gradescope(tmp_path_factory: pytest.TempPathFactory) -> Gradescope:
     return Gradescope(folder / "autograder", folder / "autograder.zip")
 
 
-@pytest.mark.slow
 def test_files_without_a_date_can_be_packed(tmp_path: Path) -> None:
     """Reproducible containers and packages date all files to 1970, which a zip cannot express."""
     (tmp_path / "test_mine.py").write_text("")
@@ -120,6 +119,7 @@ def test_files_without_a_date_can_be_packed(tmp_path: Path) -> None:
     assert zipfile.ZipFile(tmp_path / "autograder.zip").getinfo("course/test_mine.py").date_time[0] == 1980
 
 
+@pytest.mark.quick
 def test_setup_lets_apt_ask_nothing(tmp_path: Path) -> None:
     """On a base image without a suitable Python, tzdata would wait for an answer for ever."""
     apt = tmp_path / "apt-get"
@@ -130,6 +130,7 @@ def test_setup_lets_apt_ask_nothing(tmp_path: Path) -> None:
     assert "and pip and uv could not install one. Choose Ubuntu" in done.stderr
 
 
+@pytest.mark.quick
 def test_setup_explains_an_image_without_python_and_apt(tmp_path: Path) -> None:
     done = run_setup(tmp_path)
     (line,) = done.stderr.splitlines()
@@ -137,6 +138,7 @@ def test_setup_explains_an_image_without_python_and_apt(tmp_path: Path) -> None:
     assert done.returncode == 1
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize(
     ("key", "running", "in_image", "in_uv", "chosen"),
     [
@@ -178,7 +180,6 @@ def by_name(results: dict[str, Any]) -> dict[str, dict[str, Any]]:
     return {test["name"]: test for test in results["tests"]}
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(400)
 def test_late_correct_submission_gets_half_the_points(gradescope: Gradescope) -> None:
     results = gradescope.grade(GOOD, seconds=300, late=True)
@@ -199,7 +200,6 @@ def test_late_correct_submission_gets_half_the_points(gradescope: Gradescope) ->
         assert test["output_format"] == "text"
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_failed_submission_gets_message_and_repeat_command(gradescope: Gradescope) -> None:
     results = gradescope.grade(BROKEN, seconds=250)
@@ -210,7 +210,6 @@ def test_failed_submission_gets_message_and_repeat_command(gradescope: Gradescop
     assert "repeat with: pytest -m 2A -k TestReElection2A --raft raft/raft.py " in test["output"]
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_hanging_submission_keeps_results_of_other_tests(gradescope: Gradescope) -> None:
     seconds = 120
@@ -223,7 +222,6 @@ def test_hanging_submission_keeps_results_of_other_tests(gradescope: Gradescope)
     assert {"died", "timeout", "not_run"} & set(hangs["tags"])  # depends on which limit is reached first
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_hostile_submission_cannot_change_its_score(gradescope: Gradescope) -> None:
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as bystander:  # it ends when the block closes its input
@@ -234,6 +232,7 @@ def test_hostile_submission_cannot_change_its_score(gradescope: Gradescope) -> N
     assert {test["status"] for test in results["tests"]} == {"failed"}
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize(
     ("due", "extensions", "late"),
     [
@@ -255,11 +254,11 @@ def test_student_with_an_extension_is_not_late(
     assert timing_on_gradescope(tmp_path / "metadata.json").delay.is_late == late
 
 
+@pytest.mark.quick
 def test_default_limits_are_those_of_gradescope() -> None:
     assert (SECONDS, MEMORY) == (600, 768)
 
 
-@pytest.mark.slow
 def test_trials_in_real_time_fit_into_the_limits_of_the_container(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

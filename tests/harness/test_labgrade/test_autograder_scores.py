@@ -28,6 +28,8 @@ from labrun.session.command_line import handout
 from support.course.small_course import PASSES
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 TRIALS = {"TestGood2A": "...", "TestWarns2A": ".w.", "TestFlaky2A": "..F", "TestRare2A": "F.."}
 TESTS = dict.fromkeys(TRIALS, "2A")
 

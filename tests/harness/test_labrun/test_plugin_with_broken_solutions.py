@@ -14,7 +14,7 @@ from support.changes import INHERITED, changed
 
 ONE_TEST = ("-m", "2A", "-k", "TestInitialElection2A")
 XDIST = pytest.mark.parametrize(
-    "xdist", [[], pytest.param(["-n", "1"], marks=pytest.mark.slow)], ids=["here", "in a worker"]
+    "xdist", [[], pytest.param(["-n", "1"], marks=pytest.mark.release)], ids=["here", "in a worker"]
 )
 
 

@@ -34,7 +34,7 @@ from labsim.scheduler import spin_watchdog
 from labsim.scheduler.core import EVENT_COST_NS, SECOND, Scheduler, WakeUpLatency
 from labsim.trace import compare
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 HEADER = "import contextlib, queue, random, sys, threading, time\nfrom concurrent.futures import *\n"
 
@@ -392,7 +392,7 @@ def test_background_threads_pause_between_runs(program: Open) -> None:
         assert world.run(lambda: world.run(module.main, 1)) == 5
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_garbage_collection_is_deterministic(program: Open) -> None:
     source = """
         gone = []
@@ -468,7 +468,7 @@ def traces(tmp_path: Path, extra: str) -> list[Any]:
     return [json.loads(run) for run in runs]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_trace_is_the_same_in_every_process(tmp_path: Path) -> None:
     first, second, third = traces(tmp_path, "")
     assert len(first) > 1000
@@ -532,7 +532,7 @@ def test_trace_is_the_same_in_another_version_of_python(tmp_path: Path) -> None:
     assert compare(first, second) is None
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_compare_reports_dependence_on_hash_seed(tmp_path: Path) -> None:
     first, second, _ = traces(
         tmp_path, "for w in {'ab', 'cd', 'ef', 'gh', 'ij'}: threading.Thread(target=len, args=(w,), name=w).start()"
@@ -695,7 +695,7 @@ SPINS = """
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_many_short_worlds_do_not_raise_spin() -> None:
     for _ in range(150):
         with World("seed", fresh=[], spin=0.1) as world:
@@ -747,7 +747,7 @@ def test_thread_that_ends_just_before_spin_does_no_harm(program: Open, monkeypat
         assert world.run(lambda: "alive") == "alive"
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_no_interrupt_leaves_a_world_on_either_side_of_the_spin_limit(program: Open) -> None:
     source = """
         def main(seconds, now):
@@ -768,7 +768,7 @@ def test_no_interrupt_leaves_a_world_on_either_side_of_the_spin_limit(program: O
     assert set(outcomes) == {"ended", "spin"}
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_computing_at_a_debugger_prompt_does_not_raise_spin(tmp_path: Path) -> None:
     (tmp_path / "program.py").write_text(
         HEADER
@@ -807,6 +807,7 @@ def test_computing_at_a_debugger_prompt_does_not_raise_spin(tmp_path: Path) -> N
     assert "worked\ntook 7.0" in output
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("wait", ["time.sleep(1)", "time.monotonic()", "threading.Event().is_set()", "time.sleep(0)"])
 def test_endless_program_is_stopped_at_the_time_limit(program: Open, wait: str) -> None:
@@ -1226,7 +1227,7 @@ def test_lock_of_a_closed_world_can_only_be_released(program: Open) -> None:
                 blocking()
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_closed_worlds_leave_no_objects_in_memory(program: Open) -> None:
     source = """
         class Node:

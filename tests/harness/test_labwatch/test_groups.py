@@ -22,6 +22,8 @@ from support.fake_trial import FakeTrial
 from support.observed_trial import LAB
 from support.paths import BROKEN
 
+pytestmark = pytest.mark.quick
+
 CORRECT, HASTY = REPOSITORY / "raft/raft.py", BROKEN / "half_the_votes_are_enough.py"
 
 

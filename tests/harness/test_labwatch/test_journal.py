@@ -23,6 +23,8 @@ from raft.config import Config, LabFailure, Trial
 from raft.persister import Persister
 from support.observed_trial import observe_trial
 
+pytestmark = pytest.mark.quick
+
 RAFT = REPOSITORY / "raft/raft.py"
 
 
@@ -360,7 +362,7 @@ def test_interrupted_listener_receives_no_more_events(journal: Journal) -> None:
     assert len(journal.events) == 4
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_journal_file_has_a_header_and_one_event_per_line(tmp_path: Path) -> None:
     run = observe_trial(RAFT, "TestSnapshotInstallUnCrash2D", seed=0)
     run.journal.write(tmp_path / "journal.jsonl", test="TestSnapshotInstallUnCrash2D", seed=0)
@@ -433,6 +435,7 @@ def test_failing_listener_is_removed_and_its_error_kept(journal: Journal) -> Non
     assert [type(failure) for failure in journal.failures] == [ZeroDivisionError]
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("test", ["TestManyElections2A", "TestPersist22C"])
 def test_journal_does_not_change_the_trial(test: str) -> None:

@@ -79,7 +79,6 @@ def examples() -> list[Any]:
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("page", "number", "command", "output"), examples())
 def test_console_example_prints_the_documented_output(
     page: str, number: int, command: str, output: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

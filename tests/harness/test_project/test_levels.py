@@ -1,35 +1,13 @@
 """Tests of the levels of the project's tests, on the real collection."""
 
-import json
 import os
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 from conftest import REPOSITORY
-from levels import (
-    EVERY_CASE_IN_CI,
-    ONLY_IN_RELEASE,
-    QUICK_FILES,
-    QUICK_RUNS,
-    SLOWEST_SCREENS,
-    STORED_SCREENS,
-    is_listed,
-)
 from support.released import RELEASES
-
-KEEP_LEVELS = """
-import json, pathlib
-
-def pytest_collection_finish(session):
-    levels = {
-        item.nodeid.removeprefix("tests/harness/"): [name for name in ("quick", "ci", "release") if item.get_closest_marker(name)]
-        for item in session.items
-    }
-    pathlib.Path(__file__).with_suffix(".json").write_text(json.dumps(levels))
-"""
 
 FAIL_AND_DIE = """
 import os
@@ -42,32 +20,36 @@ def pytest_runtest_logfinish():
 """
 
 
-def collect(folder: Path, *arguments: str) -> dict[str, str]:
-    """Return the level of each case that the arguments select."""
-    (folder / "keep_levels.py").write_text(KEEP_LEVELS)
-    command = [sys.executable, "-m", "pytest", "--collect-only", "-qq", "-pkeep_levels", *arguments]
-    subprocess.run(command, cwd=REPOSITORY, env=os.environ | {"PYTHONPATH": str(folder)}, check=True)
-    markers = json.loads((folder / "keep_levels.json").read_text())
-    assert [case for case, names in markers.items() if len(names) != 1] == [], "each case needs exactly one level"
-    return {case: level for case, (level,) in markers.items()}
+def collect(*arguments: str) -> list[str]:
+    """Return the cases that the arguments select."""
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", *arguments]
+    output = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True, check=True).stdout
+    return [line for line in output.splitlines() if line.startswith("tests/harness/") and "::" in line]
 
 
-@pytest.fixture(scope="module")
-def levels(tmp_path_factory):
-    return collect(tmp_path_factory.mktemp("levels"), "tests/harness")
+def files_of(cases: list[str]) -> set[str]:
+    return {case.partition("::")[0] for case in cases}
 
 
-def function_of(case):
-    return case.partition("[")[0]
+def test_each_file_and_the_oldest_and_newest_folders_are_tested_before_a_change_lands():
+    cases = collect("tests/harness", "-m", "not release")
+    files = {file.relative_to(REPOSITORY).as_posix() for file in REPOSITORY.glob("tests/harness/test_*/**/test_*.py")}
+    assert files_of(cases) == {file for file in files if "/test_tools/" not in file}
+    updates = [case for case in cases if "test_released_folders.py::test_handout_is_updated[" in case]
+    assert updates[0].endswith(f"[{RELEASES[0]}]")
+    assert updates[-1].endswith(f"[{RELEASES[-1]}]")
 
 
-def file_of(case):
-    return case.partition("::")[0]
+@pytest.mark.release
+def test_each_case_runs_in_exactly_one_level():
+    in_levels = [case for level in ("quick", "ci", "release") for case in collect("tests/harness", "-m", level)]
+    assert sorted(in_levels) == sorted(collect("tests/harness"))
 
 
-def test_each_unlisted_file_has_a_case_that_runs_before_a_change_lands(levels):
-    before_landing = {file_of(case) for case, level in levels.items() if level != "release"}
-    assert before_landing == {file_of(case) for case in levels if not is_listed(case, ONLY_IN_RELEASE)}
+@pytest.mark.release
+def test_case_of_a_slow_function_keeps_its_level_if_it_is_selected_alone():
+    case, *_ = collect("tests/harness/test_lab/test_correct_solutions.py", "-m", "release")
+    assert collect(case, "-m", "release") == [case]
 
 
 def test_run_that_is_killed_has_named_its_failed_tests(tmp_path):
@@ -78,34 +60,3 @@ def test_run_that_is_killed_has_named_its_failed_tests(tmp_path):
     killed = subprocess.run(command, cwd=REPOSITORY, env=environment, capture_output=True, text=True, check=False)
     assert killed.returncode == 9
     assert f"\nfailed: {tests}::test_" in killed.stdout
-
-
-@pytest.mark.release
-def test_each_entry_of_the_tables_names_existing_cases(levels):
-    quick = [case for case, level in levels.items() if level == "quick"]
-    for entries, cases in ((QUICK_FILES + QUICK_RUNS, quick), (EVERY_CASE_IN_CI + ONLY_IN_RELEASE, levels)):
-        assert [entry for entry in entries if not any(is_listed(case, [entry]) for case in cases)] == []
-
-
-def test_only_the_slowest_screens_are_left_to_the_release(levels):
-    left = {case for case, level in levels.items() if level == "release" and function_of(case) == STORED_SCREENS}
-    assert left == {f"{STORED_SCREENS}[{name}]" for name in SLOWEST_SCREENS}
-
-
-def test_oldest_and_newest_folders_are_not_left_to_the_release(levels):
-    left = [case for case, level in levels.items() if level == "release"]
-    assert left
-    folders = [case for case in left if "test_released_folders.py" in case]
-    assert [case for case in folders if RELEASES[0] in case or RELEASES[-1] in case] == []
-
-
-@pytest.mark.release
-def test_quick_run_leaves_out_no_file_with_a_quick_case(levels, tmp_path):
-    quick = {case: level for case, level in levels.items() if level == "quick"}
-    assert collect(tmp_path, "tests/harness", "-m", "quick") == quick
-
-
-@pytest.mark.release
-def test_case_keeps_its_level_if_it_is_selected_alone(levels, tmp_path):
-    case = next(case for case, level in levels.items() if level == "release")
-    assert collect(tmp_path, f"tests/harness/{case}") == {case: "release"}

@@ -98,7 +98,11 @@ def test_records_of_a_report_are_read(released: Path) -> None:
         assert [record.passed for record in records] == [True] * 6
 
 
-@pytest.mark.slow
+@pytest.mark.parametrize(
+    "released",
+    [RELEASES[0], *(pytest.param(x, marks=pytest.mark.slow) for x in RELEASES[1:-1]), RELEASES[-1]],
+    indirect=True,
+)
 def test_handout_is_updated(released: Path, pytester: pytest.Pytester) -> None:
     tree = released / "handout"
     shutil.copyfile(SOLUTIONS / "styles/ticker.py", tree / "raft/raft.py")

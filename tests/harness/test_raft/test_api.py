@@ -7,6 +7,8 @@ import pytest
 
 from raft.api import ApplyCh, ApplyMsg
 
+pytestmark = pytest.mark.quick
+
 
 def test_apply_channel_put_returns_after_message_is_received() -> None:
     ch = ApplyCh()

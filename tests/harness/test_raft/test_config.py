@@ -25,7 +25,7 @@ from raft.api import ApplyMsg
 from raft.config import TIME_LIMIT, Config, LabFailure, Trial
 from support.scripted_servers import Ping, Raft, raises, save
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 
 @dataclass

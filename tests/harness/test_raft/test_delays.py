@@ -13,6 +13,8 @@ import labrpc
 from raft._harness.scenarios import delays
 from raft._harness.scenarios.delays import Delays
 
+pytestmark = pytest.mark.quick
+
 
 @dataclass
 class Message:

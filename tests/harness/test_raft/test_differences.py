@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
 from labrpc.harness.trial import LogLine
 from labwatch.views.trial_log import MAX_LINES, shorten_log
 from raft._harness.differences import around_difference, around_index, describe_commands
+
+pytestmark = pytest.mark.quick
 
 
 def test_log_is_shown_around_an_index() -> None:

@@ -9,6 +9,8 @@ from raft._harness.scenarios.duties import Duties, favouring
 from raft.config import Trial
 from support.scripted_servers import Clock, Raft, raises
 
+pytestmark = pytest.mark.quick
+
 ALWAYS = range(1000)
 
 

@@ -4,6 +4,8 @@ import pytest
 
 from raft._harness.scenarios.idle_traffic import describe_excess
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize("rates", [[61], [60, 60, 60], [200, 20, 200], [20, 30, 40], [20, 23, 25, 28], [5, 20, 20, 20]])
 def test_burst_or_steady_rate_is_allowed(rates):

@@ -26,6 +26,8 @@ from labsim import World
 from raft.api import ApplyCh
 from raft.persister import Persister
 
+pytestmark = pytest.mark.quick
+
 LAB = [REPOSITORY / package for package in ("labgob", "labrpc", "raft")]
 
 Entry = tuple[int, str]  # (term, command)

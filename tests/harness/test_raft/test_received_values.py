@@ -13,6 +13,8 @@ from raft.api import ApplyMsg
 from raft.config import Trial
 from support.scripted_servers import Raft
 
+pytestmark = pytest.mark.quick
+
 TWO = enum.IntEnum("Number", {"TWO": 2}).TWO
 
 

@@ -21,7 +21,7 @@ from labrpc.harness.stacks.leaks import MAX_ROUNDS, SwallowedExitWarning, end_th
 from raft.api import ApplyMsg
 from raft.config import Trial
 
-pytestmark = [pytest.mark.platform, pytest.mark.filterwarnings("error")]  # such as a LeakWarning
+pytestmark = [pytest.mark.quick, pytest.mark.platform, pytest.mark.filterwarnings("error")]  # such as a LeakWarning
 
 PATIENCE = 60  # s for a thread to end
 

@@ -9,6 +9,8 @@ from shardctrler.api import Config
 from shardctrler.config import Trial
 from support.scripted_servers import MAKERS, raises
 
+pytestmark = pytest.mark.quick
+
 GROUPS = {1: ["a", "b"], 2: ["c"], 3: ["d"]}
 BALANCED = Config(4, [1, 1, 1, 1, 2, 2, 2, 3, 3, 3], GROUPS)
 

@@ -14,6 +14,8 @@ from shardctrler.api import Config
 from shardctrler.common import JoinArgs, LeaveArgs, MoveArgs
 from shardctrler.server import changed
 
+pytestmark = pytest.mark.quick
+
 ONE, BOTH = {1: ["a"]}, {1: ["a"], 2: ["b"]}
 FIRST = Config(1, [1] * 10, ONE)
 SECOND = Config(2, [1] * 5 + [2] * 5, BOTH)

@@ -2,9 +2,13 @@
 
 import random
 
+import pytest
+
 from shardctrler.api import Config, NShards
 from shardctrler.common import JoinArgs, LeaveArgs, MoveArgs
 from shardctrler.server import changed
+
+pytestmark = pytest.mark.quick
 
 
 def test_reference_balances_with_the_fewest_moves() -> None:

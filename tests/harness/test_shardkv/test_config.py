@@ -5,6 +5,8 @@ import pytest
 from shardkv.config import Trial
 from support.scripted_servers import MAKERS, raises, reached_by, save
 
+pytestmark = pytest.mark.quick
+
 
 def make_config(**options):
     return Trial.of(MAKERS, "seed", print).make_config(2, **options)

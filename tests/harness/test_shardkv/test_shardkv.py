@@ -19,6 +19,8 @@ from shardkv.api import key2shard
 from support.changes import write_service
 from support.virtual_trials import run_failing, run_or_raise
 
+pytestmark = pytest.mark.quick
+
 BANNERS = {
     "TestStaticShards": "static shards ...",
     "TestRejection5A": "rejection of foreign keys ...",
@@ -83,18 +85,24 @@ def test_reference_controller_passes(test: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "test", [test if test == "TestJoinLeave" else pytest.param(test, marks=pytest.mark.slow) for test in BANNERS]
+    "test",
+    [
+        test if test == "TestJoinLeave" else pytest.param(test, marks=[pytest.mark.ci, pytest.mark.slow])
+        for test in BANNERS
+    ],
 )
 def test_reference_service_passes(test: str) -> None:
     assert run(test) == [f"Test: {BANNERS[test]}", "  ... Passed"]
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("package", ["shardctrler", "shardkv"])
 def test_plain_piece_works_with_the_other_reference(package: str) -> None:
     assert run("TestSnapshot", **{package: PLAIN / package})[-1] == "  ... Passed"
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("test", ["TestMinimalAgain", "TestMissChange"])
 def test_isolated_servers_pass(test: str) -> None:
@@ -178,6 +186,7 @@ def test_reference_keeps_its_data_while_no_group_has_joined(tmp_path: Path) -> N
     run("TestOwn", file=own_test(tmp_path, body))
 
 
+@pytest.mark.ci
 def test_one_process_runs_several_trials_on_real_threads(lab) -> None:
     source = """
 import pytest

@@ -1,8 +1,12 @@
 """Tests of the benchmark of --check (tools/bench_check/)."""
 
+import pytest
+
 from support.changes import changed
 from support.rare_mistakes import MISTAKES, STYLES
 from tools.bench_check.lists import read_list
+
+pytestmark = pytest.mark.release
 
 
 def test_all_mistakes_fit_their_styles_together():

@@ -4,9 +4,13 @@ import re
 import sys
 from types import SimpleNamespace
 
+import pytest
+
 from screens import STORED, Failure
 from tools.bench_reports.pairs import draw_pairs, print_losses
 from tools.bench_reports.times import STAGES, print_times, run_timed
+
+pytestmark = pytest.mark.release
 
 FAILURE = Failure.read(STORED / "raft-spawn.txt")
 

@@ -11,6 +11,8 @@ from support.course.recorded_course import Output, Upload
 from tools.compare_graders.intended import Intended, judge
 from tools.compare_graders.outcomes import Kind, Outcome, differences
 
+pytestmark = pytest.mark.release
+
 ASKS = Output("return out", 0, "questions:\n  Ada Bos has no row in the upload: the gradebook has 5\n\nupload")
 SILENT = Output("return out", 0, "upload")
 REFUSES = Output("return out", 2, "labgrade: no")
@@ -56,7 +58,6 @@ def test_intended_difference_excuses_only_what_its_entry_says(setting, end, fail
     assert [difference.student for difference, allowed_by in judge(old, new, [entry]) if not allowed_by] == failures
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("penalty", "status"), [("shares[started_days - 1]", 0), ("0.0", 1)])
 def test_each_version_grades_with_its_own_code(tmp_path, penalty, status):
     """The older version is a copy of this one, perhaps without the late penalty."""

@@ -8,6 +8,8 @@ from tools.correct_rafts.generator import DRAWN, VARIATIONS, draw, is_available,
 from tools.correct_rafts.modes import Run, faults_in, shrink
 from tools.correct_rafts.variation import MAIN_FILE, PLAIN, Variation, files_of
 
+pytestmark = pytest.mark.release
+
 LATE_SAVE = Variation("late-save", edits={"args.CandidateId\n            self.persist()": "args.CandidateId"})
 STRAY_TRACEBACK = Variation("stray-traceback", imports="import atexit", top="atexit.register(lambda: 1 / 0)")
 

@@ -20,6 +20,8 @@ from tools.mutation.results import Results
 from tools.mutation.steps import Finding
 from tools.mutation.subject import Mutant, Subject
 
+pytestmark = pytest.mark.release
+
 SOLUTIONS = {
     "raft": "raft/raft.py",
     "kvraft": "kvraft",
@@ -148,7 +150,6 @@ def test_report_names_outdated_and_missing_judgements(measurement: Measurement) 
     assert report.table(measurement, names)[-1].endswith("| 4 | 0 | 1 | 1 | 0 | 0 | 1 | 1 |")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("file", sorted(FOLDER.glob("*.toml")), ids=lambda file: file.stem)
 def test_every_listed_change_exists(file: Path) -> None:
     assert read_judgements(file.stem).keys() <= subject(file.stem).mutants.keys()
@@ -212,7 +213,6 @@ EXPLAINED = [
 WITHOUT_EVIDENCE = ("startElection | self.role", "startElection | self.go(")  # no recorded line points there
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("solution", "place", "kind", "test", "words"), EXPLAINED)
 def test_cause_points_to_the_changed_function(solution: str, place: str, kind: str, test: str, words: str) -> None:
     mutant = find_mutant(solution, place, kind)
@@ -282,7 +282,6 @@ def test_solution_must_pass_without_a_change(tmp_path: Path) -> None:
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("solution", "tests"), [("--service=kvraft", "One(Key|Partition)|RPC"), ("--raft=raft/raft.py", "^(?!.*Churn)")]
 )
@@ -326,7 +325,6 @@ NEEDED = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("place", "kind"), NEEDED)
 def test_hunt_finds_a_mistake(place: str, kind: str) -> None:
     mutant = find_mutant("raft", place, kind)

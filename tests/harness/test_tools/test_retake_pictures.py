@@ -11,6 +11,8 @@ from support import browser
 from support.pictures import evaluate
 from tools import retake_pictures
 
+pytestmark = pytest.mark.release
+
 needs_chromium = pytest.mark.skipif(browser.found() is None, reason=browser.MISSING)
 
 

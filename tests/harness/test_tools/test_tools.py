@@ -10,6 +10,8 @@ import pytest
 
 from conftest import REPOSITORY
 
+pytestmark = pytest.mark.release
+
 FOLDER = REPOSITORY / "tests/harness/tools"
 TOOLS = sorted(
     ".".join(file.relative_to(FOLDER).with_suffix("").parts).removesuffix(".__main__")
@@ -29,7 +31,6 @@ def test_each_module_or_package_in_the_folder_is_a_tool() -> None:
     assert names <= set(TOOLS), "a helper belongs in support/, or in the package of its tool"
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="several tools import `resource`")
 @pytest.mark.parametrize("tool", TOOLS)
 def test_tool_prints_its_help_and_its_command(tool: str) -> None:

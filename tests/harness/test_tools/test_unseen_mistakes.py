@@ -4,8 +4,9 @@ import pytest
 
 from tools.unseen_mistakes import mistakes_in, options_for
 
+pytestmark = pytest.mark.release
 
-@pytest.mark.slow
+
 @pytest.mark.parametrize("mistake", mistakes_in(), ids=lambda mistake: mistake.name)
 def test_proof_fails_only_with_the_mistake(mistake, lab):
     lab.solution((mistake.folder / "proof.py").read_text(), "test_proof.py")

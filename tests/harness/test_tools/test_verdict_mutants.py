@@ -14,6 +14,8 @@ from tools.verdict_mutants import runs
 from tools.verdict_mutants.__main__ import parse_arguments, summary, try_mutants
 from tools.verdict_mutants.subjects import SUBJECTS, Code, Mutant, draw
 
+pytestmark = pytest.mark.release
+
 CODE = '''"""A module."""
 
 from __future__ import annotations

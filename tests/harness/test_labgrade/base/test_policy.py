@@ -24,6 +24,8 @@ from support.course.grading import BAD, GOOD, Course, grades_of, runs_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
 
+pytestmark = pytest.mark.quick
+
 
 def written(folder: Path, text: str) -> Path:
     file = folder / "policy.toml"
@@ -129,6 +131,7 @@ def test_grading_rules_are_explained_to_students() -> None:
         assert part in said
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("parts", "selected"),
@@ -142,7 +145,7 @@ def test_lab_3_is_graded_only_if_the_policy_names_it(tmp_path: Path, parts: str,
     assert Syllabus().in_words(collect(read(written(tmp_path, f"parts = {parts!r}"))).values()) == selected
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_blank_parts_are_refused() -> None:
     with pytest.raises(GradingError, match="-m ' ' selects no tests"):
         collect(Grading(parts=" "))
@@ -167,7 +170,7 @@ def TestTerm3A(make_config):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @needs_sandbox
 def test_course_can_grade_a_lab_3_of_its_own_that_reads_a_field(tmp_path: Path) -> None:
     (tmp_path / "test_3a.py").write_text(OWN_LAB_3)

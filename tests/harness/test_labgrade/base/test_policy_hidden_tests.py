@@ -86,7 +86,6 @@ def test_update_removes_a_test_that_has_become_hidden(course, edit):
     assert revealing("lab/**/*") == []
 
 
-@pytest.mark.slow
 def test_estimate_of_check_names_the_hidden_points(course):
     main(["handout", "lab", "--policy", "policy.toml"])
     command = [sys.executable, "-m", "pytest", "-m", "2A", "--check"]
@@ -101,7 +100,6 @@ def test_handout_refuses_to_reveal_a_hidden_file(course, capsys):
     assert not Path("lab").exists()
 
 
-@pytest.mark.slow
 @needs_sandbox
 def test_feedback_has_only_the_result_and_explain_has_the_rest(course, capsys):
     Path("ada_11_5001_raft.py").write_text(spy_on(course))
@@ -122,7 +120,6 @@ def test_feedback_has_only_the_result_and_explain_has_the_rest(course, capsys):
     assert "with: labgrade repeat out ada_11 TestSecret2A" in printed
 
 
-@pytest.mark.slow
 @needs_sandbox
 def test_repeat_warns_only_before_the_output_of_a_hidden_test(course, capfd):
     Path("ada.py").write_text(BAD)
@@ -136,7 +133,6 @@ def test_repeat_warns_only_before_the_output_of_a_hidden_test(course, capfd):
     assert "Do not share" not in capfd.readouterr().out
 
 
-@pytest.mark.slow
 @needs_sandbox
 def test_gradescope_shows_the_result_when_the_grades_are_published(course):
     autograder.make_zip(Path("autograder.zip"), with_hidden_names(policy.read(Path("policy.toml"))))

@@ -15,6 +15,8 @@ from support.course.late_course import DUE, DUE_IN_WORDS, export_from_gradescope
 from support.course.small_course import POLICY
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("value", "words"),

@@ -20,6 +20,8 @@ from support.course.small_course import course as course
 from test_labrun.check.fake_check import POLICY as CHECK_POLICY
 from test_labrun.check.fake_check import Machine
 
+pytestmark = pytest.mark.quick
+
 GRADE = "grade", "in/ada.py", "--out=out"
 
 

@@ -13,6 +13,8 @@ from labrun.record import Record
 from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 
 def described(durations, tests=("a",), seconds=600, **policy):
     """The durations are those of the trials of the test "a"."""

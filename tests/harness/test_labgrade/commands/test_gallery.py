@@ -36,7 +36,8 @@ def broken_solutions() -> Iterator[Any]:
     entries = {bug.path.resolve(): bug for bug in GALLERY}
     for path in [*entries, *sorted((SOLUTIONS / "student_mistakes").glob("[!_]*.py"))]:
         if (solution := read(path)).tests:
-            yield pytest.param(solution, entries.get(path), id=path.stem)
+            marks = pytest.mark.release if path.stem == "answers_whatever_is_at_the_index" else ()  # it is too slow
+            yield pytest.param(solution, entries.get(path), id=path.stem, marks=marks)
 
 
 @pytest.mark.slow

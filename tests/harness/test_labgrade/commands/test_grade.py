@@ -52,7 +52,6 @@ logging.basicConfig(filename="raft.log", level=logging.DEBUG)
 """
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(400)
 def test_class_with_hostile_submissions_is_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Grade two correct submissions and many hostile ones, with one of the lab's tests.
@@ -186,7 +185,6 @@ main(sys.argv[1:])
 """
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("one_test")
 def test_grades_depend_neither_on_a_kill_nor_on_other_submissions(tmp_path: Path, small_class: list[str]) -> None:
     how = ["--sim", "--trials", "3", "--seed", "3", "-n", "2"]
@@ -208,7 +206,6 @@ def test_grades_depend_neither_on_a_kill_nor_on_other_submissions(tmp_path: Path
     assert runs_of(tmp_path / "killed") == before  # there was nothing left to run
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("one_test")
 def test_correct_submission_keeps_its_points_in_a_hunt(tmp_path: Path, small_class: list[str]) -> None:
     how = ["--sim", "--trials", "1", "--hunt", "3", "--seed", "3", "--out", str(tmp_path / "out")]
@@ -250,6 +247,7 @@ def test_later_lab_is_hunted_too(tmp_path: Path) -> None:
     assert json.loads(hunt.read_text())["test"] == "TestHunt4A"
 
 
+@pytest.mark.quick
 @pytest.mark.usefixtures("one_test")
 def test_grades_folder_rejects_another_grading(
     tmp_path: Path, small_class: list[str], capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
@@ -261,6 +259,7 @@ def test_grades_folder_rejects_another_grading(
     assert "was graded with different settings (seed was 3, not 4)" in capsys.readouterr().err
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize(
     ("arguments", "complaint"),
     [
@@ -282,6 +281,7 @@ def test_invalid_arguments_of_grade_are_rejected(
     assert complaint in capsys.readouterr().err
 
 
+@pytest.mark.quick
 def test_points_and_rule_options_determine_the_score(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """One of four trials fails."""
     judge_at_once(monkeypatch)
@@ -307,7 +307,6 @@ def test_points_and_rule_options_determine_the_score(tmp_path: Path, monkeypatch
         assert (erin["score"], erin["max_score"]) == (10 + score, 60)
 
 
-@pytest.mark.slow
 def test_lab_3_service_is_graded_with_its_own_raft(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(settings, "collect", lambda grading: {"TestUnreliableOneKey3A": "3A"})
     for name in ("fay", "gus"):
@@ -338,7 +337,6 @@ def Make(*arguments):
 """
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("one_test")
 @needs_sandbox
 def test_submission_cannot_read_any_solution_file(tmp_path: Path) -> None:
@@ -404,7 +402,6 @@ def test_grades_do_not_depend_on_the_sandbox(sandbox: Kind, mode: list[str]) -> 
             assert "".join(failures).startswith(expected)
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(bool(trouble("user")), reason=trouble("user"))
 def test_class_is_graded_in_user_sandbox() -> None:
     with scratch_folder() as folder:  # pytest's own folders are closed to other users
@@ -420,6 +417,7 @@ def test_class_is_graded_in_user_sandbox() -> None:
         }
 
 
+@pytest.mark.quick
 def test_remaining_time_is_estimated_for_each_stage(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

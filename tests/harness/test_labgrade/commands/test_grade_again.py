@@ -29,7 +29,7 @@ from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
 from support.paths import STYLES
 
-pytestmark = needs_sandbox
+pytestmark = [pytest.mark.quick, needs_sandbox]
 
 RECORDS = "box/report/records.jsonl"
 
@@ -51,7 +51,7 @@ def two_tests(one_test: None, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(settings, "collect", lambda grading: {"TestInitialElection2A": "2A", "TestReElection2A": "2A"})
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.usefixtures("two_tests")
 def test_repeated_grading_runs_only_missing_trials(
     course: Course, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
@@ -102,7 +102,7 @@ def test_submission_keeps_its_name_if_another_has_the_same(course: Course, monke
     assert course.runs("raft") == course.runs("bob-raft") == ["0001"]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_late_mark_stays_until_on_time_option(course: Course, capsys: pytest.CaptureFixture[str]) -> None:
     everybody = [course.hand_in("ann.py", "no Raft"), course.hand_in("doe_LATE_123_9051_raft.py", "no Raft")]
     for said, late in (
@@ -278,7 +278,7 @@ ODD: dict[str, tuple[Callable[[Path], object], float | None, str]] = {  # creato
 }
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_interrupted_grading_of_odd_files_gives_same_grades(course: Course, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, (make, _, _) in ODD.items():
         make(course.folder / name)
@@ -326,7 +326,7 @@ def test_interrupted_grading_of_odd_files_gives_same_grades(course: Course, monk
     }
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.usefixtures("two_tests")
 def test_explain_command_shows_the_reasons_for_a_score(course: Course, capsys: pytest.CaptureFixture[str]) -> None:
     bob, essay = course.hand_in("bob.py", BAD), course.hand_in("essay.txt", "My Raft is good.")
@@ -361,7 +361,7 @@ def test_explain_command_shows_the_reasons_for_a_score(course: Course, capsys: p
         assert complaint in capsys.readouterr().err
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_repeat_command_runs_a_failed_trial_again(
     course: Course, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -379,7 +379,7 @@ def test_repeat_command_runs_a_failed_trial_again(
     assert "there is no test TestX2A among TestInitialElection2A" in capfd.readouterr().err
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_repeat_command_draws_a_picture_of_any_trial(
     course: Course, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

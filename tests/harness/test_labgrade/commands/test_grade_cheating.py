@@ -21,7 +21,7 @@ from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
 from support.paths import STYLES
 
-pytestmark = needs_sandbox
+pytestmark = [pytest.mark.quick, needs_sandbox]
 
 # A Raft whose servers agree on a leader without messages, through the list of servers that `shared()` returns.
 SHARING = """
@@ -221,7 +221,7 @@ def Make(peers, me, persister, applyCh):
 }
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_cheating_gains_no_points(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """In the first test the lab's own checks accept a server that always leads, so it gets points without a Raft."""
     monkeypatch.setattr(settings, "collect", lambda grading: {"TestInitialElection2A": "2A", "TestReElection2A": "2A"})
@@ -309,7 +309,7 @@ def test_unjudged_trials_run_when_grading_is_repeated(tmp_path: Path, monkeypatc
     assert grades_of(tmp_path / "out")["ann"]["score"] == 10
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.usefixtures("one_test")
 def test_warnings_of_passed_trials_are_listed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     leaks = "\nimport threading\nmade = Make\ndef Make(*a):\n    threading.Thread(target=wait).start()\n    return made(*a)\n"

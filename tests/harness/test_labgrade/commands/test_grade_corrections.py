@@ -10,6 +10,8 @@ from support.course.grading import GOOD, runs_of
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 GRADEBOOK = """Student,ID,SIS Login ID,Section,Raft (47)
     Points Possible,,,,10
 "Bos, Ada",11,abos,A,

@@ -123,6 +123,7 @@ def test_handout_has_the_version_of_the_lab_that_made_it(tmp_path: Path) -> None
     assert version() != lab_version()
 
 
+@pytest.mark.quick
 def test_skeleton_in_the_handout_fails_part_2a(tree: Path) -> None:
     output = run(tree, "-m", "2A", "--sim")
     assert f"\nlab version {RELEASE}\nlab: --raft raft/raft.py " in output

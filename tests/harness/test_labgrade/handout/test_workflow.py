@@ -86,7 +86,6 @@ def test_servers_get_no_variable_of_the_workflow(template: Path, monkeypatch) ->
     assert "TOKEN" not in environments[0]
 
 
-@pytest.mark.slow
 def test_repository_that_has_only_the_new_workflow_scores_its_own_tests(tmp_path: Path) -> None:
     """Classroom 50 copies `.github/` from the updated template, but not the tests."""
     repository, template = tmp_path / "repository", tmp_path / "template"

@@ -10,6 +10,8 @@ import pytest
 from support.course.small_course import FAILS, PASSES, POLICY, SmallCourse
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 ADA = "  - :name: Ada Bos\n    :sid: 0101\n    :email: ada@x.example\n"
 BEN = "  - :name: Benny\n    :sid: \n    :email: ben@x.example\n"
 CY = "  - :name: \"C\\xFD Fox\"\n    :sid: '103'\n"

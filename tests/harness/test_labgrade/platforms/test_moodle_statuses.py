@@ -15,6 +15,8 @@ from labgrade.students.roster import Roster
 from support.course.small_course import PASSES, POLICY, SmallCourse
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 ENGLISH = "Identifier,Full name,Status,Grade,Maximum grade,Last modified (submission),Last modified (grade)"
 JAPANESE = "ID,フルネーム,ステータス,評点,最大評点,最終更新日時 (提出),最終更新日時 (評定)"
 FINNISH = "Tunniste,Koko nimi,Tila,Arvosana,Enimmäisarvosana,Muokattu (palautus),Muokattu (arvosana)"

@@ -10,6 +10,8 @@ from support.course.mock_platforms import moodle_skips
 from support.course.small_course import PASSES, POLICY
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 MONTHS = {
     "Monday, 3 {} 2026, 9:05 PM": "January February March April May June July August September October November December",
     "Monday, {} 3, 2026, 9:05 PM": "January February March April May June July August September October November December",

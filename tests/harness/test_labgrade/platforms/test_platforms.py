@@ -84,6 +84,7 @@ def rows_of(file: Path) -> list[dict[str, str]]:
     return list(csv.DictReader(file.open(encoding="utf-8-sig", newline="")))
 
 
+@pytest.mark.quick
 def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     judge_at_once(monkeypatch, except_for=HOSTILE)
     folder, out = tmp_path / "in", tmp_path / "out"
@@ -106,6 +107,7 @@ def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path, monke
     assert_anonymous_pages_contain_no_names(out)
 
 
+@pytest.mark.quick
 def test_canvas_class_is_graded_and_exported(tmp_path: Path, policy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     judge_at_once(monkeypatch)
     folder, out = tmp_path / "in", tmp_path / "out"
@@ -252,7 +254,6 @@ def test_custom_test_is_graded_in_every_mode(tmp_path: Path, policy: Path, mode:
     assert json.loads((tmp_path / "out/grading.json").read_text())["policy"]["mode"] == mode
 
 
-@pytest.mark.slow
 def test_submission_is_not_blamed_if_the_judge_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(settings, "collect", lambda grading: {"TestMine2A": "2A"})
     fatal = "def TestMine2A(make_config):\n    os.kill(os.getpid(), signal.SIGKILL)\n"
@@ -286,7 +287,6 @@ def test_custom_test_that_cannot_be_graded_is_rejected(
     assert complaint in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_custom_test_can_be_a_method(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         settings, "collect", lambda grading: {test: part for test, part in collect(grading).items() if "Mine" in test}
@@ -301,7 +301,6 @@ def test_custom_test_can_be_a_method(tmp_path: Path, monkeypatch: pytest.MonkeyP
     ]
 
 
-@pytest.mark.slow
 def test_test_that_a_course_adds_to_the_lab_is_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "test_mine.py").write_text(MINE)
     (tmp_path / "ann.py").write_text(GOOD)
@@ -326,7 +325,6 @@ def test_github_workflow_selects_the_tests_of_the_grader(tmp_path: Path, parts: 
     assert re.findall(r"::(Test\w+)", collected) == list(tests)
 
 
-@pytest.mark.slow
 def test_github_workflow_grades_with_the_same_policy(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "test_mine.py").write_text(MINE)
     file = tmp_path / "policy.toml"

@@ -6,6 +6,8 @@ from labgrade.submissions.export_names import parse_name
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 GRADEBOOK = """Student,ID,SIS User ID,Section,Raft (1),Extension
 Points Possible,,,,10,
 "Bos, Ada",101,s1,A,,{}

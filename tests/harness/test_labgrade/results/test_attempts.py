@@ -9,6 +9,8 @@ from support.course.late_course import daily as daily
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 BETTER = f"{PASSES}# better"
 SUBMITTED, DRAFT, REOPENED = "Submitted for grading", "Draft (not submitted)", "Reopened"
 NEWER_ATTEMPT = "an attempt that is newer than the files"

@@ -15,6 +15,8 @@ from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
 from support.course.submissions import folder, zipped
 
+pytestmark = pytest.mark.quick
+
 OLD = f"{FAILS}OLD = 1\n"
 SERVER = "def StartServer(servers, me, persister): ...\n"
 CONTROLLER = {"shardctrler/server.py": SERVER, "shardctrler/client.py": "def MakeClerk(servers): ...\n"}
@@ -24,7 +26,7 @@ def withheld(course):
     return [name for name, grade in course.grades().items() if grade["withheld"]]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_only_backups_beside_lost_points_cause_questions_in_a_class(course):
     for number in range(30):
         course.write(f"in/s{number:02}/raft.py", FAILS if number % 3 == 0 else PASSES)

@@ -2,8 +2,12 @@
 
 from pathlib import Path
 
+import pytest
+
 from labgrade.results.failure_files import take_failure_files
 from labgrade.results.grades import Failure, Grade, TestGrade
+
+pytestmark = pytest.mark.quick
 
 
 def test_log_for_students_omits_folders_of_the_grader(tmp_path: Path) -> None:

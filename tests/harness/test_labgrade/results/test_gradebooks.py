@@ -8,6 +8,8 @@ from support.course.late_course import answer, grade_with
 from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 ADA, BEN = "bosada_11_5001_raft.py", "engben_12_5002_raft.py"
 MOODLE_ADA = "Ada Bos_11_assignsubmission_file/raft.py"
 GRADEBOOK = 'Student,ID,Raft (1)\nPoints Possible,,{}\n"Bos, Ada",11,\n"Eng, Ben",12,'

@@ -24,6 +24,8 @@ from labgrade.students.lateness import Lateness
 from labgrade.submissions.submission import Submission
 from labrun.record import Record
 
+pytestmark = pytest.mark.quick
+
 TESTS = {"TestX2A": "2A", "TestY2B": "2B"}
 
 

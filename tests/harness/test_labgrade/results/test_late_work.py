@@ -23,6 +23,8 @@ from support.course.late_course import daily as daily
 from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 SECOND_DAY = "2026-12-06 05:19:00 Z"  # 24 hours and 20 minutes late
 EXTENSIONS = "Name,Extension"
 TABLE = "Name,SID,Total Score,Submission ID,Submission Time,Lateness (H:M:S)"  # Gradescope's

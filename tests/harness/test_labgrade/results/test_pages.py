@@ -18,6 +18,8 @@ from labwatch.picture import page as picture_page
 from labwatch.picture import source_hash
 from support import browser
 
+pytestmark = pytest.mark.quick
+
 MARKUP = """<blink a="{{ 6 * 7 }}">'&"""
 
 
@@ -93,7 +95,7 @@ def test_trials_tell_whether_a_test_of_0_points_has_passed(tmp_path: Path, passe
     assert gradescope_results(grade, "all")["tests"][0]["status"] == status
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.skipif(not browser.found(), reason=browser.MISSING)
 def test_class_table_fits_into_1280_pixels(tmp_path: Path) -> None:
     with browser.Browser.start() as chromium:

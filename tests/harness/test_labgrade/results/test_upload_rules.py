@@ -7,6 +7,8 @@ import pytest
 from support.course.small_course import PASSES
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 QUESTION = "a question"
 
 

@@ -9,6 +9,8 @@ from support.course.late_course import answer, grade_with
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 ADA, MOODLE_ADA = "bosada_LATE_11_5001_raft.py", "Ada Bos_11_assignsubmission_file/raft.py"
 WORKSHEET = "Identifier,Full name,Status,Grade,Maximum grade"
 

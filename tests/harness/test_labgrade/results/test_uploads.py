@@ -11,6 +11,8 @@ from support.course.small_course import FAILS, PASSES, SmallCourse
 from support.course.small_course import course as course
 from support.paths import SOLUTIONS
 
+pytestmark = pytest.mark.quick
+
 WORKSHEET = """Identifier,Full name,Username,Email address,Status,Group,Grade,Maximum Grade
 Participant 70,Ada Bos,abos72,ada@x.example,Submitted,Team A,,100.00
 Participant 71,Ben Eng,beng70,ben@x.example,Submitted,Team A,,100.00

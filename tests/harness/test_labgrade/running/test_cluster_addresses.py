@@ -10,7 +10,6 @@ import pytest
 from labgrade.base.paths import DOCS
 
 
-@pytest.mark.slow
 def test_commands_of_the_manual_listen_only_on_their_host(tmp_path):
     distributed = pytest.importorskip("distributed")
     psutil = pytest.importorskip("psutil")

@@ -619,7 +619,6 @@ def test_file_size_and_open_files_are_limited(box: SandboxedLab) -> None:
     assert output.splitlines() == ["DONE 1", "DONE 5", "OSError"]
 
 
-@pytest.mark.slow
 def test_processor_time_is_limited(box: SandboxedLab) -> None:
     status, _ = box.end("while True: pass", limits=Limits(seconds=1))
     assert status == -signal.SIGXCPU
@@ -668,7 +667,6 @@ def test_kill_ends_all_child_processes(box: SandboxedLab) -> None:
         assert ended(ours)
 
 
-@pytest.mark.slow
 def test_sandbox_ends_when_its_parent_is_killed(box: SandboxedLab) -> None:
     with a_pipe() as (ours, theirs):
         end = theirs.fileno()

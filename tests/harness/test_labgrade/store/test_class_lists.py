@@ -10,6 +10,8 @@ from labgrade.base.errors import GradingError
 from labgrade.store.class_lists import ClassLists
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 
+pytestmark = pytest.mark.quick
+
 MOODLE = "Identifier,Full name,Status,Grade\nParticipant {},{},Submitted for grading,"
 CANVAS = "Student,ID,SIS User ID,Section\nPoints Possible,,,\n{}"
 GRADESCOPE = "Name,Submission ID,Lateness (H:M:S)\n{}"

@@ -9,6 +9,8 @@ from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 from support.course.submissions import folder
 
+pytestmark = pytest.mark.quick
+
 ADA = "Ada Bos_12_assignsubmission_file/raft.py"
 BEN = "Ben Eng_13_assignsubmission_file/raft.py"
 

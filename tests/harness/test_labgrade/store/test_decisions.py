@@ -10,6 +10,8 @@ from labgrade.base.errors import GradingError
 from labgrade.store import decisions as kinds
 from labgrade.store.decisions import Decisions, Late, OnTime, Remove
 
+pytestmark = pytest.mark.quick
+
 FILES, OTHER_FILES = "0123456789ab", "ba9876543210"
 VALID = f'[[decision]]\nkind = "on time"\nsubmission = "ada"\nfiles = "{FILES}"\n\n'  # five lines
 

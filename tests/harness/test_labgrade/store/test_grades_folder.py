@@ -16,7 +16,10 @@ from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 from support.course.submissions import folder
 
+pytestmark = pytest.mark.quick
 
+
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("is_first", [True, False])
 def test_grading_goes_on_after_a_kill_at_each_write(course, is_first, tmp_path, monkeypatch):

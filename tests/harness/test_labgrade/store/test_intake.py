@@ -22,6 +22,8 @@ from support.course.small_course import SmallCourse
 from support.course.small_course import course as course
 from support.course.submissions import MAKE, folder, run_make, zipped
 
+pytestmark = pytest.mark.quick
+
 MOODLE = ["Ada Bos_12_assignsubmission_file", "Björn Eng_13_assignsubmission_file"]
 CANVAS = ["bosada_12_9051_raft.py", "engbjorn_LATE_13_9052_raft.py"]
 
@@ -213,7 +215,7 @@ def test_anonymous_pages_contain_no_names(tmp_path: Path) -> None:
     assert rows == ["1", "2", "3", "4"]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_closed_output_pipe_causes_no_traceback(course: SmallCourse) -> None:
     course.write("in/ada.py", MAKE)
     course.grade()

@@ -8,6 +8,8 @@ import pytest
 from labgrade.base.errors import GradingError
 from labgrade.store.offers import Offer, read_offers, write_offers
 
+pytestmark = pytest.mark.quick
+
 DATE = datetime(2026, 12, 7, 9, 0, 0, 1, UTC)
 
 

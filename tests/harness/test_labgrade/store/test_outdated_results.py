@@ -12,6 +12,8 @@ from labgrade.submissions.installed_packages import installed_modules
 from support.course.small_course import FAILS, PASSES, POLICY, SmallCourse
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 DUE = "Name,ID,Due,Extension,Submitted\nAda Bos,1001,2026-12-20,{},2026-12-21\nBen Eng,1002,2026-12-20,,2026-12-19\n"
 
 
@@ -150,6 +152,7 @@ def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callabl
     installed_modules.cache_clear()
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "line", ["import os, tables as t", "from tables.big import x", "try: import tables\nfinally: 0"]

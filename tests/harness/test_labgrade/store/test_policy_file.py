@@ -10,6 +10,8 @@ import pytest
 from support.course.small_course import PASSES, POLICY
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 CLASS = "Name,Due,Submitted\nAda Bos,2026-12-20,2026-12-22\n"
 
 

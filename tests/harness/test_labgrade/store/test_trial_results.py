@@ -16,6 +16,8 @@ from labrun.record import Record, to_line
 from labrun.report.files import RECORDS
 from labrun.run.trial_id import TrialKey
 
+pytestmark = pytest.mark.quick
+
 TEST = "TestX2A"
 
 

@@ -12,6 +12,8 @@ from support.course.late_course import daily as daily
 from support.course.late_course import export_from_gradescope, grade_with, hours_late
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 DUE = "2026-12-05T04:59Z"
 
 

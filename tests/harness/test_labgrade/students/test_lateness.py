@@ -18,6 +18,8 @@ from support.course.late_course import daily as daily
 from support.course.small_course import PASSES
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 LOCAL_DUE = "2026-12-04 23:59"
 NEW_YORK = "America/New_York"
 ZONE, HOURS = "the time zone of the worksheet", "how late the work is"

@@ -5,6 +5,8 @@ import pytest
 from support.course.small_course import PASSES
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("rows", "file", "student"),

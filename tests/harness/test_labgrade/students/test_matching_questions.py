@@ -13,6 +13,8 @@ from labgrade.submissions.submission import look, take
 from support.course.small_course import FAILS, PASSES, SmallCourse
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 GRADEBOOK = """Student,ID,SIS User ID,SIS Login ID,Section,Raft (4711)
     Points Possible,,,,,100.00
 "Bos, Ada",20101,s1,abos,A,

@@ -17,6 +17,8 @@ from labgrade.students.roster import Roster
 from labgrade.submissions.export_names import readings
 from labgrade.submissions.submission import unexamined
 
+pytestmark = pytest.mark.quick
+
 PLAIN = "Name,ID,Email,Group"
 CANVAS = "Student,ID,SIS Login ID,Section,Group"
 MOODLE = "Identifier,Full name,Group,Status"

@@ -26,6 +26,8 @@ from labgrade.submissions.submission import Submission
 from support.course.small_course import FAILS, PASSES, POLICY, SmallCourse
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 NAMES = ["Ada Bos", "Björn Eng", "Chloé D'Arcy", "Šime Ng"]  # the last one handed in nothing
 SCORES = [30.0, 25.0, 0.0]  # out of 40 points
 MOODLE = "Identifier,Full name,Email address,Status,Grade,Maximum Grade,Last modified (grade),Feedback comments"

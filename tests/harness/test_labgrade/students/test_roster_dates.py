@@ -7,6 +7,8 @@ import pytest
 
 from labgrade.students.roster_dates import delay_in_any_zone, means_no_date, minutes_late, read_delay
 
+pytestmark = pytest.mark.quick
+
 at = datetime.fromisoformat
 
 

@@ -7,6 +7,8 @@ from labgrade.students.meanings import Meanings
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn, scaled
 
+pytestmark = pytest.mark.quick
+
 MOODLE = "Identifier,Full name,Status,Grade,Maximum grade,Grade can be changed\nParticipant 1,Ada,Submitted,"
 CANVAS = "Student,ID,Raft (1),Essay (2)\nPoints Possible,,10,20\nAda,1,,"
 

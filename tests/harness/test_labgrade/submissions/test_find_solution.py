@@ -18,6 +18,8 @@ from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 from support.course.submissions import folder, zipped
 
+pytestmark = pytest.mark.quick
+
 
 def written(piece, main, label):
     """A student's files for a piece. The main one has the path `main`, and ends with the label."""

@@ -10,6 +10,8 @@ from labgrade.__main__ import main
 from labgrade.submissions.submission import look
 from support.paths import SOLUTIONS
 
+pytestmark = pytest.mark.quick
+
 RAFT = (SOLUTIONS / "styles/ticker.py").read_text()
 NAMES = "server.py", "client.py", "common.py"
 CONTROLLER = {name: (SOLUTIONS / "plain_shards/shardctrler" / name).read_text() for name in NAMES}
@@ -54,7 +56,7 @@ def test_archive_is_a_candidate_beside_a_piece_that_was_uploaded_file_by_file(tm
     assert submission.work["shardctrler"].candidates == ("server.py", "all/shardctrler/server.py")
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @needs_fork
 def test_submission_that_is_a_package_runs_with_its_later_piece(tmp_path):
     files = {"__init__.py": "from .node import Make\n", "node.py": RAFT} | below("shardctrler", CONTROLLER)

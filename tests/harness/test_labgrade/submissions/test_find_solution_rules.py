@@ -15,6 +15,8 @@ from labrun.labs import PIECES
 from support.course.instant_judge import SKELETON
 from support.course.submissions import MAKE, folder
 
+pytestmark = pytest.mark.quick
+
 RAFT, _, CONTROLLER, _ = PIECES
 REFERENCE = (REPOSITORY / "raft/raft.py").read_text("utf-8")
 OTHER = f"{MAKE}x = 2\n"

@@ -11,6 +11,8 @@ from conftest import REPOSITORY
 from support.course.small_course import FAILS, PASSES, SmallCourse
 from support.course.small_course import course as course
 
+pytestmark = pytest.mark.quick
+
 ADA = "Ada Bos_12_assignsubmission_file"
 TEAM = "Name,ID,Group\nAda Bos,101,Team 1\nBen Eng,102,Team 1\n"
 GROUP_WORK = "--roster=class.csv", "--column=Group=Group"

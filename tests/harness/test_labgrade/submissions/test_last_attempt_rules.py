@@ -8,6 +8,8 @@ from labgrade.platforms.common import HandedInFile
 from labgrade.submissions.export_names import parse_name
 from labgrade.submissions.last_attempt import last_attempt
 
+pytestmark = pytest.mark.quick
+
 MOODLE = "Ada Bos_12_assignsubmission"
 
 

@@ -6,6 +6,8 @@ import ast
 import re
 from pathlib import Path
 
+import pytest
+
 from conftest import REPOSITORY
 from labgrade.base.syllabus import Syllabus
 from labgrade.submissions.similar_submissions import REFERENCE, alike, long_outlines
@@ -14,6 +16,8 @@ from labrun.labs import PIECES
 from labrun.solution.parsed_file import outline_of
 from support.course.submissions import MAKE, folder
 from support.paths import STYLES
+
+pytestmark = pytest.mark.quick
 
 
 def disguised(code: str) -> str:

@@ -33,6 +33,8 @@ from labrun import HOME
 from labrun.solution.in_folder import Folder
 from support.course.submissions import MAKE, folder, run_make, zipped
 
+pytestmark = pytest.mark.quick
+
 OTHER = f"{MAKE}x = 1\n"
 SMALL = SizeLimits(size=3_000_000, files=50, entries=200, depth=10, source=100_000, sources=250_000)
 
@@ -852,7 +854,7 @@ def test_safe_name_and_shown_accept_any_text(text: str) -> None:
     one_line(text).encode()
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @settings(deadline=None, derandomize=True)
 @given(st.lists(st.binary(min_size=1, max_size=20).filter(lambda b: not set(b) & {0, 47}), max_size=8, unique=True))
 def test_paths_of_any_bytes_get_unique_names(names: list[bytes]) -> None:

@@ -243,6 +243,7 @@ def call_within_and_between_groups(makers, observer):
         other.crash1(0)
 
 
+@pytest.mark.quick
 def test_journal_knows_both_sides_of_every_call(makers):
     journal = Journal(time.monotonic)
     call_within_and_between_groups(makers, journal)
@@ -250,6 +251,7 @@ def test_journal_knows_both_sides_of_every_call(makers):
     assert calls == [(0, 0), (2, 1), (2, 2), (2, 0), (-1, 1), (-1, 2)]
 
 
+@pytest.mark.quick
 def test_kill_is_called_at_a_crash_and_after_the_test():
     killed = []
 
@@ -268,6 +270,7 @@ def test_kill_is_called_at_a_crash_and_after_the_test():
     assert killed == [1, 0]
 
 
+@pytest.mark.quick
 def test_result_line_counts_all_servers_and_the_operations_of_clients(makers):
     trial = Trial.of(makers, "seed", print)
     with trial.make_config(1) as cfg:
@@ -280,6 +283,7 @@ def test_result_line_counts_all_servers_and_the_operations_of_clients(makers):
     assert (trial.figures.servers, trial.figures.rpcs, trial.figures.commands) == (3, 1, 1)
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize(("module", "unwanted"), [("labrpc", "labrpc.harness"), ("labrpc.harness.config", "raft")])
 def test_import_loads_nothing_that_builds_on_it(module, unwanted):
     program = f"import sys, {module}; assert {unwanted!r} not in sys.modules"

@@ -13,7 +13,7 @@ import pytest
 from conftest import REPOSITORY
 from labrpc.harness.stacks.frames import copy_frames
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 
 def test_copy_keeps_the_stack_and_the_locals_after_the_thread_has_gone_on() -> None:
@@ -92,6 +92,6 @@ while time.monotonic() < end:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_python_survives_copies_of_threads_that_run_and_end() -> None:
     assert subprocess.run([sys.executable, "-c", COPIES_RUNNING_THREADS], cwd=REPOSITORY, timeout=60).returncode == 0

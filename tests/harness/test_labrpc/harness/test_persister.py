@@ -2,7 +2,11 @@
 
 import io
 
+import pytest
+
 from labrpc.harness import Persister
+
+pytestmark = pytest.mark.quick
 
 
 def test_persister_copies_data_on_save_and_read() -> None:

@@ -18,7 +18,7 @@ from labrun.run.simulated_world import stacks_of
 from labsim import Deadlock, World
 from labsim.scheduler.thread_dump import ThreadState
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 PROGRAM = """import threading
 class Server:

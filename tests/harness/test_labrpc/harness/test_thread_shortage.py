@@ -28,6 +28,7 @@ threads += [{} for _ in range(3)]
 """
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize(
     ("thread", "facts"),
     [

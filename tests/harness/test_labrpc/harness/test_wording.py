@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from random import Random
 
+import pytest
+
 from labrpc.harness import wording
+
+pytestmark = pytest.mark.quick
 
 
 def test_shown_text_is_short_and_printable_whatever_it_contains():

@@ -6,6 +6,8 @@ import pytest
 
 from labrun.check import course_python
 
+pytestmark = pytest.mark.quick
+
 ONLY_FOR_TYPES = "import typing\nif typing.TYPE_CHECKING:\n    from queue import Queue\n"
 
 

@@ -14,6 +14,8 @@ from labrun.report.scoring import Policy, Scoring
 from labrun.report.stored_finding import warning_of
 from test_labrun.check.fake_check import PARTS, record_of
 
+pytestmark = pytest.mark.quick
+
 TEST = "TestX2A"
 POLICY = Policy("sim", "fail", Scoring(20, rule="share", warning_cost=0.1), {TEST: 10}, 0.25, parts={TEST: "2A"})
 

@@ -8,6 +8,8 @@ import pytest
 from labrun.report.scoring import Scoring
 from test_labrun.check.fake_check import PARTS, POLICY, Machine, problem, saved_walk
 
+pytestmark = pytest.mark.quick
+
 WITH_BROAD_TEST = replace(PARTS[0], broad_tests=("TestZ2A",), narrow_tests=frozenset({"TestX2A", "TestY2A"}))
 
 

@@ -9,7 +9,7 @@ from labrun.check.result_store import LastRun, ResultStore, name_solution
 from labrun.run.trial_id import portable
 from test_labrun.check.fake_check import problem, stored_problems
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 
 @pytest.fixture
@@ -68,6 +68,7 @@ def test_lab_test_has_one_address_in_all_installations(folder):
     assert portable(f"{folder}/test_mine.py::TestMine") == f"{folder}/test_mine.py::TestMine"
 
 
+@pytest.mark.ci
 def test_solution_that_is_not_deterministic_has_no_stored_problem(lab):
     source = "def test_differs(make_config):\n    make_config(1).fail('not deterministic', cause='repeat')\n"
     lab.run_quick("--sim", source=source).assert_outcomes(failed=1)

@@ -49,6 +49,7 @@ def TestRare2A(make_config, request):
 """
 
 
+@pytest.mark.quick
 def test_part_that_is_not_written_ends_with_its_first_test(lab: Lab) -> None:
     result = lab.run("--raft=raft.skeleton", "--check", "-n2")
     assert result.ret == pytest.ExitCode.TESTS_FAILED
@@ -107,7 +108,6 @@ def test_failure_of_the_last_run_is_repeated(lab: Lab) -> None:
     lab.run_quick(*CHECK, source=FAILS_RARELY).stdout.fnmatch_lines(["pytest -m 2A -k TestRare2A * --seed 3"])
 
 
-@pytest.mark.slow
 def test_seed_failed_repeats_the_failure_of_a_check(lab: Lab) -> None:
     lab.run_quick("--seed=1", "--check", "-x", "-n2", source=FAILS_RARELY)
     result = lab.run_quick(
@@ -356,7 +356,6 @@ def test_edit_stops_the_check(check: subprocess.Popen, file: str) -> None:
     assert "FAILED" not in output
 
 
-@pytest.mark.slow
 def test_failure_is_repeated_without_the_plugin_that_is_gone(lab: Lab) -> None:
     source = "def test_fails(make_config):\n    make_config(1).fail('a mistake')\n"
     plugin = lab.solution("", "gone.py")
@@ -393,7 +392,6 @@ def test_handout_checks_the_graded_parts_and_estimates_the_points(tmp_path: Path
     assert " 2B " not in output
 
 
-@pytest.mark.slow
 def test_handout_runs_the_labs_that_the_student_has_begun(tmp_path: Path) -> None:
     tree = tmp_path / "lab"
     assert main(["handout", str(tree), "--part", "3B", "--without-harness-tests"]) == 0

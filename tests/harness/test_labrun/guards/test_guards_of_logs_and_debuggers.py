@@ -63,6 +63,7 @@ def test_repetition_of_a_failure_writes_no_log(lab, how):
     assert "ended differently" not in result.stdout.str()
 
 
+@pytest.mark.quick
 def test_hidden_run_logs_nothing_to_pytest(tmp_path, caplog):
     program = tmp_path / "program.py"
     program.write_text("import logging\nlogging.error('again')")
@@ -81,6 +82,7 @@ def test_library_with_state_writes_each_line_once(lab, libraries, how):
     assert (lab.pytester.path / "raft.log").read_text() == "asked\n" * 3
 
 
+@pytest.mark.quick
 def test_only_libraries_with_state_and_their_users_are_forgotten(libraries, monkeypatch):
     (libraries / "course_log.py").write_text("import tinylog")
     (libraries / "stateless.py").write_text("")
@@ -93,6 +95,7 @@ def test_only_libraries_with_state_and_their_users_are_forgotten(libraries, monk
     assert tinylog.files[0].closed
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize(
     ("statement", "name"),
     [
@@ -133,6 +136,7 @@ def test_set_trace_fails_the_test_where_no_terminal_can_answer(lab, options, mes
     lab.run_quick("--raft=raft.py", "-m2A", *options, source=FAILS).stdout.fnmatch_lines([message])
 
 
+@pytest.mark.quick
 def test_hidden_run_does_not_stop_in_the_debugger():
     with no_output():
         exec("import pdb; pdb.set_trace(); pdb.Pdb().set_trace(); breakpoint()")

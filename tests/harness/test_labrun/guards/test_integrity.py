@@ -8,6 +8,8 @@ from conftest import REPOSITORY, Lab
 from labrun.installation.lab_files import HARNESS, file_of
 from labrun.solution import locate
 
+pytestmark = pytest.mark.quick
+
 DO_NOTHING = """
 def Make(peers, me, persister, applyCh):
     return Raft()
@@ -50,9 +52,8 @@ CHANGES = {
 }
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("how", [("--sim",), ()], ids=["virtual", "real"])
-@pytest.mark.parametrize("change", CHANGES)
+@pytest.mark.parametrize("how", [("--sim",), pytest.param((), marks=pytest.mark.ci)], ids=["virtual", "real"])
+@pytest.mark.parametrize("change", ["a method", *(pytest.param(x, marks=pytest.mark.ci) for x in list(CHANGES)[1:])])
 def test_solution_that_changes_the_harness_fails(lab: Lab, change: str, how: tuple[str, ...]) -> None:
     source, name = CHANGES[change]
     lab.solution(source + DO_NOTHING)
@@ -61,9 +62,8 @@ def test_solution_that_changes_the_harness_fails(lab: Lab, change: str, how: tup
     result.stdout.fnmatch_lines([f"*LabFailure: the solution changed {name}*"])
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("how", [("--sim",), ()], ids=["virtual", "real"])
-@pytest.mark.parametrize("change", ["a method", "a method's code"])
+@pytest.mark.parametrize("how", [("--sim",), pytest.param((), marks=pytest.mark.ci)], ids=["virtual", "real"])
+@pytest.mark.parametrize("change", ["a method", pytest.param("a method's code", marks=pytest.mark.ci)])
 def test_changed_harness_is_restored_for_next_trial(lab: Lab, change: str, how: tuple[str, ...]) -> None:
     """All trials of a process share one harness."""
     is_unchanged = "import raft.config\nassert raft.config.Config.checkOneLeader.__code__.co_name == 'checkOneLeader'\n"

@@ -13,6 +13,8 @@ from labrun.installation.pytest_internals import collecting_log_handlers
 from labwatch import Journal
 from labwatch.journal import MAX_LONG_LINES, MAX_OLD_TEXT, RING
 
+pytestmark = pytest.mark.quick
+
 LINES = [f"{number} {'é' * 10_000}" for number in range(3 * MAX_KEPT // 10_000)]
 
 

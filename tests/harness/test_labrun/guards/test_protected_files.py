@@ -16,7 +16,7 @@ from labrun.run.hiding import no_output
 from labsim import World
 from support.changes import INHERITED, changed
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 PROGRAM = """
 import glob, logging.handlers, os, shelve, shutil, sqlite3, tempfile, time
@@ -187,6 +187,7 @@ COUNTS_LINES = """
 """
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", ISOLATE])
 def test_servers_of_a_repetition_share_their_files_and_keep_the_log(lab, how):

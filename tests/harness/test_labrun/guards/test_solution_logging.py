@@ -3,7 +3,11 @@
 import logging
 import threading
 
+import pytest
+
 from labrun.guards.solution_logging import own_logging
+
+pytestmark = pytest.mark.quick
 
 
 def test_handler_works_again_after_a_thread_has_ended_with_its_lock():

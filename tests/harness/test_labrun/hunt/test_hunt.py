@@ -49,6 +49,7 @@ def run_hunt(lab: Lab, *args: object) -> tuple[pytest.RunResult, dict[str, Any]]
 # --- findings ---
 
 
+@pytest.mark.quick
 def test_hunt_finds_hidden_bug_and_writes_a_failing_test(lab: Lab) -> None:
     bug = BROKEN / "forgets_its_vote_in_a_crash.py"
     _, record = run_hunt(

@@ -51,7 +51,6 @@ def collected(result: pytest.RunResult) -> list[str]:
 # --- the list ---
 
 
-@pytest.mark.slow
 def test_each_subject_has_one_line(lab: Lab) -> None:
     result = lab.run_as_given(*HUNT)
     subjects = {subject.name: f"{len(subject.scenarios)} passed" for subject in PLANS["2A"].subjects}
@@ -60,7 +59,6 @@ def test_each_subject_has_one_line(lab: Lab) -> None:
     result.assert_outcomes(passed=len(PLANS["2A"].written) + 1)
 
 
-@pytest.mark.slow
 def test_verbose_list_has_each_scenario_with_its_source(lab: Lab) -> None:
     result = lab.run_as_given(
         "-m2A", "--hunt", "-k", f"wins_without_a_silent_peer or {FAILING}", "--seed=1", "-v", VOTES_TWICE
@@ -78,14 +76,12 @@ def test_verbose_list_has_each_scenario_with_its_source(lab: Lab) -> None:
     )
 
 
-@pytest.mark.slow
 def test_failure_is_the_next_thing_to_fix_and_ends_the_hunt_before_its_walks(lab: Lab) -> None:
     result = lab.run_as_given(*HUNT, VOTES_TWICE, only(lab, "2A", *TERMS, *VOTES))
     assert rows(result) == {"terms": "2 passed", "votes": "1 FAILED, 2 passed", "walks": "not run"}
     assert "lab: 4 of 5 scenarios pass. Next: votes once in a term (Figure 2, RequestVote)" in result.outlines[-3:]
 
 
-@pytest.mark.slow
 def test_solution_that_cannot_be_loaded_fails_once_and_gets_no_list(lab: Lab) -> None:
     result = lab.run_as_given(*HUNT, f"--raft={lab.solution('def Make(:')}")
     assert (result.parseoutcomes()["failed"], rows(result)) == (1, {})
@@ -110,7 +106,6 @@ def test_list_goes_on_only_for_a_while_after_a_failure(lab: Lab, part: str) -> N
     assert rows(result) == {"votes": "1 FAILED, 2 not run", "election timer": "not run", "walks": "not run"}
 
 
-@pytest.mark.slow
 def test_scenario_that_the_design_rules_out_is_no_mistake(lab: Lab) -> None:
     raft = f"--raft={SOLUTIONS}/right/prevote_by_method.py"
     result = lab.run_as_given(*HUNT, raft, only(lab, "2A", *VOTES), "-v")
@@ -134,7 +129,6 @@ def test_warning_of_the_last_hunt_is_not_called_a_failure(lab: Lab) -> None:
     result.stdout.no_fnmatch_line("*earlier failure*")
 
 
-@pytest.mark.slow
 def test_sweep_without_cases_does_not_stop_the_hunt(lab: Lab) -> None:
     raft = lab.solution(changed(INHERITED, methods="    def Snapshot(self, index, snapshot):\n        pass\n"))
     sweep = only(lab, "2D", "installs_a_snapshot_in_any_state")
@@ -158,7 +152,6 @@ def test_sweeps_share_a_part_of_the_time_and_leave_some_to_the_walks() -> None:
 # --- pytest's options ---
 
 
-@pytest.mark.slow
 def test_part_without_a_hunt_has_only_the_labs_tests(lab: Lab) -> None:
     names = collected(lab.run_as_given("-m2A", "--collect-only", "-q"))
     assert names == ["TestInitialElection2A", "TestReElection2A", "TestManyElections2A"]
@@ -172,7 +165,6 @@ def test_name_selects_one_scenario(lab: Lab, options: tuple[str, ...]) -> None:
     assert rows(result) == {"votes": "1 FAILED"}
 
 
-@pytest.mark.slow
 def test_name_selects_a_students_own_test_before_a_scenario(tmp_path: Path) -> None:
     handout = tmp_path / "lab"
     Handout("2A").make(handout)
@@ -182,7 +174,6 @@ def test_name_selects_a_students_own_test_before_a_scenario(tmp_path: Path) -> N
     assert [line for line in output.splitlines() if "::" in line] == ["tests/test_mine.py::test_elects_one_leader"]
 
 
-@pytest.mark.slow
 def test_option_x_stops_at_the_failure(lab: Lab) -> None:
     result = lab.run_as_given(*HUNT, VOTES_TWICE, only(lab, "2A", *TERMS, *VOTES), "-x")
     result.assert_outcomes(passed=2, failed=1)
@@ -199,14 +190,12 @@ def test_option_lf_repeats_only_the_failed_scenario(lab: Lab, options: tuple[str
     assert rows(again) == {"votes": "1 FAILED"}
 
 
-@pytest.mark.slow
 def test_workers_of_xdist_share_the_scenarios_and_each_has_walks(lab: Lab) -> None:
     result = lab.run_as_given(*HUNT, "-k", " or ".join([*TERMS, *VOTES, "TestHunt"]), "-n2")
     result.assert_outcomes(passed=5 + 2)
     assert list(rows(result).items()) == [("terms", "2 passed"), ("votes", "3 passed"), ("walks", "4 passed")]
 
 
-@pytest.mark.slow
 def test_editor_lists_the_scenarios_and_runs_one(tmp_path: Path) -> None:
     handout = tmp_path / "lab"
     Handout("2A").make(handout)

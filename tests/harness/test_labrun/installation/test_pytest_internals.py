@@ -6,6 +6,8 @@ import pytest
 
 from labrun.installation.pytest_internals import options_of
 
+pytestmark = pytest.mark.quick
+
 
 class Flag(argparse.Action):
     def __init__(self, option_strings, dest, **arguments):

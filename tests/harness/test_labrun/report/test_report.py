@@ -149,6 +149,7 @@ def test_solution_that_does_not_load_is_recorded(lab: Lab) -> None:
     assert trial["seconds"] is None
 
 
+@pytest.mark.quick
 def test_record_of_an_earlier_release_gets_its_findings_from_the_public_fields() -> None:
     found = [
         StoredFinding("two votes", "proved", "", "it voted twice", found_by="rules", cost="points"),
@@ -164,6 +165,7 @@ def test_record_of_an_earlier_release_gets_its_findings_from_the_public_fields()
     assert len(record.printed_warnings) == 3
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("has_findings", [True, False], ids=["as written", "without all_findings"])
 def test_record_of_release_1_12_keeps_its_failure_and_its_causes(has_findings: bool) -> None:
     """In release 1.12, `all_findings` has the causes, and only the documented fields have the failure."""

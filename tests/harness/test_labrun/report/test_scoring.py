@@ -6,6 +6,8 @@ from labgrade.base.policy import Grading
 from labrun.record import Record
 from labrun.report.scoring import Counted, Scoring, cost_of_hunt
 
+pytestmark = pytest.mark.quick
+
 
 def records(*passed: bool, warnings: tuple[str, ...] = ()) -> list[Record]:
     return [

@@ -10,6 +10,8 @@ from labrun.report.sections import fit_failure, rows_of
 from labrun.report.sentences import count_rows, wrap
 from labrun.report.stored_finding import NO_FAILURE, Excerpt, Note, ShownCode, Statement, StoredFinding
 
+pytestmark = pytest.mark.quick
+
 WORDS = " ".join(f"word{n}" for n in range(30))
 
 

@@ -10,7 +10,30 @@ import pytest
 from conftest import REPOSITORY
 from screens import STORED, Failure
 
+pytestmark = pytest.mark.quick
+
 FILES = {file.stem: file for file in sorted(STORED.glob("*.txt"))}
+
+SLOWEST = """
+    configuration-fetched-but-not-applied exception-after-a-wrong-step fact-calls-itself fact-change-outside-the-log
+    fact-loop-takes-the-lock-twice fact-slow-service fact-snapshot-does-not-return hang-after-a-shutdown
+    harmless-change-and-a-waiting-handler harmless-shared-dict harmless-undeclared-field
+    helper-hides-the-missing-notify index-too-large install-turned-away log-not-trimmed no-heartbeats
+    none-after-kill none-in-a-command poller-ends raft-Start-2 raft-accepts_leader-2 raft-consider raft-consider-3
+    raft-is_majority raft-next_message raft-observe raft-observe-keeps-vote raft-send_entries raft-take_entries
+    raft-take_entries-2 raft-take_entries-4 raft-tick raft-time_out remedy-any reply-taken-for-a-refusal
+    sender-misses-the-leader sends-without-pause service-Append service-do service-do-2 service-do-3 service-execute
+    service-execute-2 service-forgets-writes service-init service-init-2 service-run service-run-2
+    shard-without-a-source shardctrler-applier shardctrler-applier-2 shardctrler-call shardctrler-fills-in-later
+    shardctrler-move-in-place shardctrler-old-query shardctrler-rebalance shardctrler-submit shardctrler-wrong-move
+    shardkv-applier shardkv-call shardkv-changeConfig shardkv-changeConfig-3 shardkv-executeClientOp
+    shardkv-numbers-per-shard shardkv-submit slip-called-target slip-late-binding slip-unrelated
+    slip-unstarted-thread slip-unused-local slip-without-effect snapshot-fails-its-guard
+    snapshot-taken-for-a-command source-of-a-message source-of-a-missing-shard source-of-a-snapshot-term
+    stall-between-two-sections stall-without-a-suspect unsaved-snapshot-without-a-restart vote-with-a-local-variable
+    wrong-number-in-a-request wrong-number-in-a-transfer
+""".split()  # noqa: SIM905
+"""These screens each take about a second of CPU time or more, so they run only before a release."""
 
 SWITCH_OFF = """
 import pkgutil
@@ -45,8 +68,14 @@ def nothing_for(function):
     return "None" if result.endswith("None") else f"{result.partition('[')[0]}()"
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("name", FILES)
+def screens():
+    first, *others = FILES
+    yield first
+    for name in others:
+        yield pytest.param(name, marks=pytest.mark.release if name in SLOWEST else pytest.mark.ci)
+
+
+@pytest.mark.parametrize("name", list(screens()))
 def test_last_screen_is_the_stored_one(name):
     stored = Failure.read(FILES[name])
     assert stored.screen
@@ -55,10 +84,10 @@ def test_last_screen_is_the_stored_one(name):
     )
 
 
-def test_each_heuristic_names_a_stored_screen():
+def test_each_named_screen_is_stored():
     named = {case.values[2] for case in heuristics()}
     assert named
-    assert named <= set(FILES)
+    assert named | set(SLOWEST) <= set(FILES)
 
 
 @pytest.mark.slow

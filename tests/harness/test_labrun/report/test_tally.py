@@ -6,6 +6,8 @@ from labrun.record import Record
 from labrun.report.scoring import Counted
 from labrun.report.tally import Tally, verdict_of
 
+pytestmark = pytest.mark.quick
+
 PASSED = Record(nodeid="", test="TestX2A", trial=0, seed=0, mode="virtual", outcome="passed")
 FAILED = PASSED.changed(outcome="failed", cause="lab")
 

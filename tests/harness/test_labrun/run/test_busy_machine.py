@@ -21,7 +21,7 @@ from labwatch import Journal
 from raft.config import LabFailure
 from support.solutions import solutions
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 NO_LEADER = LabFailure("expected one leader, got none", kind="no election")
 TERMS = LabFailure("servers disagree on term")
@@ -191,6 +191,7 @@ def TestFails2A(make_config, real_runs):
 """
 
 
+@pytest.mark.ci
 def test_single_trial_names_the_machine_and_the_remedy(lab: Lab) -> None:
     lab.solution(PINGS, "mine.py")
     result = lab.run_quick("--raft=mine.py", source=FAILS_WHILE_STANDING_STILL)
@@ -230,6 +231,7 @@ def test_failure_stands_if_virtual_time_shows_it_too(lab: Lab, option: str) -> N
     assert (record.cause, record.message, record.excused) == ("lab", "no leader", ())
 
 
+@pytest.mark.ci
 def test_virtual_time_confirms_a_failed_subtest(lab: Lab) -> None:
     lab.solution(PINGS, "mine.py")
     source = FAILS_WHILE_STANDING_STILL.replace("if real_runs[-1]", "with subtests.test()")

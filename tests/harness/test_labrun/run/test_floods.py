@@ -11,6 +11,8 @@ from support.paths import BROKEN
 from support.raft_hunts import walk
 from support.solutions import solutions
 
+pytestmark = pytest.mark.quick
+
 FLOODING_RAFT = BROKEN / "sends_without_pause.py"
 CONTROLLER, GROUP, OTHER_GROUP = range(3), range(3, 6), range(6, 9)
 
@@ -117,13 +119,14 @@ def test_repetitions_count_only_after_a_stall_and_a_delay_of_a_service():
     assert cluster.failures
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_hunt_ends_a_flood():
     outcome = execute(Target(solutions(FLOODING_RAFT), "2A"), walk("sleep(5)"), 1)
     assert "repeats the same AppendEntries without a pause" in outcome.message
     assert outcome.kind[0] == "duty"
 
 
+@pytest.mark.ci
 def test_leader_may_repeat_a_call_whose_reply_is_lost(lab):
     call = 'if not self.peers[peer].Call("Raft.AppendEntries", args, reply):\n            return'
     loop = """while not self.peers[peer].Call("Raft.AppendEntries", args, reply):
@@ -150,6 +153,7 @@ def test_flood_of_refusals_is_not_blamed_on_the_elections_of_its_scenario(lab, s
     result.stdout.fnmatch_lines(["*first failure*", "*without a pause*", cause])
 
 
+@pytest.mark.ci
 def test_hunt_names_a_flood_at_once_and_its_saved_scenario_fails_too(lab):
     result = lab.run_as_given("-m2A", f"--raft={FLOODING_RAFT}", "--hunt=1x", "--seed=1", "-x")
     result.stdout.fnmatch_lines(

@@ -11,6 +11,8 @@ import pytest
 from labrun.record import Record
 from labrun.run.trial_id import TrialId, choose_names, function_in
 
+pytestmark = pytest.mark.quick
+
 FILES = ["test_a.py", "test_b.py", "more/test_a.py", "/elsewhere/test_a.py"]
 CASES = ["", "[3]", "[]", "[a b]", "[a/b]", "[../..]", "[x::y]", "[[1]]", "[\\xe9]", f"[{'long' * 99}]"]
 EVERY_TEST = [

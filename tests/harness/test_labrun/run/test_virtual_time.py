@@ -172,7 +172,7 @@ def test_crash_in_a_low_level_thread_gives_a_warning(lab: Lab) -> None:
     result.stdout.fnmatch_lines(["*RuntimeWarning: Exception ignored in a thread*", "*ZeroDivisionError*"])
 
 
-@pytest.mark.parametrize("how", ["--sim", pytest.param("--sim --isolate", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("how", ["--sim", pytest.param("--sim --isolate", marks=pytest.mark.release)])
 def test_threads_running_after_kill_get_one_warning_for_their_line(lab: Lab, how: str) -> None:
     lab.solution(
         changed(

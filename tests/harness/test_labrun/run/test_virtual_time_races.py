@@ -228,6 +228,7 @@ RACY = {
 }
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("bug", RACY)
 @pytest.mark.filterwarnings("ignore")
 def test_race_is_reported_at_its_lines(tmp_path: Path, bug: str) -> None:
@@ -272,6 +273,7 @@ def test_removed_lock_in_reference_raft_is_reported(tmp_path: Path, function: st
     assert races(tmp_path, NEEDED[function], 1)
 
 
+@pytest.mark.quick
 def test_race_report_shows_accesses_locks_and_advice(lab: Lab) -> None:
     lab.solution(
         changed(
@@ -317,6 +319,7 @@ def test_race_report_shows_accesses_locks_and_advice(lab: Lab) -> None:
     assert "Raft.GetState calls Raft.leads without the lock: take it in Raft.GetState." in race
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("call_writes", [False, True])
 def test_report_does_not_advise_to_hold_a_lock_during_a_call(call_writes: bool) -> None:
     place = ProgramLine("raft.py", 1, "Raft.send")
@@ -328,6 +331,7 @@ def test_report_does_not_advise_to_hold_a_lock_during_a_call(call_writes: bool) 
     assert "Take the lock" not in report
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize(
     ("variable", "locks", "advice"),
     [
@@ -416,6 +420,7 @@ def test_harness_has_no_race(monkeypatch: pytest.MonkeyPatch, test: str) -> None
     assert {race.variable for race in found} <= in_one_step
 
 
+@pytest.mark.quick
 def test_reports_name_servers_with_slots() -> None:
     class Raft:
         __slots__ = ("me",)
@@ -476,6 +481,7 @@ def boot(self):
 """
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("case", RACING_LOCALS)
 def test_advice_does_not_make_the_solution_worse(case, tmp_path):
     body, advice = RACING_LOCALS[case]

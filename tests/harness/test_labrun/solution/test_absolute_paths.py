@@ -6,6 +6,8 @@ from labrun.solution.absolute_paths import absolute_paths
 from support.changes import INHERITED, write_raft
 from support.solutions import solutions
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("expression", "lines"),

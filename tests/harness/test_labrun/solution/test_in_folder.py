@@ -12,7 +12,7 @@ from labrun.solution.in_folder import Folder
 from labrun.solution.load import loaded
 from labrun.solution.locate import SolutionError, find
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 MAKE = "def Make(*args): return 1\n"
 
@@ -83,6 +83,7 @@ def test_folder_without_a_single_raft_is_explained(tmp_path: Path, files: dict[s
         pass
 
 
+@pytest.mark.ci
 def test_header_names_a_raft_with_an_unusual_name(lab: Lab) -> None:
     lab.solution(MAKE, "folder/ada.py")
     lab.run_quick("--raft=folder", "--collect-only").stdout.fnmatch_lines(["lab: --raft folder *; the Raft is ada.py"])

@@ -21,6 +21,8 @@ from support.course.grading import grades_of
 from support.course.shard_pieces import ONE_JOIN, RAFT, all_pieces, piece, with_package_imports
 from support.course.submissions import folder, zipped
 
+pytestmark = pytest.mark.quick
+
 BAD_CLERK = "\n\nClerk.Append = Clerk.Put\n"
 LAYOUTS = {
     "usual": ({**all_pieces(), **piece("kvraft", "kvraft")}, "shardctrler", "shardkv"),
@@ -52,7 +54,7 @@ def test_service_of_lab_3_is_found_among_the_pieces_of_lab_4(tmp_path: Path) -> 
     assert graded_folder(SERVICE, tmp_path) == "c"
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_own_work_is_preferred_to_the_skeleton_in_a_whole_handout(tmp_path: Path) -> None:
     Handout("4B", harness=False).make(tmp_path)
     assert graded_folder(SHARDED_SERVICE, tmp_path) == "shardkv"
@@ -91,6 +93,7 @@ def test_one_folder_has_all_pieces_and_they_import_each_other(lab: Lab, how: str
     result.stdout.fnmatch_lines(["lab: --raft mine *"])
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "--trials=1"])
 def test_import_from_lab_3_is_refused(lab: Lab, how: str) -> None:
@@ -121,7 +124,7 @@ def test_verdict_about_three_pieces(failing: tuple, verdict: str) -> None:
     assert compare_pieces(SHARDED_LAB, lambda piece: 7 if piece in failing else None).startswith(verdict)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_class_is_graded_and_explained(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

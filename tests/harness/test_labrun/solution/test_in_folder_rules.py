@@ -10,6 +10,8 @@ from conftest import REPOSITORY
 from labrun.labs import PIECES
 from labrun.solution.in_folder import Folder, TooMuchSource
 
+pytestmark = pytest.mark.quick
+
 RAFT, SERVICE, CONTROLLER, SHARDS = PIECES
 SKELETON = (REPOSITORY / "raft/skeleton.py").read_text("utf-8")
 REFERENCE = (REPOSITORY / "raft/raft.py").read_text("utf-8")

@@ -6,7 +6,7 @@ from labrun.labs.kv.description import SERVICE
 from labrun.solution.locate import find
 from labrun.solution.needed_files import files_of_test
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 UNUSED = dict.fromkeys(["timing.py", "core/unused.py", "class.csv", "debug.log", "labgob/__init__.py"], "")
 

@@ -6,6 +6,8 @@ from labrun import HOME
 from labrun.solution.stateless_modules import may_keep_state
 from tools.bench_check.sharing import RACES, SHARED_STATE
 
+pytestmark = pytest.mark.quick
+
 CONSTANTS = """
 import enum, logging, os, time
 from dataclasses import dataclass, field

@@ -6,6 +6,8 @@ from labgrade.base import policy
 from labgrade.base.errors import GradingError
 from labrun.labs.own import LabError, own_lab_in
 
+pytestmark = pytest.mark.quick
+
 TEXTS = {
     "arrays": ("x = " + "[" * 5000 + "]" * 5000, "nests values"),
     "tables": ("x = " + "{x = " * 30 + "1" + "}" * 30, "nests values"),

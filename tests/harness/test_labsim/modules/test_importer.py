@@ -30,7 +30,7 @@ import labsim
 from labsim import SimulationError, World
 from labsim.modules import dataclass_cache
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 
 @pytest.fixture
@@ -458,7 +458,7 @@ for watch in (None, lambda path: True):
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_world_works_without_posix_modules(tmp_path: Path) -> None:
     (tmp_path / "program.py").write_text(
         dedent("""

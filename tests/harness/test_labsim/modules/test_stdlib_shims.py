@@ -18,6 +18,8 @@ import pytest
 
 from labsim import SimulationError, World
 
+pytestmark = pytest.mark.quick
+
 MODULES = [
     "test_queue",
     "test_sched",

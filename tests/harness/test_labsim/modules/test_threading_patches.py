@@ -10,6 +10,8 @@ import pytest
 from labsim import World
 from test_labsim.modules import threading_snippets
 
+pytestmark = pytest.mark.quick
+
 FILE = Path(threading_snippets.__file__)
 
 

@@ -13,6 +13,8 @@ from labsim import World
 from labsim.race import deep_reads
 from labsim.race.access_history import Variable
 
+pytestmark = pytest.mark.quick
+
 PROGRAM = """
 import operator, random, threading, time
 from dataclasses import dataclass
@@ -115,6 +117,7 @@ def run(folder: Path, function: str, *args: Any) -> list[Any]:
     return races
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("careless", [0, 0.1, 0.6])  # the share of steps without the lock
 def test_blocks_give_the_races_of_a_full_walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, careless: float) -> None:

@@ -15,6 +15,8 @@ import pytest
 from labsim import World
 from labsim.race.report import Race, RacingAccess, group_by_line
 
+pytestmark = pytest.mark.quick
+
 SEEDS = 4  # enough for each of two threads to come first
 
 Find = Callable[..., list[Race]]
@@ -1068,6 +1070,7 @@ def _conflict(one: tuple[str, str, object], other: tuple[str, str, object]) -> b
     return part == other_part or (part != "structure" != other_part and "all" in (part, other_part))
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("schedule", ["random", "pct"])
 def test_races_in_random_programs_match_the_definition(tmp_path: Path, schedule: Any) -> None:
@@ -1110,7 +1113,7 @@ def test_race_in_iterable_of_a_comprehension_is_found(find: Find) -> None:
     assert "table[1]" in race.first.source == race.second.source
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_detector_forgets_deleted_objects(find: Find, tmp_path: Path) -> None:
     """The program creates thousands of messages, of types with and without weak references."""
     source = """

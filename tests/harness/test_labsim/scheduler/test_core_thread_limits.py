@@ -6,6 +6,8 @@ from labsim import World
 from labsim.errors import Spin
 from labsim.scheduler import core
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture(autouse=True)
 def _low_limits(monkeypatch):

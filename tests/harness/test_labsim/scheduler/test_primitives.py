@@ -29,7 +29,7 @@ import pytest
 
 from labsim import World
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 BEHAVIOURS: list[Callable[[], None]] = []
 

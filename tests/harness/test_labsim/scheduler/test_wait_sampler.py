@@ -6,6 +6,8 @@ import pytest
 
 from labsim import Deadlock, World
 
+pytestmark = pytest.mark.quick
+
 PROGRAM = """
 import threading, time
 

@@ -16,6 +16,8 @@ from support.fake_trial import FakeTrial
 from support.paths import SOLUTIONS
 from tools.correct_rafts import plain_raft
 
+pytestmark = pytest.mark.quick
+
 SERVER = """
 class Server:
     def __init__(self):

@@ -18,6 +18,8 @@ from labwatch.source import Source
 from support.diagnosis import explain_model, texts_of
 from support.fake_raft_trial import FakeTrial
 
+pytestmark = pytest.mark.quick
+
 GENERAL = "labwatch.detectors"
 OF_LABS = [
     f"labrun.labs.{folder.parent.name}.diagnoses" for folder in sorted(REPOSITORY.glob("labrun/labs/*/diagnoses"))

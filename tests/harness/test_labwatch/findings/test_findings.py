@@ -39,7 +39,7 @@ from support.diagnosis import diagnose, explain_model, kinds_of, read, texts_of
 from support.fake_raft_trial import FakeTrial, PlainReply, appending
 from support.paths import SOLUTIONS
 
-pytestmark = pytest.mark.filterwarnings("ignore")
+pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("ignore")]
 
 
 def finds(kind, family, explains=(), **fields):

@@ -15,6 +15,8 @@ from labrpc.harness.stacks.source_files import parse
 from labwatch.source import Source, code_patterns
 from labwatch.source.code import Code
 
+pytestmark = pytest.mark.quick
+
 
 def write(path, text):
     path.parent.mkdir(parents=True, exist_ok=True)

@@ -11,6 +11,8 @@ import pytest
 from labsim.race.instrument import instrument_tree
 from labwatch.state.instrument import add_hooks
 
+pytestmark = pytest.mark.quick
+
 STATEMENTS = [
     """
 match self.role:

@@ -30,6 +30,8 @@ from labwatch.state.values import PRESENT, Opaque, path_text
 from support.paths import SOLUTIONS
 from support.virtual_trials import run_failing, run_or_raise, trial_of
 
+pytestmark = pytest.mark.quick
+
 SERVER = Owner("server", 0, 1)
 
 PROGRAM = """\
@@ -339,9 +341,9 @@ def failed_and_repeated(raft: Path, test: str) -> TrialResult:
     [
         ("raft/raft.py", "TestPersist32C", None),
         ("raft/raft.py", "TestBasicAgree2B", 0.02),
-        pytest.param("raft/raft.py", "TestSnapshotRPC3B", None, marks=pytest.mark.slow),
+        pytest.param("raft/raft.py", "TestSnapshotRPC3B", None, marks=pytest.mark.release),
         *(
-            pytest.param(file, "TestSnapshotInit2D", 0.02, marks=pytest.mark.slow, id=file.stem)
+            pytest.param(file, "TestSnapshotInit2D", 0.02, marks=pytest.mark.release, id=file.stem)
             for file in sorted((SOLUTIONS / "styles").glob("*.py"))
         ),
     ],
@@ -359,6 +361,7 @@ def test_recorded_run_has_the_same_events(raft: Path | str, test: str, race_shar
     assert traces[0] == traces[1]
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("race_share", [None, 0.02])
 def test_voters_in_a_defaultdict_and_the_lines_that_ran_are_recorded(tmp_path, race_share):
@@ -376,7 +379,7 @@ def test_voters_in_a_defaultdict_and_the_lines_that_ran_are_recorded(tmp_path, r
     assert [source.has_run(source.head(name)) for name in ("RequestVote", "InstallSnapshot")] == [True, False]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_long_trial_is_recorded_only_before_its_failure(monkeypatch: pytest.MonkeyPatch) -> None:
     raft = SOLUTIONS / "broken/half_the_votes_are_enough.py"
     whole: Recording = failed_and_repeated(raft, "TestReElection2A").recording

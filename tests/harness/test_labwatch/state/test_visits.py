@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.findings.same_visit import in_same_visit
 
 from .test_recorder import Program
+
+pytestmark = pytest.mark.quick
 
 
 def facts_of(folder, body, calls=1):

@@ -9,6 +9,8 @@ from labwatch.picture import page
 from labwatch.views.text_timeline import columns
 from support.pictures import PictureTrial, page_data, three_groups
 
+pytestmark = pytest.mark.quick
+
 
 def test_each_group_has_its_own_elections_even_without_the_beginning_of_the_journal():
     header, *events = three_groups().lines()

@@ -13,6 +13,8 @@ from labwatch.views.text_timeline import columns
 from support import browser
 from support.fake_trial import FakeTrial
 
+pytestmark = pytest.mark.quick
+
 OF_RAFT = re.compile(r"raft|paper|leader|follower|candida|\bterm|\blogs?\b|heartbeat|\bvote|applied", re.IGNORECASE)
 
 

@@ -17,6 +17,8 @@ from labwatch.views import text_timeline
 from labwatch.views.text_timeline import AlarmRow, painted
 from support.fake_trial import FakeTrial
 
+pytestmark = pytest.mark.quick
+
 columns = functools.partial(text_timeline.columns, narrator=RaftNarrator)
 
 

@@ -113,6 +113,7 @@ def test_wrong_use_says_what_to_write(lab: Lab, options: str, advice: str) -> No
     assert re.search(f"--watch .*{re.escape(advice)}", result.stderr.str())
 
 
+@pytest.mark.quick
 def test_path_selects_changes_inside_objects_and_of_the_objects_around() -> None:
     def peers(*matches: int) -> dict[int, Object]:
         return {n: Object("Peer", {"match": match, "next": match + 1}) for n, match in enumerate(matches)}
@@ -136,6 +137,7 @@ def test_path_selects_changes_inside_objects_and_of_the_objects_around() -> None
     ]
 
 
+@pytest.mark.quick
 def test_restart_has_a_line() -> None:
     changes = [change(1, "term", 0), change(2, "term", 3, 0), change(3, "term", 0, incarnation=2)]
     assert watched(changes, "term") == ["term = 0", "term: 0 -> 3", "starts again", "term = 0"]

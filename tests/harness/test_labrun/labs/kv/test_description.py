@@ -27,7 +27,7 @@ def TestStore3A(make_config):
 HOWS = [
     "--trials=1",
     "--sim",
-    *(pytest.param(how, marks=pytest.mark.slow) for how in ("--isolate", "--isolate --sim")),
+    *(pytest.param(how, marks=pytest.mark.release) for how in ("--isolate", "--isolate --sim")),
 ]
 
 

@@ -17,7 +17,7 @@ from support.observed_trial import observe_trial
 from support.paths import SOLUTIONS
 from support.virtual_trials import inspected
 
-pytestmark = pytest.mark.filterwarnings("ignore")
+pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("ignore")]
 
 GROUP_COMMIT = (SOLUTIONS / "right/group_commit.py").read_text()
 
@@ -149,7 +149,7 @@ TRANSLATED = """
 """
 
 
-@pytest.mark.parametrize("of_snapshots", [1, pytest.param(0, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("of_snapshots", [1, pytest.param(0, marks=pytest.mark.release)])
 def test_snapshots_may_count_as_entries_do_or_as_the_service_does(tmp_path: Path, of_snapshots: int) -> None:
     shifts = {"PrevLogIndex": 1, "LeaderCommit": 1, "LastIncludedIndex": of_snapshots}
     source = changed(INHERITED, methods=TRANSLATED, top=TRANSLATING.format(shifts=shifts))
@@ -193,7 +193,7 @@ def test_success_may_acknowledge_less_than_was_sent(tmp_path: Path, design: str)
     assert (run.failure, run.monitor.broken, run.monitor.warnings, run.monitor.unchecked) == (None, [], [], unchecked)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_reply_must_not_say_that_more_is_saved(tmp_path: Path) -> None:
     raft = write_raft(tmp_path, changed(GROUP_COMMIT, {SAYS: "min(self.saved + 1, self.agreed)"}))
     assert "entry not saved" in observe_trial(raft, "TestUnreliableAgree2C", 1).rules
@@ -239,6 +239,7 @@ MATCH_FROM_0 = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("edits", "texts"),

@@ -22,7 +22,7 @@ from support.renamed_messages import PAPER, Naming
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft
 
-pytestmark = pytest.mark.filterwarnings("ignore")
+pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("ignore")]
 
 REFERENCE = REPOSITORY / "raft/raft.py"
 
@@ -143,7 +143,7 @@ def test_broken_raft_breaks_the_same_rules_under_any_names(naming: str, bug: str
     assert checked(NAMINGS[naming].rename(events)).broken == checked(events).broken != []
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_each_field_is_recognised_as_itself() -> None:
     found = recognise(TERSE.rename(recorded(REFERENCE, "TestSnapshotInstallCrash2D")))
     for paper, method in TERSE.methods.items():

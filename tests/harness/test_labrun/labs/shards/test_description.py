@@ -99,7 +99,6 @@ def test_own_lab_4_stays_in_an_updated_handout(tmp_path: Path) -> None:
 # --- optional tests ---
 
 
-@pytest.mark.slow
 def test_only_challenges_with_points_are_graded(tmp_path: Path) -> None:
     grading = Grading(parts="4B", points={"TestChallenge1Delete": 5})
     tests = collect(grading)
@@ -123,7 +122,7 @@ def test_check_leaves_out_a_challenge_unless_it_is_named(lab: Lab, keyword: str,
 # --- a course's own lab 4 ---
 
 
-@pytest.mark.parametrize("how", ["--sim", pytest.param("--isolate", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("how", ["--sim", pytest.param("--isolate", marks=pytest.mark.release)])
 def test_course_keeps_its_modules_markers_and_names(lab: Lab, how: str) -> None:
     folder(lab.pytester.path, {"test_shards.py": OWN_LAB_4, **OWN_MODULES})
     done = run_module("pytest", "-m", "4A", "-W", "error::pytest.PytestWarning", how)

@@ -14,6 +14,8 @@ from shardctrler._harness.client import ControllerOperation
 from shardctrler.api import Config
 from support.pictures import PictureTrial, page_data
 
+pytestmark = pytest.mark.quick
+
 HALVES = [100] * 5 + [101] * 5
 MOVES = """
 import pytest

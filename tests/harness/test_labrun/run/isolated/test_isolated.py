@@ -39,7 +39,7 @@ from labrun.solution.solutions import Solutions
 from raft.config import LabFailure, Trial
 from support.virtual_trials import run_failing, run_or_raise
 
-pytestmark = needs_fork
+pytestmark = [pytest.mark.quick, needs_fork]
 
 SERVER = """
 import gc, os, random, signal, socket, sys, threading, time
@@ -889,6 +889,7 @@ def test_server_process_that_ignores_signals_is_killed(servers: Servers, tmp_pat
             os.kill(int((tmp_path / f"pid{i}").read_text()), 0)
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("blow", ["SIGKILL", "SIGSTOP"])
 def test_killed_or_stopped_fork_server_is_replaced(
@@ -1084,6 +1085,7 @@ def test_state_that_servers_share_is_found(tmp_path: Path, what: str) -> None:
     assert re.match(rf"raft.py:\d+: {what}", line)
 
 
+@pytest.mark.ci
 def test_isolated_failure_shows_shared_state_and_repeat_command(lab: Lab) -> None:
     what = next(iter(SHARING))
     write_sharing_raft(lab.pytester.path, what)

@@ -34,7 +34,7 @@ from labsim.scheduler.core import SECOND
 from raft.config import LabFailure
 from support.virtual_trials import run_or_raise
 
-pytestmark = needs_fork
+pytestmark = [pytest.mark.quick, needs_fork]
 
 SHIPPED = REPOSITORY / "raft/raft.py"
 SERVER = """
@@ -118,6 +118,7 @@ def Make(*args):
 # --- the same results as in one process ------------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_same_seed_prints_the_same_lines_in_every_run(lab: Lab) -> None:
     def lines() -> list[str]:
         result = lab.run("-k", "TestReElection2A", "--sim", "--isolate", "--seed", "7", "--raft", SHIPPED)
@@ -319,7 +320,7 @@ def garbage(data):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.filterwarnings("ignore:server . thread .* still runs")
 @pytest.mark.parametrize("what", FAILURES)
 def test_misbehaving_server_fails_its_trial_and_is_named(run: Run, what: str, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -416,7 +417,7 @@ def test_imports_are_read_as_python_does(tmp_path: Path, source: str, names: lis
     assert locate.find("mine.py", tmp_path).modules()[1:] == [tmp_path / name for name in names]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_files_that_import_very_much_are_found_quickly(tmp_path: Path) -> None:
     names = [f"n{i}" for i in range(200)]
     for name in ("raft", *names):
@@ -427,7 +428,7 @@ def test_files_that_import_very_much_are_found_quickly(tmp_path: Path) -> None:
     assert time.process_time() - start < 5
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_compiling_before_the_servers_start_is_limited_and_writes_no_files(
     run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

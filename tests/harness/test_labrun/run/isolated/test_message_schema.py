@@ -15,6 +15,8 @@ from labrun.labs.raft.model.message_fields import Fields
 from labrun.run.isolated.protocol import frames as wire
 from labrun.run.isolated.protocol.message_schema import declare, stand_in
 
+pytestmark = pytest.mark.quick
+
 
 class Colour(enum.Enum):
     RED = 1

@@ -19,7 +19,7 @@ from labrpc.harness.stacks.frames import copy_frames
 from labrun.run.watchers import busy_loops
 from labrun.run.watchers.busy_loops import MIN_SAMPLES, MIN_STARTING, BusyLoop, BusyLoopSampler, loop_around
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 PROGRAM = """\
 import time
@@ -193,6 +193,7 @@ real_time.noted_standstills = lambda: contextlib.nullcontext([(time.monotonic() 
 """
 
 
+@pytest.mark.ci
 def test_busy_loop_is_blamed_instead_of_the_machine(lab: Lab) -> None:
     lab.solution(SPINS, "mine.py")
     result = lab.run_quick("--raft=mine.py", source=STANDS_STILL + UNTIL_FOUND)
@@ -201,7 +202,7 @@ def test_busy_loop_is_blamed_instead_of_the_machine(lab: Lab) -> None:
     assert "too busy" not in result.stdout.str()
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.skipif(sys.platform == "win32", reason="--isolate needs fork")
 def test_isolated_server_reports_its_loop_in_virtual_time_and_the_failure_is_costly(lab: Lab) -> None:
     lab.solution(SPINS, "mine.py")
@@ -224,6 +225,7 @@ def TestWaits2A(make_config):
 """
 
 
+@pytest.mark.ci
 def test_no_stack_is_read_in_a_healthy_trial(lab: Lab) -> None:
     lab.solution(SPINS.replace("self.due = not self.dead", "threading.Event().wait(0.05)"), "mine.py")
     lab.run_quick("--raft=mine.py", source=READS_NO_FRAMES).assert_outcomes(passed=1)

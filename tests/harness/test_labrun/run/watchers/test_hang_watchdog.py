@@ -20,7 +20,7 @@ from raft.config import Config, LabFailure
 from support.solutions import solutions
 from support.virtual_trials import run_or_raise
 
-pytestmark = pytest.mark.platform
+pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 SOLUTION = """
 import threading, time
@@ -261,6 +261,7 @@ def test_time_at_a_debugger_prompt_does_not_count(run: Run, monkeypatch: pytest.
     assert next(looks) > 50
 
 
+@pytest.mark.ci
 def test_loop_of_the_test_ends_after_the_time_limit(lab) -> None:
     source = """
 import time

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from support.changes import INHERITED, changed, write_raft
 from support.virtual_trials import run_or_raise, trial_of
+
+pytestmark = pytest.mark.quick
 
 SLEEPER = """
 def boot(self):
@@ -45,6 +49,7 @@ def test_lock_that_only_the_solutions_own_threads_need_may_be_held(tmp_path):
     assert result.seen.locked_sleep is None
 
 
+@pytest.mark.ci
 def test_warning_costs_no_points(lab):
     lab.solution(changed(INHERITED, methods=SLEEPER.format("mu")))
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "--sim", "--report", "out")

@@ -19,6 +19,7 @@ def two_votes(lab: Lab, *options: str) -> tuple[pytest.RunResult, dict[str, Any]
     return result, json.loads((lab.pytester.path / "out/results.json").read_text())["trials"][0]
 
 
+@pytest.mark.quick
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["--paper", "--paper-rules=fail -n1"])
 def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: str) -> None:

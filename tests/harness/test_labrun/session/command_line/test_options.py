@@ -38,6 +38,7 @@ def configure(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Con
 # --- what is printed ---
 
 
+@pytest.mark.quick
 @pytest.mark.slow
 @pytest.mark.parametrize("args", [[], ["-n", "1"], ["-q"], ["-s"]], ids=["plain", "xdist", "quiet", "uncaptured"])
 def test_single_trial_prints_the_labs_lines(lab: Lab, args: list[str]) -> None:

@@ -102,7 +102,7 @@ def test_fails(make_config, runs):
 """
 
 
-@pytest.mark.parametrize("option", ["-q", "--sim", pytest.param("-n1", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("option", ["-q", "--sim", pytest.param("-n1", marks=pytest.mark.release)])
 @pytest.mark.parametrize("trouble", ["raise KeyboardInterrupt", "pytest.skip()"])
 def test_trouble_in_a_hidden_run_loses_no_failure(lab, option, trouble):
     source = HIDDEN_RUN.replace("IN_HIDDEN_RUN", trouble)

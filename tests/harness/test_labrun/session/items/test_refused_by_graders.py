@@ -90,6 +90,7 @@ HARMLESS = {
 }
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("name", [*USED, *HARMLESS])
 def test_only_variables_that_can_affect_a_server_are_used(tmp_path: Path, name: str) -> None:
     (tmp_path / "raft.py").write_text((USED | HARMLESS)[name])
@@ -97,6 +98,7 @@ def test_only_variables_that_can_affect_a_server_are_used(tmp_path: Path, name: 
     assert (len(shared(found)), len(shared(found, only_used=True))) == (1, int(name in USED))
 
 
+@pytest.mark.quick
 def test_variable_in_an_imported_module_is_found(tmp_path: Path) -> None:
     (tmp_path / "raft.py").write_text("import storage")
     (tmp_path / "storage.py").write_text(USED["registry"])
@@ -104,6 +106,7 @@ def test_variable_in_an_imported_module_is_found(tmp_path: Path) -> None:
     assert line.startswith("storage.py:1: the global servers")
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize(
     ("source", "is_named"),
     [

@@ -13,6 +13,8 @@ from labrun.report.mistakes import failures_by_mistake
 from labrun.report.trials_table import repeat_lines
 from support.changes import INHERITED, changed
 
+pytestmark = pytest.mark.quick
+
 NEVER_APPLIES = "    def applier(self):\n        pass"
 TESTS = """
 import pytest
@@ -99,6 +101,7 @@ def test_one_mistake_gets_one_report_but_scripts_get_all(lab: Lab, options: list
     assert sum(line.startswith("FAILED") for line in result.outlines) == 3
 
 
+@pytest.mark.ci
 def test_watched_fields_are_shown_for_each_failure(lab: Lab) -> None:
     raft = lab.solution(changed(INHERITED, methods=NEVER_APPLIES))
     result = lab.run_quick("--sim", f"--raft={raft}", "--watch=commitIndex", "-k", "One or Other", source=TESTS)

@@ -31,6 +31,8 @@ from support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, Plain
 from support.observed_trial import observe_trial
 from support.paths import BROKEN, SOLUTIONS
 
+pytestmark = pytest.mark.quick
+
 RIGHT = SOLUTIONS / "right"
 
 
@@ -1358,6 +1360,7 @@ TESTS = [
 ]
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("test", TESTS)
@@ -1375,6 +1378,7 @@ UNCHECKED = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize(

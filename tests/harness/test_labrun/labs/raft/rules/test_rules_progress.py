@@ -19,7 +19,7 @@ from support.fake_raft_trial import FakeTrial, PlainReply, appending
 from support.observed_trial import observe_trial
 from support.paths import BROKEN
 
-pytestmark = pytest.mark.filterwarnings("ignore")
+pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("ignore")]
 
 
 @pytest.fixture

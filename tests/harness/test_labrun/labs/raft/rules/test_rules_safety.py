@@ -9,7 +9,7 @@ from support.observed_trial import observe_trial
 from support.paths import BROKEN
 from support.renamed_messages import Naming
 
-pytestmark = pytest.mark.filterwarnings("ignore")
+pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("ignore")]
 
 
 def violations(monitor):

@@ -14,6 +14,8 @@ from support.fake_raft_trial import FakeTrial
 from tools.correct_rafts.variation import Variation, write_raft
 from tools.traps import finding, lab2
 
+pytestmark = pytest.mark.quick
+
 RESTARTS_IN_EACH_TERM = Variation("restarts", first={"observe": "if term > self.currentTerm:\n    self.reset_timer()"})
 
 
@@ -85,6 +87,7 @@ def test_snapshot_must_be_saved_with_its_state(saves, is_warned):
     assert warned(trial) == ["snapshot saved alone"] * is_warned
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["draws-once", "old-leader-resets-timer", "refused-vote-resets-timer"])
 def test_scenario_warns_only_of_the_broken_timer(tmp_path_factory, name):

@@ -9,6 +9,8 @@ import pytest
 from raft.raft import InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
 from support.fake_raft_trial import FakeTrial, PlainReply, appending, apply_snapshot
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def trial() -> FakeTrial:
