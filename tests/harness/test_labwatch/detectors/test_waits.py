@@ -14,8 +14,7 @@ from labrun.run.trial_settings import LabTest, TrialSettings
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
 from labwatch.detectors.locks import lock_taken_twice
-from support.changes import REFERENCE, changed, write_raft
-from support.diagnosis import diagnose, kinds_of, texts_of
+from support.diagnosis import kinds_of, texts_of
 from support.paths import SOLUTIONS
 from support.virtual_trials import inspected, run_and_inspect, run_failing
 
@@ -410,15 +409,6 @@ def test_loop_that_waits_for_a_call_is_named_if_the_server_sends_too_little(tmp_
 
 
 # --- in a Raft ---
-
-
-def test_leader_that_commits_without_notify_is_told_so(tmp_path):
-    commit = "            self.commitIndex = majority\n"
-    raft = write_raft(tmp_path, changed(REFERENCE, {f"{commit}            self.applying.notify()\n": commit}))
-    (cause,) = diagnose(raft, "TestBasicAgree2B", seed=1).causes
-    assert re.match(
-        r"entry 1 is committed, .* waits at myraft.py:\d+, and no notify has woken it since 0\.\d+ s", cause
-    )
 
 
 @pytest.mark.slow

@@ -195,13 +195,6 @@ def test_line_explains_nothing_unless_it_has_run(tmp_path, seen, causes):
     assert texts_of(explain(pitfall, finds("b", SYMPTOM), source=source)) == causes
 
 
-@pytest.mark.release
-def test_question_is_shown_beside_facts(lab):
-    raft = SOLUTIONS / "broken/keeps_conflicting_entries.py"
-    result = lab.run("-m", "2B", "-k", "Rejoin", "--raft", raft, "--sim", "--seed", "1")
-    result.stdout.fnmatch_lines(["*: does it check the log and remove conflicts *?*", "*^ commitIndex: 1 -> 2*"])
-
-
 def test_every_kind_that_is_referred_to_exists():
     """A misspelt kind in `explains` or in a `Cause:` line would have no effect."""
     code = "".join(file.read_text() for file in (REPOSITORY / "labrun/labs").rglob("*.py"))

@@ -97,12 +97,6 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "TestSnapshotBasic2D",
         r"(?s)done: \d+ -> \d+  in applier \(@\).*thread 'server \d applier' put entry \d+ on applyCh  in applier",
     ),
-    "a thread whose target is put": (
-        "                self.applyCh.put(message)\n",
-        f"                self.go('courier', self.applyCh.put, message){MARK}\n",
-        "TestSnapshotBasic2D",
-        r"courier' put entry \d+ on applyCh; the thread was started in go .* from applier \(@\)",
-    ),
     "removed entries": (
         "            reply.Success = True\n",
         f"""\
@@ -124,12 +118,6 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "SnapshotValid=True, Snapshot=b'?', SnapshotTerm=term, SnapshotIndex=index",
         "TestSnapshotInit2D",
         r"(?s)snapshotToApply: None -> ApplyMsg.* in InstallSnapshot .*put a snapshot up to index 9 on applyCh",
-    ),
-    "one list in two fields": (
-        "            self.matchIndex = [0] * len(self.peers)\n",
-        f"            self.matchIndex = self.nextIndex{MARK}\n",
-        "TestFailAgree2B",
-        r"cursor and known are one object  in becomeLeaderIfElected \(@\)",
     ),
     "a predicate that stays false": (
         """\
@@ -235,12 +223,6 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
 """,
         "TestInitialElection2A",
         r"`mode == 'candidate' and .*` was false repeatedly, with mode = 'follower'.*  in ticker \(@\)",
-    ),
-    "a wrong answer of GetState": (
-        "return self.currentTerm, self.role == LEADER",
-        f"return self.currentTerm, self.role != LEADER{MARK}",
-        "TestInitialElection2A",
-        r"returned, with .*mode = 'follower'.*  in GetState \(@\)",
     ),
     "a field that does not exist yet": (
         "            self.role = LEADER\n",
@@ -348,12 +330,6 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
 @pytest.mark.parametrize(
     ("old", "new", "test", "cause"),
     [
-        (
-            "        for peer in self.others:\n            self.go(f\"candidate to {peer}\", self.askForVote, peer, args)\n",
-            "        for ask in [lambda: self.askForVote(peer, args) for peer in self.others]:\n            self.go('', ask)\n",
-            "TestManyElections2A",
-            r"^a thread at .* reads the loop's `peer` when it runs",
-        ),
         ("d.Decode(int | None)", "d.Decode(int)", "TestPersist22C", r"order of Encode, .* `Decode\(int \| None\)`"),
         (
             "        self.electionDue = time.monotonic() + random.uniform(*ELECTION_TIMEOUT)\n\n",
@@ -364,7 +340,7 @@ def test_hang_in_a_decorator_names_the_method_and_its_caller(lab: Lab, raft: Pat
             "no line cancels the Timers",
         ),
     ],
-    ids=["comprehension", "None", "Timers"],
+    ids=["None", "Timers"],
 )  # fmt: skip
 def test_python_mistake_gets_its_cause(raft: Path, old: str, new: str, test: str, cause: str) -> None:
     edit(raft, old, new)

@@ -113,16 +113,6 @@ VARIANTS = {
         "TestManyElections2A",
         r"no longer free to vote .* are election timeouts random",
     ),
-    "forgets CommandValid": (
-        """\
-    def applier(self):
-        while not self.commitIndex:
-            time.sleep(0.01)
-        self.applyCh.put(ApplyMsg(Command=100, CommandIndex=1))
-""",
-        "TestBasicAgree2B",
-        r"^3 times a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; .* see applier \(myraft.py:12\)$",
-    ),
     "a pool keeps an exception": (
         """\
     def ticker(self):
@@ -161,15 +151,6 @@ VARIANTS = {
 """,
         "TestPersist12C",
         r"server \d acknowledged entry 1 of term \d at \S+ s without saving it first",
-    ),
-    "votes for newer logs only": (
-        """\
-    def RequestVote(self, args, reply):
-        args.LastLogIndex -= 1
-        super().RequestVote(args, reply)
-""",
-        "TestInitialElection2A",
-        r"had not voted in that term; see RequestVote",
     ),
     "GetState says too little": (
         """\

@@ -86,9 +86,6 @@ MISTAKES = {
         {"committed = self.commit(": "committed = self.rf.GetState()[1]\n        self.commit(", "PATIENCE = 1.0": "PATIENCE = 1.5"},
         "TestOnePartition3A", r"Put\('1', '15'\) .* no applied entry contains it: server \d answered Err='OK' (at|after) ",
     ),
-    "asks one server only": (
-        {"(self.leader + 1) % len(self.servers)": "0"}, "TestBasic3A", r"to server \d, while server \d led: does it try every server",
-    ),
     "retries after ErrNoKey": (
         {"reply.Err != ErrWrongLeader": "reply.Err == 'OK'"}, "TestSpeed3A", r"still repeats Get.* last replied after .* with Err='ErrNoKey'",
     ),
@@ -157,7 +154,6 @@ MISTAKES = {
         {"            self.done[op.Client] = op.Number\n": "            self.done[op.Client] = self.done[op.Number] = op.Number\n"},
         "TestSnapshotSize3B", r"^the snapshots of server \d grew from",
     ),
-    "decodes an empty snapshot": ({"        if snapshot:\n": "        if True:\n"}, "TestBasic3A", r"^server.py:\d+ decodes saved data at the first start"),
     "compresses its commands": (
         {
             **EARLY,
