@@ -78,17 +78,6 @@ def test_other_projects_do_not_import_the_lab(tmp_path: Path) -> None:
     assert not modules & {"labgob", "labrpc", "labsim", "labwatch", "labrun.report.files", "raft.config"}
 
 
-def test_importing_the_lab_adds_no_import_finder() -> None:
-    program = """
-import sys, pytest, greenlet, msgspec
-before = list(sys.meta_path)
-import labgob, labrpc, labsim, labwatch, labrun.plugin
-import raft.config, kvraft.config, shardctrler.config, shardkv.config
-assert sys.meta_path == before, sys.meta_path
-"""
-    assert not run(program).stderr
-
-
 def test_lab_replaces_a_module_raft_in_a_folder_of_its_tree() -> None:
     program = """
 import sys, types

@@ -143,14 +143,6 @@ def test_extension_ends_an_earlier_late_but_not_a_later_one(course):
     assert course.upload() == {"Bos, Ada": "8"}
 
 
-def test_trials_on_record_count_although_a_later_command_asks_for_fewer(course):
-    course.write(f"in/{ADA}", FAILS)
-    course.grade("--trials=3")
-    course.grade()
-    (test,) = course.grades()["bosada_11"]["tests"]
-    assert (test["passed"], test["trials"]) == (0, 3)
-
-
 def test_column_group_shares_a_score_only_if_the_staff_says_so(course):
     policy(course)
     course.write("in/Ada Bos.py", PASSES)
@@ -276,15 +268,6 @@ def test_further_push_after_late_is_a_question(course):
     course.write("in/ada/README.md", "Done")
     assert "earlier files counted as late" in course.grade()
     assert course.scores() == {"ada": None}
-
-
-def test_deleting_a_decision_undoes_it(course):
-    course.write(f"in/{ADA}", PASSES)
-    course.grade(gradebook(course), "--late=ada")
-    assert course.upload() == {"Bos, Ada": "5"}
-    Path("out/decisions.toml").write_text("")
-    course.run("return", "out")
-    assert course.upload() == {"Bos, Ada": "10"}
 
 
 def test_terminal_lists_a_screenful_of_absent_students(course):

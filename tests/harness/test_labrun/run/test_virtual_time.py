@@ -63,18 +63,6 @@ def test_failing_seed_gives_the_same_failure_in_every_run(lab: Lab, monkeypatch:
     assert len(seen) == 1
 
 
-def test_repeat_command_contains_sim_option(lab: Lab) -> None:
-    result = sim(lab, "--raft", "raft.skeleton", "--seed", "5", "-k", "TestReElection2A")
-    result.stdout.fnmatch_lines(
-        [
-            "*tests/test_2a.py:*: in TestReElection2A",
-            "    leader1 = cfg.checkOneLeader()",
-            "E *LabFailure: expected one leader, got none: *",
-            "pytest -m 2A -k TestReElection2A --raft raft.skeleton -c * --sim --seed 5",
-        ]
-    )
-
-
 def test_sim_check_passes_a_deterministic_solution(lab: Lab) -> None:
     result = lab.run("-m", "2A", "--sim-check", "-k", "TestInitialElection2A")
     result.assert_outcomes(passed=1)

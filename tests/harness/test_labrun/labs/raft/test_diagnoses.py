@@ -38,9 +38,6 @@ def likely(evidence: Evidence) -> tuple[str, ...]:
     return texts_of(explain_model(RaftModel(evidence), DETECTORS))
 
 
-STYLES = SOLUTIONS / "styles"
-
-
 @pytest.fixture(autouse=True)
 def _quiet(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
