@@ -108,7 +108,7 @@ VARIANTS = {
         self.electionDue = time.monotonic() + 0.4 - time.monotonic() % 0.2
 """,
         "TestManyElections2A",
-        r"no longer free to vote .* are election timeouts random",
+        "no vote granted", "timeouts random",
     ),
     "a pool keeps an exception": (
         """\
@@ -117,7 +117,7 @@ VARIANTS = {
         ThreadPoolExecutor().submit(lambda: self.peers[0].Call('Raft.RequestVote', Nonsense(), RequestVoteReply()))
 """,
         "TestInitialElection2A",
-        r"the Call at myraft.py:11 reached, or does the pool hide an exception",
+        "no candidate", "myraft.py:11 .* pool",
     ),
     "saves nothing": (
         """\
@@ -125,7 +125,7 @@ VARIANTS = {
         pass
 """,
         "TestPersist12C",
-        r"no server has ever saved anything",
+        "nothing saved", "myraft.py:9",
     ),
     "saves no entries": (
         """\
@@ -135,7 +135,7 @@ VARIANTS = {
             super().persist(*rest)
 """,
         "TestPersist12C",
-        r"server \d acknowledged entry 1 at \S+ s with no Save since it changed log, and its crash",
+        "entry not saved", "entry 1 .* no Save",
     ),
     "saves the entries before the last change": (
         """\
@@ -147,7 +147,7 @@ VARIANTS = {
         self.older = list(now[0]), now[1][:]
 """,
         "TestPersist12C",
-        r"server \d acknowledged entry 1 of term \d at \S+ s without saving it first",
+        "entry not saved", "entry 1 .*myraft.py:13",
     ),
     "GetState says too little": (
         """\
@@ -155,7 +155,7 @@ VARIANTS = {
         return self.currentTerm
 """,
         "TestInitialElection2A",
-        r"GetState \(myraft.py:\d+\) of server 0 did not return",
+        "wrong return value", "myraft.py:9",
     ),
     "acquire and release": (
         """\
@@ -168,7 +168,7 @@ VARIANTS = {
             self.mu.release()
 """,
         "TestInitialElection2A",
-        r"myraft.py:\d+, in Raft.askForVote, while it holds Raft.mu of server \d",
+        "Call with a lock held", "myraft.py:13.* Raft.mu",
     ),
     "reads an empty state": (
         """\
@@ -176,7 +176,7 @@ VARIANTS = {
         labgob.NewDecoder(io.BytesIO(self.persister.ReadRaftState())).Decode(int)
 """,
         "TestPersist12C",
-        r"^myraft.py:10 decodes saved data at the first start of a server, when the saved state and the snapshot are empty",
+        "decodes empty data", "myraft.py:10",
     ),
     "adds entries twice": (
         """\
@@ -192,7 +192,7 @@ VARIANTS = {
         return answer
 """,
         "TestRPCBytes2B",
-        r"got entries up to index \d+, and its log grew .*: does AppendEntries skip the entries that the log already has\? See setFrom .* and AppendEntries \(myraft.py:13\)$",
+        "entries at wrong indices", "myraft.py:13",
     ),
     "Start on a follower": (
         """\
@@ -201,7 +201,7 @@ VARIANTS = {
         return max(index, 1), term, True
 """,
         "TestFailAgree2B",
-        r"^Start \(myraft.py:9\) of server \d accepted a command at \S+ s, though the server had not asked for votes",
+        "Start on a follower", "myraft.py:9",
     ),
     "commits more than a message compares": (
         """\
@@ -219,20 +219,22 @@ VARIANTS = {
                 self.applying.notify()
 """,
         "TestRejoin2B",
-        r"commit at most the request's last entry\?",
+        "commits another entry", "myraft.py:19",
     ),
 }  # fmt: skip
+"""Methods with a mistake, a test, the kind of the cause, and a pattern for its line or for what sets it apart."""
 
 
 @pytest.mark.release
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_variant_of_reference_raft_gets_its_diagnosis(tmp_path: Path, variant: str) -> None:
-    body, test, said = VARIANTS[variant]
+    body, test, kind, detail = VARIANTS[variant]
     raft = tmp_path / "myraft.py"
     raft.write_text(changed(INHERITED, methods=body))
     found = diagnose_first_failure(raft, test)
-    assert any(re.search(said, cause) for cause in found.causes), found
+    assert kind in found.kinds, found
+    assert any(re.search(detail, cause) for cause in found.causes), found
 
 
 ANSWERS = "    def RequestVote(self, args, reply):\n        with self.mu:\n"

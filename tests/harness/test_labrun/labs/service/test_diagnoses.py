@@ -45,17 +45,17 @@ EARLY = {"committed = self.commit(Op(args.Op, args.Key, args.Value, args.Client,
 MISTAKES = {
     "reuses a number": (
         {NUMBER: NUMBER.replace("1", "self.number != 7")}, "TestBasic3A",
-        r"^two operations of one clerk had the same number.* both have Client=\d+, Number=7; see .*PutAppend \(client.py:\d+\)$",
+        "looks repeated", r"one clerk.*Number=7.*PutAppend \(client.py",
     ),
-    "forgets to notify": ({"self.applied.notify_all()": "pass"}, "TestSpeed3A", "that applies notify the handler"),
+    "forgets to notify": ({"self.applied.notify_all()": "pass"}, "TestSpeed3A", "slow step", "notify"),
     "makes a new reply": (
         {"reply.Err = OK if committed else ErrWrongLeader": "reply = PutAppendReply(OK if committed else ErrWrongLeader)"},
-        "TestBasic3A", r"^PutAppend assigns a new object to `reply` at server.py:\d+",
+        "TestBasic3A", "lost reply", r"PutAppend .*server.py:\d+",
     ),
-    "answers in a minority": (EARLY, "TestOnePartition3A", r"^server \d had no majority, and answered client 2's Put\('1', '15'\)"),
+    "answers in a minority": (EARLY, "TestOnePartition3A", "answers in a minority", r"Put\('1', '15'\)"),
     "reads in a minority": (
         {'self.commit(Op("Get", args.Key, "", args.Client, args.Number))': "self.rf.GetState()[1]"}, "TestOnePartition3A",
-        r"^server \d had no majority, and answered client 3's Get.* let Gets pass through the log",
+        "answers in a minority", r"Get\('1'\).* the log",
     ),
     "loses a value that an earlier phase has written too": (
         {
@@ -65,7 +65,7 @@ MISTAKES = {
 {START}"""
         },
         "TestBasic3A",
-        r"Append\('0', 'x 0 1 y'\) \(5\..* no applied entry contains it: server \d answered without passing it to Start",
+        "answers early", r"Append\('0', 'x 0 1 y'\) \(5\..* without .* Start",
     ),
     "keeps its old table": (
         {
@@ -76,18 +76,18 @@ MISTAKES = {
 """
         },
         SNAPSHOTS,
-        r"was executed twice; server \d received the snapshot of index .* and then done",
+        "executed again after a snapshot", r"done\[",
     ),
     "ignores the error in a reply": (
         {'args, reply) and reply.Err != ErrWrongLeader:\n                return\n': "args, reply):\n                return\n"},
-        "TestBasic3A", r"had Err='ErrWrongLeader': does the clerk retry",
+        "TestBasic3A", "clerk gives up", "Err='ErrWrongLeader'",
     ),
     "confirms after its timeout": (
         {"committed = self.commit(": "committed = self.rf.GetState()[1]\n        self.commit(", "PATIENCE = 1.0": "PATIENCE = 1.5"},
-        "TestOnePartition3A", r"Put\('1', '15'\) .* no applied entry contains it: server \d answered Err='OK' (at|after) ",
+        "TestOnePartition3A", "answers early", r"Put\('1', '15'\).* Err='OK'",
     ),
     "retries after ErrNoKey": (
-        {"reply.Err != ErrWrongLeader": "reply.Err == 'OK'"}, "TestSpeed3A", r"still repeats Get.* last replied after .* with Err='ErrNoKey'",
+        {"reply.Err != ErrWrongLeader": "reply.Err == 'OK'"}, "TestSpeed3A", "clerk retries in vain", "Err='ErrNoKey'",
     ),
     "is never woken": (
         {
@@ -98,9 +98,9 @@ MISTAKES = {
 """: "            self.done[op.Client] = op.Number\n",
         },
         "TestBasic3A",
-        r"^a handler of server \d has waited at server.py:\d+ .* is the handler woken",
+        "handler waits", r"server.py:\d+ .* woken",
     ),
-    "does not read applyCh": ({"    kv.start()\n": ""}, "TestBasic3A", r"^the service of server \d has not read applyCh since"),
+    "does not read applyCh": ({"    kv.start()\n": ""}, "TestBasic3A", "applyCh not read", r"start \(server.py"),
     "takes its lock twice": (
         {
             REPEATED: f"""\
@@ -108,7 +108,7 @@ MISTAKES = {
 {REPEATED}"""
         },
         "TestBasic3A",
-        r"applier waits at server.py:\d+, in KVServer.snapshot, .* which it already holds",
+        "lock taken twice", r"server.py:\d+, in KVServer.snapshot",
     ),
     "fills a queue with the lock held": (
         {
@@ -119,7 +119,7 @@ MISTAKES = {
             "        self.me = me\n": "        self.me, self.box = me, queue.Queue(3)\n",
         },
         "TestBasic3A",
-        r"^server \d's service applier waits at server.py:\d+, in execute, while it holds [\w.]+ of server \d, which blocks",
+        "wait with a lock held", r"server.py:\d+, in execute",
     ),
     "pauses between operations": (
         {
@@ -128,14 +128,14 @@ MISTAKES = {
 {NUMBER}"""
         },
         "TestSpeed3A",
-        r"^a clerk usually needs 5\d ms until it asks the leader",
+        "slow step", r"clerk .* 5\d ms",
     ),
     "appends in a Put": (
         {"self.data[op.Key] = op.Value": "self.data[op.Key] = self.data.get(op.Key, '') + op.Value"}, "TestBasic3A",
-        r"^Put\('0', ''\) has no effect, though entry \d+ of the log contains it",
+        "write has no effect", r"Put\('0', ''\)",
     ),
     "shares its data": (
-        {"self.data: dict[str, str] = {}": "self.data = globals().setdefault('DATA', {})"}, "TestBasic3A", r"data is the same object as data of server \d",
+        {"self.data: dict[str, str] = {}": "self.data = globals().setdefault('DATA', {})"}, "TestBasic3A", "shared object", r"\bdata\b",
     ),
     "forgets the result of a repeated Get": (
         {
@@ -145,14 +145,14 @@ MISTAKES = {
             'reply.Value = self.data.get(args.Key, "")': 'reply.Value = "" if again else self.data.get(args.Key, "")',
         },
         "TestUnreliable3A",
-        r"does a server also return the result for a repeated Get",
+        "repeated Get has no result", r"commit \(server.py",
     ),
     "changes its commands": (
-        {EXECUTE: f"{EXECUTE}                msg.Command.Value *= 2\n"}, PARTITIONS, r"does the service change a command that it got from applyCh",
+        {EXECUTE: f"{EXECUTE}                msg.Command.Value *= 2\n"}, PARTITIONS, "changes a command", r"applier \(server.py",
     ),
     "keeps each operation": (
         {"            self.done[op.Client] = op.Number\n": "            self.done[op.Client] = self.done[op.Number] = op.Number\n"},
-        "TestSnapshotSize3B", r"^the snapshots of server \d grew from",
+        "TestSnapshotSize3B", "saved data grows", "snapshots .* grew",
     ),
     "compresses its commands": (
         {
@@ -167,25 +167,26 @@ MISTAKES = {
     def start(self)""",
         },
         PARTITIONS,
-        r"^client 0's Get.* lacks the value of .* which had returned before$",  # the log does not show why
+        "wrong result", "Get.* lacks the value .* returned before$",  # the log does not show why
     ),
 }  # fmt: skip
+"""Edits, a test, the kind of the first cause, and a pattern for its line or for what sets it apart."""
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_mistake_in_the_reference_service_gets_its_diagnosis(tmp_path: Path, mistake: str) -> None:
-    changes, test, said = MISTAKES[mistake]
+    changes, test, kind, detail = MISTAKES[mistake]
     consequences = {"executed twice"} if mistake == "shares its data" else set()
     # A trial may show too little for this diagnosis, and get a more general one.
     for found in itertools.islice(failures(write_service(tmp_path, "kvraft", changes), test), 4):
         if (
-            found.causes
-            and re.search(said, found.causes[0])
+            found.kinds[:1] == (kind,)
+            and re.search(detail, found.causes[0])
             and set(found.kinds[1:]) <= {"exception", ORIGIN, *consequences}
         ):
             return
-    pytest.fail(f"none of the first failures has the diagnosis {said!r}")
+    pytest.fail(f"none of the first failures has the diagnosis {kind!r} with {detail!r}")
 
 
 @pytest.mark.release
@@ -209,7 +210,7 @@ def test_clerks_with_different_ids_of_bytes_are_not_called_equal(tmp_path):
 
 
 def test_handler_that_is_never_woken_is_named_without_a_recording(tmp_path: Path) -> None:
-    changes, test, _ = MISTAKES["is never woken"]
+    changes, test, *_ = MISTAKES["is never woken"]
     (cause,) = diagnose(write_service(tmp_path, "kvraft", changes), test, seed=1, recorded=False).causes
     assert re.search(r"has waited at server.py:\d+ for .* although Raft has delivered the entries up to \d+", cause)
 
