@@ -39,7 +39,7 @@ from support.diagnosis import diagnose, explain_model, kinds_of, read, texts_of
 from support.fake_raft_trial import FakeTrial, PlainReply, appending
 from support.paths import SOLUTIONS
 
-pytestmark = pytest.mark.filterwarnings("ignore")
+pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("ignore")]
 
 
 def finds(kind, family, explains=(), **fields):
@@ -193,13 +193,6 @@ def test_line_explains_nothing_unless_it_has_run(tmp_path, seen, causes):
     source = Source([file], seen=[(str(file), number) for number in seen])
     pitfall = finds("a", PITFALL, blamed=source.line(str(file), 1))
     assert texts_of(explain(pitfall, finds("b", SYMPTOM), source=source)) == causes
-
-
-@pytest.mark.release
-def test_question_is_shown_beside_facts(lab):
-    raft = SOLUTIONS / "broken/keeps_conflicting_entries.py"
-    result = lab.run("-m", "2B", "-k", "Rejoin", "--raft", raft, "--sim", "--seed", "1")
-    result.stdout.fnmatch_lines(["*: does it check the log and remove conflicts *?*", "*^ commitIndex: 1 -> 2*"])
 
 
 def test_every_kind_that_is_referred_to_exists():

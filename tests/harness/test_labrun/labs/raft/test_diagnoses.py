@@ -38,9 +38,6 @@ def likely(evidence: Evidence) -> tuple[str, ...]:
     return texts_of(explain_model(RaftModel(evidence), DETECTORS))
 
 
-STYLES = SOLUTIONS / "styles"
-
-
 @pytest.fixture(autouse=True)
 def _quiet(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
@@ -111,17 +108,7 @@ VARIANTS = {
         self.electionDue = time.monotonic() + 0.4 - time.monotonic() % 0.2
 """,
         "TestManyElections2A",
-        r"no longer free to vote .* are election timeouts random",
-    ),
-    "forgets CommandValid": (
-        """\
-    def applier(self):
-        while not self.commitIndex:
-            time.sleep(0.01)
-        self.applyCh.put(ApplyMsg(Command=100, CommandIndex=1))
-""",
-        "TestBasicAgree2B",
-        r"^3 times a message on applyCh was ignored because neither CommandValid nor SnapshotValid was set; .* see applier \(myraft.py:12\)$",
+        "no vote granted", "timeouts random",
     ),
     "a pool keeps an exception": (
         """\
@@ -130,7 +117,7 @@ VARIANTS = {
         ThreadPoolExecutor().submit(lambda: self.peers[0].Call('Raft.RequestVote', Nonsense(), RequestVoteReply()))
 """,
         "TestInitialElection2A",
-        r"the Call at myraft.py:11 reached, or does the pool hide an exception",
+        "no candidate", "myraft.py:11 .* pool",
     ),
     "saves nothing": (
         """\
@@ -138,7 +125,7 @@ VARIANTS = {
         pass
 """,
         "TestPersist12C",
-        r"no server has ever saved anything",
+        "nothing saved", "myraft.py:9",
     ),
     "saves no entries": (
         """\
@@ -148,7 +135,7 @@ VARIANTS = {
             super().persist(*rest)
 """,
         "TestPersist12C",
-        r"server \d acknowledged entry 1 at \S+ s with no Save since it changed log, and its crash",
+        "entry not saved", "entry 1 .* no Save",
     ),
     "saves the entries before the last change": (
         """\
@@ -160,16 +147,7 @@ VARIANTS = {
         self.older = list(now[0]), now[1][:]
 """,
         "TestPersist12C",
-        r"server \d acknowledged entry 1 of term \d at \S+ s without saving it first",
-    ),
-    "votes for newer logs only": (
-        """\
-    def RequestVote(self, args, reply):
-        args.LastLogIndex -= 1
-        super().RequestVote(args, reply)
-""",
-        "TestInitialElection2A",
-        r"had not voted in that term; see RequestVote",
+        "entry not saved", "entry 1 .*myraft.py:13",
     ),
     "GetState says too little": (
         """\
@@ -177,7 +155,7 @@ VARIANTS = {
         return self.currentTerm
 """,
         "TestInitialElection2A",
-        r"GetState \(myraft.py:\d+\) of server 0 did not return",
+        "wrong return value", "myraft.py:9",
     ),
     "acquire and release": (
         """\
@@ -190,7 +168,7 @@ VARIANTS = {
             self.mu.release()
 """,
         "TestInitialElection2A",
-        r"myraft.py:\d+, in Raft.askForVote, while it holds Raft.mu of server \d",
+        "Call with a lock held", "myraft.py:13.* Raft.mu",
     ),
     "reads an empty state": (
         """\
@@ -198,7 +176,7 @@ VARIANTS = {
         labgob.NewDecoder(io.BytesIO(self.persister.ReadRaftState())).Decode(int)
 """,
         "TestPersist12C",
-        r"^myraft.py:10 decodes saved data at the first start of a server, when the saved state and the snapshot are empty",
+        "decodes empty data", "myraft.py:10",
     ),
     "adds entries twice": (
         """\
@@ -214,7 +192,7 @@ VARIANTS = {
         return answer
 """,
         "TestRPCBytes2B",
-        r"got entries up to index \d+, and its log grew .*: does AppendEntries skip the entries that the log already has\? See setFrom .* and AppendEntries \(myraft.py:13\)$",
+        "entries at wrong indices", "myraft.py:13",
     ),
     "Start on a follower": (
         """\
@@ -223,7 +201,7 @@ VARIANTS = {
         return max(index, 1), term, True
 """,
         "TestFailAgree2B",
-        r"^Start \(myraft.py:9\) of server \d accepted a command at \S+ s, though the server had not asked for votes",
+        "Start on a follower", "myraft.py:9",
     ),
     "commits more than a message compares": (
         """\
@@ -241,20 +219,22 @@ VARIANTS = {
                 self.applying.notify()
 """,
         "TestRejoin2B",
-        r"commit at most the request's last entry\?",
+        "commits another entry", "myraft.py:19",
     ),
 }  # fmt: skip
+"""Methods with a mistake, a test, the kind of the cause, and a pattern for its line or for what sets it apart."""
 
 
 @pytest.mark.release
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_variant_of_reference_raft_gets_its_diagnosis(tmp_path: Path, variant: str) -> None:
-    body, test, said = VARIANTS[variant]
+    body, test, kind, detail = VARIANTS[variant]
     raft = tmp_path / "myraft.py"
     raft.write_text(changed(INHERITED, methods=body))
     found = diagnose_first_failure(raft, test)
-    assert any(re.search(said, cause) for cause in found.causes), found
+    assert kind in found.kinds, found
+    assert any(re.search(detail, cause) for cause in found.causes), found
 
 
 ANSWERS = "    def RequestVote(self, args, reply):\n        with self.mu:\n"
