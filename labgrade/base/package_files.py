@@ -27,6 +27,7 @@ DIAGNOSES = re.compile(r"(labrun/labs/\w+/diagnoses|labwatch/detectors)/\w+\.py"
 _TOP = "|".join(ALL_PACKAGES)
 MODULE = re.compile(rf"\b(?:{_TOP})(?:\.\w+)+")
 FROM_IMPORT = re.compile(rf"from ((?:{_TOP})[\w.]*) import (\([^)]*\)|.*)")
+IMPORTED_NAME = re.compile(r"(?:^|[(,])\s*(\w+)")  # and not the name after "as"
 QUOTED = re.compile(r'"([\w.-]+)"')
 
 
@@ -74,7 +75,7 @@ def _names_in_project(files: Mapping[str, Path]) -> set[str]:
         text = files[name].read_text(encoding="utf-8", errors="replace")
         modules = set(MODULE.findall(text))
         for package, imported in FROM_IMPORT.findall(text):
-            modules.update(f"{package}.{word}" for word in re.findall(r"\w+", imported))
+            modules.update(f"{package}.{word}" for word in IMPORTED_NAME.findall(imported))
         for module in (*modules, module_of(posixpath.dirname(name))):
             waiting += _files_of_module(module)
         for word in set(QUOTED.findall(text)):
