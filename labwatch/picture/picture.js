@@ -430,7 +430,8 @@ class Picture {
   stepEvent(by, isWanted = () => true) {
     const { trial, selected, chosen } = this;
     const isShown = (what) => trial.messages.shown[what.message] !== 0 && !(this.filter.oneKey && this.isHiddenByKey(what));
-    const lines = (this.lines ??= asText(trial)).filter(({ what }) => isWanted(what) && isShown(what));
+    this.lines ??= asText(trial);
+    const lines = this.lines.filter(({ what }) => isWanted(what) && isShown(what));
     const now = lines.findIndex(({ what }) => what === selected);
     const from = chosen.time ?? this.times[0];
     const nearest = by > 0 ? lines.find(({ time }) => time > from) : lines.findLast(({ time }) => time < from);
