@@ -20,6 +20,7 @@ KNOWN_MISSES = {
     "snapshot-jumps-the-outbox": "the screen shows the wrong order on applyCh, but not the line that has queued it",
     "compact-keeps-only-committed": "the screen shows the loss, but not the helper that has cut the log",
     "commits-its-whole-log": "with some seeds, the screen shows the wrong entry on applyCh, but not the line that has committed it",
+    "commit-checks-term-of-last-entry": "the cause names the rule, but the screen omits the function that tests the term",
     "outdated-service-snapshot-accepted": "in some cases of the sweep, the screen shows the newer snapshot, but not the caller of the helper",
     "state-shares-dict-with-log": "the cause names the shared dict, but the screen may only have room for the line that changes it",
     "new-number-for-each-try": IN_THE_THREAD,
@@ -29,4 +30,6 @@ KNOWN_MISSES = {
     "old-owner-from-new-configuration": "the screen shows the empty lists of servers, but not the line that has stored them",
     "late-confirmation-deletes-later-shard": "in the designs clerk-timeout and calls-all, the screen omits the entry's maker",
     "serves-until-push-is-confirmed": "the screen quotes the call of `serves`, but has no room for that function",
+    "gives-up-on-transfer": "the screen shows that the Calls have stopped, and the transfer that stays busy, but not the loop",
+    "group-and-raft-hold-locks": "the screen shows the service's half of the deadlock, but not the Raft's thread",
 }
