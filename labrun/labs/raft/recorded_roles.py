@@ -46,15 +46,20 @@ def _names_of_roles(instances: Sequence[RaftInstance]) -> list[tuple[Value, Role
 
 
 def _periods(instance: RaftInstance, names: Sequence[tuple[Value, Role]], end: float) -> Iterator[Row]:
-    role, term = instance.role, instance.term
-    times = sorted({change.time for change in (role.made, *role.changes, *term.changes) if change})
-    for begin, until in itertools.pairwise([*(time for time in times if time < end), end]):
-        known = [name for value, name in names if value == role.at_time(begin)] or ["unknown"]
-        number = term.at_time(begin)
-        yield (
-            instance.owner.server,
-            begin,
-            until,
-            known[0],
-            number if type(number) is int else 0,
-        )
+    times = [time for time in _times_of_changes(instance) if time < end]
+    for begin, until in itertools.pairwise([*times, end]):
+        known = [name for value, name in names if value == instance.role.at_time(begin)] or ["unknown"]
+        term = instance.term.at_time(begin)
+        yield instance.owner.server, begin, until, known[0], term if type(term) is int else 0
+
+
+def _times_of_changes(instance: RaftInstance) -> list[float]:
+    """Return when the role or the term has changed (s). One critical section counts once, at its last such change.
+
+    Otherwise a leader that adopts a newer term and then steps down would seem to lead that term in between.
+    """
+    changes = filter(None, (instance.role.made, *instance.role.changes, *instance.term.changes))
+    times: dict[object, float] = {}
+    for change in sorted(changes, key=lambda change: change.time):
+        times[instance.state.transition_of.get(change, change)] = change.time
+    return sorted(set(times.values()))

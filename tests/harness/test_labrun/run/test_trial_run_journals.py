@@ -247,6 +247,9 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     assert header.pop("unsent")["Raft.RequestVote"][1] == {"Term": 0, "VoteGranted": False}
     assert header.pop("title") == header["message"]
     assert header.pop("excerpts")
+    terms_led = {(server, term) for server, _, _, role, term in header.pop("roles") if role == "leader"}
+    heartbeats = [event for event in events if event.get("method") == "Raft.AppendEntries"]
+    assert terms_led == {(event["server"], event["args"]["Term"]) for event in heartbeats}
     del header["cause_period"]
     assert header == {
         "schema": 1,
