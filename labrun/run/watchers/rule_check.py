@@ -156,7 +156,7 @@ class RuleCheck:
         known = {(cause.kind, cause.period) for cause in causes}
         new = [finding for finding in self.findings if (finding.kind, finding.period) not in known]
         return [
-            *(f"broken: {f.observation} (at {time_of(f.events[-1])})" for f in new if f.certainty == "proved"),
+            *(f"broken: {_with_time(f)}" for f in new if f.certainty == "proved"),
             *(f"warning: {f.with_kind}" for f in new if f.certainty == "warning"),
             *(f"hint: {f.with_kind}" for f in new if f.family is HINT),
         ]
@@ -171,3 +171,9 @@ class RuleCheck:
             raise RuntimeError("internal error in the paper's rules; please report it") from error
         if failing:
             raise PaperBroken(failing[0])
+
+
+def _with_time(broken: Finding) -> str:
+    """Return the observation of a broken rule. Most observations give their time themselves."""
+    time = time_of(broken.events[-1])
+    return broken.observation if time in broken.observation else f"{broken.observation} (at {time})"

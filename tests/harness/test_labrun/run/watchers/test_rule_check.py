@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from typing import Any
 
 import pytest
@@ -40,6 +41,15 @@ def test_section_on_the_rules_does_not_repeat_the_cause(lab: Lab) -> None:
     result = lab.run("-m", "2A", "-k", "ReElection", "--raft", raft, "--seed", "1", "--sim", "--paper")
     (cause,) = {line for line in result.outlines if line.startswith("the paper forbids this: ") and "?" in line}
     assert not [line for line in result.outlines if line.startswith("broken: ") and line[8:60] in cause]
+
+
+def test_broken_rule_gives_each_time_once(lab: Lab) -> None:
+    result, _ = two_votes(lab, "--paper")
+    broken = [line for line in result.outlines if line.startswith("broken: ")]
+    assert broken
+    for line in broken:
+        times = re.findall(r"[0-9.]+ s\b", line)
+        assert len(times) == len(set(times)) > 0
 
 
 @pytest.mark.slow
