@@ -12,6 +12,7 @@ from typing import Any, TypeAlias
 
 # The characters of a value as text. This width and the smaller ones for keys and parts are guesses.
 MAX_WIDTH = 48
+MIN_STRING = 16  # the characters that a string may take however deeply it is nested; fewer would say nothing
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +89,8 @@ def value_text(value: Value, width: int = MAX_WIDTH) -> str:
             return f"{value:.3f}"
         case bytes():
             return f"{len(value)} bytes"
-        case str() if len(value) > width:
+        case str() if len(value) > max(width, MIN_STRING):
+            width = max(width, MIN_STRING)
             return f"{value[: width // 3]!r}...{value[-(width // 2) :]!r}"
         case int() if value.bit_length() > 64:
             return f"an int of {value.bit_length()} bits"

@@ -1,0 +1,15 @@
+"""A solution's values as text."""
+
+from labwatch.state.values import Object, value_text
+
+
+def nested(key):
+    return Object("Entry", {"Command": Object("Op", {"Args": Object("Args", {"Key": key})})})
+
+
+def test_short_string_is_whole_however_deeply_it_is_nested():
+    assert value_text(nested("shard-2")) == "Entry(Command=Op(Args=Args(Key='shard-2')))"
+
+
+def test_long_string_shows_both_ends_however_deeply_it_is_nested():
+    assert "Key='begin'...'the tail')" in value_text(nested("begin" + "x" * 100 + "the tail"))
