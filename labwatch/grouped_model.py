@@ -20,7 +20,7 @@ from itertools import islice, repeat
 from typing import Generic, TypeVar
 
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_model import AnyModel, CallResult, Passing, PlainModel
+from labwatch.findings.examined_model import AnyModel, CallResult, PassedArgument, PlainModel
 from labwatch.findings.finding import Detector, Finding
 from labwatch.findings.locate import functions_of, locate
 from labwatch.groups import GroupView, in_group
@@ -51,9 +51,9 @@ class GroupedModel(PlainModel, Generic[OfGroup]):
         sentences = (model.explain_result(result) for model in self.of_groups.values())
         return next(filter(None, sentences), "")
 
-    def passing_of(self, result: CallResult) -> Passing | None:
-        passings = (model.passing_of(result) for model in self.of_groups.values())
-        return next(filter(None, passings), None)
+    def passed_argument(self, result: CallResult) -> PassedArgument | None:
+        arguments = (model.passed_argument(result) for model in self.of_groups.values())
+        return next(filter(None, arguments), None)
 
     def name_of_group(self, server: int) -> str:
         return self.evidence.journal.groups[self.group_of(server)]

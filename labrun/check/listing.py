@@ -1,4 +1,17 @@
-"""The list of mistakes that --check prints: a report for each one, and an index with one line for each."""
+"""The list of mistakes that --check prints: a report for each one, and an index with one line for each.
+
+Each trial yields entries (labrun.check.entries), and those of one mistake form a group. A line of the index describes
+the first entry of a group. It has the number, the part, the entry's `level`, the place, and a few words:
+
+    1.  2B  failure  myraft.py:142  entry  IndexError: list index out of range
+
+The words come from these attributes of the entry:
+
+    finding.kind      the name of the mistake, such as "two votes". Without a diagnosis it equals the symptom
+    symptom           what a failing test has seen: the broken rule, or the message without its values
+    record.cause      what has failed the trial: "lab" for a check, "paper" for a rule, "died" for an exception
+    finding.found_by  "python" for a warning from the module `warnings`, such as labgob's
+"""
 
 from __future__ import annotations
 
@@ -18,7 +31,7 @@ NAMES_OF_KINDS = {"slow duty": "slow in a liveness check"}  # scripts read the s
 
 @dataclass(eq=False)
 class Mistake:
-    """A numbered group of entries, the best one first."""
+    """A numbered group of entries. The first one gets the report; labrun.report.mistakes decides the order."""
 
     number: int
     entries: Sequence[Entry]
@@ -117,18 +130,19 @@ def _first_place(entry: Entry) -> tuple[str, str]:
 
 
 def _in_few_words(entry: Entry) -> str:
-    """Return the kind of an entry's mistake. If no diagnosis has named one, return the point of its message."""
+    """Return the kind of an entry's mistake. If no diagnosis has named one, return a short form of its message."""
     kind, cause = entry.finding.kind, entry.record.cause
     message = " ".join(entry.record.message.split())
     if entry.finding.found_by == "python":  # its kind is only the class of the warning
         return shown(message, MAX_SUMMARY)
     if entry.level == "failure" and cause == "died":  # the index has the function already, and needs no thread
         return shown(message.rpartition(" died: ")[2], MAX_SUMMARY)
-    if kind != entry.symptom or cause == "paper":
+    is_named = kind != entry.symptom or cause == "paper"  # by a diagnosis, or by the broken rule
+    if is_named:
         return NAMES_OF_KINDS.get(kind, kind)
-    lab_words, _, _ = message.partition(": ")
-    is_sentence = " " in lab_words  # unlike "Get(1)"
-    return shown(lab_words if cause == "lab" and is_sentence else message, MAX_SUMMARY)
+    headline, _, _ = message.partition(": ")  # "expected one leader, got none", without the details
+    is_sentence = " " in headline  # unlike "Get(1)"
+    return shown(headline if cause == "lab" and is_sentence else message, MAX_SUMMARY)
 
 
 def _other_failures(entry: Entry, others: Sequence[Entry], width: int) -> list[str]:

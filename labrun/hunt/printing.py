@@ -1,4 +1,14 @@
-"""Print a scenario as a file with a lab test, which runs exactly as the scenario has run in its hunt."""
+"""Print a scenario as a file with a lab test, which runs exactly as the scenario has run in its hunt.
+
+    @getattr(pytest.mark, "2A")
+    @pytest.mark.hunt(seed=57830)
+    def TestHunt2A(make_config):
+        with make_config(3) as cfg:
+            cfg.walk.cut_off(0)
+            cfg.sleep(1)
+
+The body of a walk has the steps that it has taken. The body of a written scenario is copied from its function.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +22,7 @@ from labrun.hunt.written import Written
 
 
 def as_test(target: Target, outcome: Outcome) -> str:
+    """Return the text of the file."""
     marker = f"seed={outcome.seed}"
     if target.race_share is not None:
         marker += f", race={target.race_share}"
@@ -26,7 +37,7 @@ def as_test(target: Target, outcome: Outcome) -> str:
         f"def {target.test}(make_config):",
     ]
     scenario = outcome.scenario
-    if scenario.name:
+    if scenario.name:  # a written scenario; a walk has no name
         body = _body_of(target.plan.written[scenario.name], scenario)
     else:
         body = [f"    # {line}" for line in target.plan.walks.explain_numbers(outcome.lines)]
@@ -35,15 +46,16 @@ def as_test(target: Target, outcome: Outcome) -> str:
     return "\n".join([*head, *body, ""])
 
 
-def _body_of(written: Written, case: Scenario) -> list[str]:
-    """Return the lines of a function, with the situation and the arguments of one case."""
-    source = inspect.getsource(written.function_of(case))
+def _body_of(written: Written, scenario: Scenario) -> list[str]:
+    """Return the lines of a written scenario's function. The arguments of a sweep become assignments."""
+    source = inspect.getsource(written.function_of(scenario))
     (definition,) = parse(source).body
     assert isinstance(definition, ast.FunctionDef)
+    docstring = definition.body[0]  # each written scenario describes its situation
     # An argument may be a line of the solution, with quotes of its own.
-    situation = written.situation_of(case).replace("\\", "\\\\").replace('"', '\\"')
+    situation = written.situation_of(scenario).replace("\\", "\\\\").replace('"', '\\"')
     return [
         f'    """{situation[0].upper()}{situation[1:]}."""',
-        *(f"    {name} = {value!r}" for name, value in written.arguments_of(case).items()),
-        *source.splitlines()[definition.body[0].end_lineno :],
+        *(f"    {name} = {value!r}" for name, value in written.arguments_of(scenario).items()),
+        *source.splitlines()[docstring.end_lineno :],
     ]

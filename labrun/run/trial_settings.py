@@ -51,12 +51,12 @@ class Body(Protocol):
 
 
 class Window(NamedTuple):
-    """A part of a trial, in seconds since its beginning. The default is the whole trial."""
+    """When to record the changes of fields, in seconds since the trial began, and how. The default is everything."""
 
     since: float = 0.0
     until: float | None = None
     only_changes: bool = False  # without conditions and waits, which only the facts about a mistake need
-    omits_base: bool = False  # the first of several pieces
+    omits_base: bool = False  # the piece on which the others build, such as the Raft below a service
     shortens: bool = False  # long strings and bytes, of which a picture shows only the ends
 
 

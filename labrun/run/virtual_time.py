@@ -2,6 +2,11 @@
 
 The test, the harness and the solution are loaded into a simulated world (labsim). The lab's limit of two minutes counts
 virtual time.
+
+`simulate` creates the world, attaches the watchers to its scheduler, and runs the test. The solution is loaded only
+when the test calls `make_config`. If the settings have a `window`, `_recorded` also records the changes of fields.
+
+The *base* is the piece on which the others build: the Raft below a service.
 """
 
 from __future__ import annotations
@@ -137,7 +142,7 @@ class VirtualTimeRun(WorldRun):
         return Watched(self.settings.solutions, self.settings.file)(path) or Path(path) in references
 
     def _is_above_base(self, path: str) -> bool:
-        """Like `_is_recorded`, but without the files that only the first piece needs."""
+        """Like `_is_recorded`, but without the files that only the base needs."""
         references = [self.settings.lab.home / file.reference for file in self.settings.solutions.base.piece.files]
         is_of_base = path in self.settings.solutions.files_only_of_base or Path(path) in references
         return self._is_recorded(path) and not is_of_base
@@ -153,11 +158,10 @@ class VirtualTimeRun(WorldRun):
     def _maker(self, entry: EntryPoint, make: Callable[..., Any]) -> Callable[..., Any]:
         return self._recorder.follow(entry, make, self.settings.tools) if self._recorder else make
 
-    def simulate(self, test: LabTest, *, trace: bool) -> None:
-        """Run the test. With `trace`, keep the world's events. Raises what the test raises, and SimulationError."""
+    def _new_world(self, test: LabTest, trace: bool) -> World:
         s = self.settings
         world = World(
-            s.streams,
+            s.streams,  # the seed
             fresh=[*LAB, s.file.parent, *s.solutions.folders],
             keep=s.harness,
             stateless=STATELESS,
@@ -175,6 +179,12 @@ class VirtualTimeRun(WorldRun):
             compiler=rewriting_asserts(test.rewritten, self._recorder.compile if self._recorder else s.compiler),
             on_waits=self._recorder.note_waits if self._recorder and not self._recorder.only_changes else None,
         )
+        return world
+
+    def simulate(self, test: LabTest, *, trace: bool) -> None:
+        """Run the test. With `trace`, keep the world's events. Raises what the test raises, and SimulationError."""
+        s = self.settings
+        world = self._new_world(test, trace)
         world.scheduler.on_busy = self._note_busy_loop
         sleeps = LockedSleeps(s.is_own)
         world.scheduler.on_sleeping_holder = sleeps.examine

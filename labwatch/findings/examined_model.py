@@ -1,5 +1,10 @@
 """The model that detectors get: the calls and servers of a trial, together with its evidence.
 
+    trial.calls                      # from the journal, as in any TrialModel
+    trial.evidence.error             # how the test has failed
+    trial.state                      # the changes of the servers' fields
+    trial.field("nextIndex")         # where this solution keeps that variable, such as ("peers", "next")
+
 A lab derives its own model from ExaminedModel, and overrides the methods that depend on its protocol.
 """
 
@@ -27,7 +32,7 @@ class Footprint(NamedTuple):
     """The code that a failed operation has passed through: in its client, its handlers, and where it was executed."""
 
     functions: frozenset[tuple[str, str]]  # each as its file and its name
-    fields: Sequence[Variable]  # that its conditions have read; none without a recording
+    fields: Sequence[Variable]  # the fields that this code's conditions have read; none without a recording
 
 
 class Scene(NamedTuple):
@@ -39,13 +44,13 @@ class Scene(NamedTuple):
     operation: Footprint | None = None  # None unless a client's operation has failed
 
 
-class Passing(NamedTuple):
+class PassedArgument(NamedTuple):
     """An argument that the solution has passed to the lab, such as a command."""
 
     argument: ast.expr
     owner: Owner
     origin: Origin
-    attributes: Variable  # that the failing line has read in this object
+    attributes: Variable  # the path from the argument to the bad value: ("Key",) if the failing line has read `op.Key`
 
 
 class CallResult(NamedTuple):
@@ -53,7 +58,7 @@ class CallResult(NamedTuple):
 
     call: ast.Call
     origin: Origin  # with the line of the call, and the thread and the time at which its result was used
-    attributes: Variable  # that the failing line has read in the result
+    attributes: Variable  # the path from the result to the bad value: ("Command", "Key") for `message.Command.Key`
     is_none: bool  # whether the value was None
 
 
@@ -62,7 +67,7 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
 
     def examine(self, evidence: Evidence) -> None:
         self.evidence = evidence
-        self.named_servers: list[int] = []  # in the causes so far; see labwatch.findings.detection
+        self.named_servers: list[int] = []  # those in the likely causes; labwatch.findings.detection adds them
         if evidence.error is not None:
             self.errors.insert(0, evidence.error.text)
 
@@ -75,7 +80,7 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
 
     @property
     def source(self) -> Source:
-        """The source of the servers that make the model's Calls. They are the lab's first piece."""
+        """The source of the servers that make the model's Calls: the lab's first piece, such as Raft."""
         pieces = self.evidence.source.pieces
         return pieces[0] if pieces else self.evidence.source
 
@@ -116,18 +121,18 @@ class ExaminedModel(TrialModel[CallType, ServerType]):
         return False
 
     def unchecked_steps(self) -> list[str]:
-        """Lines that say what the inspections cannot judge in this trial, and why."""
+        """Lines that say which checks for wrong steps cannot run in this trial, and why."""
         return []
 
     def field(self, variable: str) -> Variable:
-        """The field that holds a variable of a Finding, or () if it is unknown."""
+        """Return the path of the solution's field for one of the lab's names, such as "nextIndex"; () if unknown."""
         return ()
 
     def explain_result(self, result: CallResult) -> str:
         """Say why a call into the lab has returned a value that the solution did not expect; "" if it has not."""
         return ""
 
-    def passing_of(self, result: CallResult) -> Passing | None:
+    def passed_argument(self, result: CallResult) -> PassedArgument | None:
         """If a result contains an object that the solution has passed to the lab, return where it has done so."""
         return None
 

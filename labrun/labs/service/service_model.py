@@ -34,7 +34,7 @@ from labrun.labs.raft.apply_channel import explain_message, lines_that_use_chann
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.service.places import ServicePlaces
 from labwatch import journal as j
-from labwatch.findings.examined_model import CallResult, Passing
+from labwatch.findings.examined_model import CallResult, PassedArgument
 from labwatch.source import Source
 from labwatch.source.data_flow import calls_to
 from labwatch.source.lines import Line
@@ -294,7 +294,7 @@ class ServiceModel(RaftModel):
     def explain_result(self, result: CallResult) -> str:
         return explain_message(result, self.evidence.recording) if self._is_message(result) else ""
 
-    def passing_of(self, result: CallResult) -> Passing | None:
+    def passed_argument(self, result: CallResult) -> PassedArgument | None:
         """Return the call of Start from which a command on applyCh has come."""
         recording = self.evidence.recording
         if not (recording and self._is_message(result) and result.attributes[:1] == ("Command",)):
@@ -309,7 +309,7 @@ class ServiceModel(RaftModel):
         for call in calls_to("Start", origin.stack[0], self.service.source):
             if call.args:
                 owner = receipts[-1].owner._replace(server=entry.took.server, incarnation=entry.took.incarnation)
-                return Passing(call.args[0], owner, origin, result.attributes[1:])
+                return PassedArgument(call.args[0], owner, origin, result.attributes[1:])
         return None
 
     def _is_message(self, result: CallResult) -> bool:

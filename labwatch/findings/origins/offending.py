@@ -1,5 +1,13 @@
 """Find the origin of the value that has made a line of the solution raise an exception.
 
+For example, `self.log[args.PrevLogIndex]` raises IndexError, because the index is -12:
+
+1. `_suspects` chooses the expression: `args.PrevLogIndex`.
+2. A Follower (labwatch.findings.origins.trail) follows it back, and yields *trails*. One has two steps: the line that
+   has sent PrevLogIndex, and before that `self.nextIndex[peer] -= 7`.
+3. `_steps_of_value` keeps the steps of a trail while their value *offends*. The longest result becomes the sentence:
+   "server 1 changed nextIndex[0]: -4 -> -11 (raft.py:295); server 1 sent PrevLogIndex = -12 to server 0 (raft.py:278)".
+
 A value offends if it is None and the exception says so, if it has the type that lacks an attribute, or if it is a
 negative index. An index that is only too large, or a missing key, may be right, and the failing line may lack a check.
 So it is followed only to a field of the same server, and only if nothing has removed an item since.
@@ -14,7 +22,7 @@ from dataclasses import replace
 from itertools import takewhile
 from typing import Any
 
-from labwatch.findings.examined_model import AnyModel, CallResult, Passing
+from labwatch.findings.examined_model import AnyModel, CallResult, PassedArgument
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, ORIGIN, Finding, Link
 from labwatch.findings.origins.trail import Follower, Step, Trail
@@ -42,16 +50,16 @@ def origin_of_exception(trial: AnyModel, *, has_cause: bool) -> Finding | None:
     trails = list(_trails(error.line, error.text, trial))
     is_none = _is_about_none(error.text)
     for trail in list(trails):
-        if isinstance(trail.end, ast.Call):
+        if isinstance(trail.end, ast.Call):  # the value has come out of the lab, as a command comes from applyCh
             result = CallResult(trail.end, trail.origin, trail.attributes, is_none and trail.is_copy)
             if sentence := trial.explain_result(result):
                 return _finding(sentence, trail.line, [])
-            if passing := trial.passing_of(result):
-                trails += _trails_of_passed(passing, trail, trial)
+            if passed := trial.passed_argument(result):
+                trails += _trails_of_passed(passed, trail, trial)
 
     offends = _offence_in(error.text)
-    ways = [steps for trail in trails if offends and (steps := _steps_of_value(trail, offends))]
-    steps = max(ways, key=len, default=())[::-1]  # in the order of time
+    candidates = [_steps_of_value(trail, offends) for trail in trails] if offends else []
+    steps = max(candidates, key=len, default=())[::-1]  # in the order of time
     if not steps and not has_cause and error.text.startswith(LOOKUP_ERRORS):
         steps = _last_change_of_index(trails, trial)
     if not steps:
@@ -72,18 +80,19 @@ def _trails(line: Line, error: str, trial: AnyModel) -> Iterator[Trail]:
         start = Trail(raised.owner, raised.origin, raised.changes)
     else:  # a thread may raise an exception during the clean-up, which is not recorded
         caller = trial.evidence.error.caller if trial.evidence.error else None
-        start = Trail(None, Origin(trial.end, 0, "", -1, (line, caller) if caller else (line,)), 0)
+        stack = (line, caller) if caller else (line,)
+        start = Trail(None, Origin(trial.end, event=0, thread="", ident=-1, stack=stack), position=0)
     for suspect in _suspects(nodes_at(start.line, source), error):
         yield from Follower(source, state).follow(suspect, start)
 
 
-def _trails_of_passed(passing: Passing, trail: Trail, trial: AnyModel) -> Iterator[Trail]:
+def _trails_of_passed(passed: PassedArgument, trail: Trail, trial: AnyModel) -> Iterator[Trail]:
     """Continue a trail at the line that has passed its object to the lab. Screen: none-in-a-command."""
     state = trial.state
     assert state is not None
-    trail = replace(trail, owner=passing.owner, origin=passing.origin, attributes=passing.attributes, end=None, depth=0)
-    trail = replace(trail, position=state.position_at(passing.origin.time))
-    yield from Follower(trial.evidence.source, state).follow(passing.argument, trail)
+    trail = replace(trail, owner=passed.owner, origin=passed.origin, attributes=passed.attributes, end=None, depth=0)
+    trail = replace(trail, position=state.position_at(passed.origin.time))
+    yield from Follower(trial.evidence.source, state).follow(passed.argument, trail)
 
 
 def _is_about_none(error: str) -> bool:
@@ -117,10 +126,11 @@ def _offence_in(error: str) -> Offends | None:
 
 
 def _steps_of_value(trail: Trail, offends: Offends) -> tuple[Step, ...]:
-    """Return a trail's steps with an offending value. A message's number may be computed from a field."""
+    """Return a trail's steps with an offending value, the latest one first."""
     steps = tuple(takewhile(lambda step: offends(step.value), trail.steps))
-    if steps and steps[-1].change is None and type(steps[-1].value) is int and len(trail.steps) > len(steps):
-        steps = trail.steps[: len(steps) + 1]
+    begins_in_message = bool(steps) and steps[-1].change is None
+    if begins_in_message and type(steps[-1].value) is int:
+        steps = trail.steps[: len(steps) + 1]  # a PrevLogIndex of -1 comes from a nextIndex of 0, which looks harmless
     if len(steps) == 1 and steps[0].change and steps[0].change.is_initial and steps[0].value is not None:
         return ()  # a field may rightly begin at -1
     return tuple(step for step in steps if step.fact.stack)
@@ -135,20 +145,20 @@ def _last_change_of_index(trails: list[Trail], trial: AnyModel) -> tuple[Step, .
     raised = state.recording.raised if state else None
     first_steps = [trail.steps[0] for trail in trails if trail.steps]
     if state is None or raised is None or raised.owner is None or any(step.change is None for step in first_steps):
-        return ()
+        return ()  # nothing was recorded, or a part of the index has come from a message
     newest = max(first_steps, key=lambda step: step.fact.position, default=None)
     if newest is None or newest.change is None:
         return ()
     if change := _last_change_of_item(newest.change, raised, state):
         newest = Step(state.fact(change), change.new, change)
     if newest.change is None or newest.change.is_initial or not newest.fact.stack:
-        return ()
+        return ()  # no line has changed the field
     if newest.fact.stack[0].function in [line.function for line in raised.origin.stack]:
-        return ()
+        return ()  # the report shows this function anyway
     containers = state.code.variables_read(raised.origin.stack[0])
     for change in state.between(raised.owner, containers, newest.change.time, raised.origin.time):
         if change.new is ABSENT or (change.start is not None and len(change.new) < len(change.old)):
-            return ()
+            return ()  # the index was right until an item was removed
     return (newest,)
 
 
