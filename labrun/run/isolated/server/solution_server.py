@@ -322,7 +322,7 @@ class SolutionServer:
         self, message: Warning | str, category: type[Warning], filename: str, lineno: int, *_: Any, **__: Any
     ) -> None:
         """warnings.showwarning."""
-        if not is_users(filename):
+        if not is_users(filename) or lineno < 0:  # some instructions have no line, such as those that clean up
             filename, lineno = "", 0
         about = [str(getattr(message, name, ""))[:200] for name in ("kind", "cls", "field")]
         self._judge.send(

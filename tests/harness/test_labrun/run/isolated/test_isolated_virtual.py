@@ -365,6 +365,16 @@ def test_too_many_open_files_name_the_limit_and_the_line(run: Run) -> None:
         run("cfg.rafts[1].Start('self.act()')", server=server)
 
 
+def test_warning_without_a_line_fails_no_trial(run: Run) -> None:
+    server = """
+        def act(self):
+            import warnings
+            warnings.warn_explicit("a file is still open", UserWarning, __file__, -1)
+    """
+    with pytest.warns(UserWarning, match="a file is still open"):
+        run("cfg.rafts[1].Start('self.act()')\ncfg.sleep(1)", server=server)
+
+
 def test_leader_without_election_fails(run: Run) -> None:
     server = "def GetState(self): return 1 + int(time.monotonic()), self.me == int(time.monotonic()) % 3"
     with pytest.raises(LabFailure, match=r"server \d says that it leads term \d+, but cannot have been elected"):
