@@ -63,14 +63,15 @@ function firstIndex(trial, server, time, items) {
 }
 
 // The command of an entry as text. After a snapshot, the first entry may be only a placeholder, and counts as having none.
-function commandOf(trial, { owner, entries }, entry) {
-  if (entry === entries[0] && trial.snapshots.some(([, , index]) => index >= entry.index)) return "";
+// Any server's snapshot counts, because Raft may install it before its own service takes it.
+function commandOf(trial, { owner, entries }, entry, time) {
+  if (entry === entries[0] && trial.snapshots.some(([at, , index]) => at <= time && index >= entry.index)) return "";
   return owner.text(owner.part(entry.node, trial.fields.log.command) ?? entry.node, MAX_COMMAND);
 }
 
 // The columns of the figure: [{from, to, cells}], with a cell for each server: {snapshot}, {}, or {term, applied,
 // command, variant}. `variant` is a letter if the entries of this index and term have different commands.
-function logColumns(trial, logs, applied) {
+function logColumns(trial, time, logs, applied) {
   const byIndex = logs.map((log) => new Map(log?.entries.map((entry) => [entry.index, entry])));
   const firsts = logs.flatMap((log) => (log ? [log.first] : []));
   const held = byIndex.flatMap((entries) => [...entries.keys()]);
@@ -79,7 +80,7 @@ function logColumns(trial, logs, applied) {
   for (const index of [...indices].filter((i) => i > 0).sort((a, b) => a - b)) {
     const cells = logs.map((log, server) => {
       const entry = byIndex[server].get(index);
-      if (entry) return { term: entry.term, applied: index <= applied[server], command: commandOf(trial, log, entry) };
+      if (entry) return { term: entry.term, applied: index <= applied[server], command: commandOf(trial, log, entry, time) };
       return log && index < log.first ? { snapshot: true } : {};
     });
     for (const cell of cells.filter(({ term }) => term !== undefined)) {
@@ -119,6 +120,7 @@ function fillLogs(trial, chosen, show) {
   const applied = servers.map((server, k) => appliedAt(trial, server, time, states[k]));
   const columns = logColumns(
     trial,
+    time,
     servers.map((server) => logAt(trial, server, time)),
     applied,
   );

@@ -2,7 +2,7 @@
 // A step is {time, text, what}, where `what` selects the item that shows the step.
 
 const END_STEPS = 15; // that the panel lists at each end of a long way, until the reader asks for all
-const SAME_TIME = 50000; // us within which the test crashes or starts several servers
+const SAME_TIME = 50000; // us within which the same event on several servers is one step
 
 // Such as "server 4 of group 100".
 const serverName = (trial, server) => `server ${server}${trial.groupOf[server] ? ` of ${trial.groupOf[server].name}` : ""}`;
@@ -41,17 +41,29 @@ function callStep(trial, i, request) {
   return { time, text: `${request} → ${resultOfCall(trial, i)}`, what: { message: i, server: m.to[i] }, isCall: true };
 }
 
+// Split items into groups that happen at about one time, in the order of time.
+function simultaneous(items, timeOf) {
+  const groups = [];
+  for (const item of items.toSorted((a, b) => timeOf(a) - timeOf(b))) {
+    const group = groups.at(-1);
+    if (group && timeOf(item) < timeOf(group[0]) + SAME_TIME) group.push(item);
+    else groups.push([item]);
+  }
+  return groups;
+}
+
 function entrySteps(trial, { index, accepted, applied, replaced }) {
   const k = trial.marks;
   const words = (mark) => trial.texts[k.text[mark]];
-  const step = (mark, text) => ({ time: Math.max(k.time[mark], k.time[accepted]), text, what: { mark } });
+  const step = (mark, text) => ({ time: k.time[mark], text, what: { mark } });
+  const steps = (marks, describe) => simultaneous(marks, (mark) => k.time[mark]).map((some) => step(some[0], describe(some)));
   const servers = (marks) => serversNamed(marks.map((mark) => k.server[mark]));
   const isPending = !applied.length && !replaced.length;
   return [
     step(accepted, `server ${k.server[accepted]} accepts ${words(accepted)}${isPending ? ". It is not applied by the end" : ""}`),
-    applied.length > 0 && step(applied[0], `Raft applies index ${index} on ${servers(applied)}`),
-    replaced.length > 0 && step(replaced[0], `another command is applied on ${servers(replaced)}, at index ${words(replaced[0])}`),
-  ].filter(Boolean);
+    ...steps(applied, (marks) => `Raft applies index ${index} on ${servers(marks)}`),
+    ...steps(replaced, (marks) => `another command is applied on ${servers(marks)}, at index ${words(marks[0])}`),
+  ];
 }
 
 function moveSteps(trial, { shard, time, text, calls, takings }) {
@@ -71,10 +83,9 @@ function outageSteps(trial, { calls, called, returned }) {
   const spans = trial.down.filter(([server]) => servers.has(server));
   const steps = [];
   for (const [verb, place] of [["crash", 1], ["restart", 2]]) {
-    const during = spans.filter((span) => span[place] > called && span[place] < returned).sort((a, b) => a[place] - b[place]);
-    while (during.length) {
-      const time = during[0][place];
-      const together = during.splice(0, during.findLastIndex((span) => span[place] < time + SAME_TIME) + 1);
+    const during = spans.filter((span) => span[place] > called && span[place] < returned);
+    for (const together of simultaneous(during, (span) => span[place])) {
+      const time = together[0][place];
       steps.push({ time, text: `${verb} of ${serversNamed(together.map(([server]) => server))}`, what: { time } });
     }
   }

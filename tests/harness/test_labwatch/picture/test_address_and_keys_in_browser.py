@@ -101,7 +101,7 @@ def test_keys_select_each_kind_of_item_and_keep_the_focus(chromium, minority_ans
     assert kinds >= {"message", "mark", "operation", "check", "story", "alarm", "server"}
 
     shown.press("O")
-    shown.value("document.querySelector('.way button').focus()")
+    shown.value("document.querySelector('.way li:last-child button').focus()")
     shown.press("Enter")
     assert "args" in panel(shown)
     assert shown.value("document.activeElement.id") == "panel"

@@ -118,10 +118,12 @@ def test_all_panels_open_on_one_moment_within_the_view(chromium, tmp_path):
 
 
 @pytest.mark.slow
-def test_lane_has_the_role_and_the_term_of_the_fields_at_each_change(chromium, tmp_path):
+def test_lane_has_the_role_and_the_term_of_the_fields_around_each_change(chromium, tmp_path):
+    """Within a critical section, the lane keeps its label. So look only at the ends of pauses between changes."""
     shown = chromium.open(picture_of_run(tmp_path, "-k", "TestManyElections2A"))
-    around_each_change = """trial.fields.owners.flatMap((owner) => owner.times.filter((t) => t > 1e5 && t < trial.end)
-      .flatMap((t) => [t - 1, t]).map((t) => {
+    around_each_change = """trial.fields.owners.flatMap((owner) => owner.times
+      .flatMap((t, i) => (t > 1e5 && owner.times[i + 1] > t + 1000 ? [t, owner.times[i + 1] - 1] : []))
+      .filter((t) => t < trial.end).map((t) => {
         const { role, term } = serverAt(trial, owner.changes.server, t);
         const field = (name) => owner.text(owner.part(owner.at(t), name));
         return [`'${role}' ${term}`, `${field("role")} ${field("currentTerm")}`];

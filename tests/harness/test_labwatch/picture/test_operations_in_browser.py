@@ -38,11 +38,11 @@ def test_operation_of_a_test_has_its_calls_its_entry_and_the_server_that_answere
     assert "client 2: Put('1', '15')" in panel(shown)
     assert_in_order(
         way(shown),
+        "another command is applied on servers? .*, at index 3",
         r"server 1 accepts Start\(<Op Put 1 15 .*index 3, term 1$",
-        "another command is applied on servers .*, at index 3",
         "PutAppend to server 3$",
         r"server 3 accepts Start\(<Op Put 1 15 .*term 2$",
-        r"Raft applies index \d+ on servers 3(, \d){4}$",
+        r"Raft applies index \d+ on servers? 3",
         r"it returns with the answer of server 3 \(leader, term 2\): \(Err='OK'\)",
     )
 
@@ -51,6 +51,18 @@ def test_operation_of_a_test_has_its_calls_its_entry_and_the_server_that_answere
     shown.click_on("#panel button", "part of Put('1', '15')")
     assert way(shown)
     assert shown.complaints == []
+
+
+def test_way_gives_each_server_the_time_at_which_it_applies(chromium, tmp_path):
+    shown = chromium.open(picture_of_run(tmp_path, "-k", "TestOnePartition3A"))
+    click_on_operation(shown, "o.client === 1")
+    steps = shown.value("[...document.querySelectorAll('.way li')].map((step) => step.textContent)")
+    times = {}
+    for time, servers in re.findall(r"(?m)^(\S+) s Raft applies index 2 on servers? (.*)", "\n".join(steps)):
+        times |= dict.fromkeys(map(int, servers.split(", ")), float(time))
+    healed = evaluate(shown, "Math.max(...trial.apart.map(([, , end]) => end))") / 1e6
+    assert sorted(times) == [0, 1, 2, 3, 4]
+    assert sorted(server for server in times if times[server] >= healed) == [1, 4]  # the minority
 
 
 def test_partition_and_the_reach_of_clients_are_drawn(chromium, minority_answers):
@@ -136,6 +148,9 @@ def test_correct_service_with_snapshots_has_no_false_labels(chromium, tmp_path):
 
     count_variants = "(picture.choose({ time }), document.querySelectorAll('.variant').length)"
     assert set(evaluate(shown, f"trial.snapshots.map(([time]) => time + 1000).map((time) => {count_variants})")) == {0}
+
+    evaluate(shown, "picture.choose({ time: trial.snapshots[0][0] - 1000 })")
+    assert "Op(Kind='Put'" in shown.value("document.querySelector('#logs [title*=\"index 1,\"]').title")
 
 
 @pytest.mark.release
