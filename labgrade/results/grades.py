@@ -35,7 +35,7 @@ from labrun.run.trial_id import TrialKey
 
 MAX_STAFF_NOTES = 10  # a grade lists this many, and only counts the rest
 MAX_FILES = 10  # that a grade names for one piece
-MAX_WARNING = 200  # characters
+MAX_WARNING = 600  # characters; the lab's own warnings are shorter, and end with their advice
 STILL_TOO_BUSY = "the machine was too busy to judge; rerun the command to retry them"
 HIDDEN = "this test is hidden, so the feedback has no details"
 CANNOT_RUN = {"import", "exit", "forbidden", "unsupported"}  # causes of failures before a solution has done anything

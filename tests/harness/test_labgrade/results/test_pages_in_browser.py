@@ -112,9 +112,18 @@ def test_long_messages_end_with_a_whole_word(chromium: Browser, out: Path) -> No
     assert page.value("failures.rows[1].cells[1].innerText").endswith(" AppendEntriesReply.ConflictIndex ...")
 
 
+def test_warning_of_the_lab_keeps_its_advice() -> None:
+    warning = (
+        "server 1 started an election at 1.204 s, only 92 ms after a Raft.AppendEntries of its leader, which had reached "
+        "it steadily since 0.310 s; each such request postpones an election by at least 150 ms (Figure 2, Followers; "
+        "section 5.2); does each such request restart the wait for an election, or is the timeout too short?"
+    )
+    assert _count_warnings([(warning,)]) == {warning: 1}
+
+
 def test_long_warning_and_log_are_cut_between_words(chromium: Browser, tmp_path: Path) -> None:
     grade = make_grade("ada", 3)
-    grade.tests[1].warnings = _count_warnings([(MESSAGE,)])
+    grade.tests[1].warnings = _count_warnings([(MESSAGE + "AppendEntriesReply.ConflictIndex " * 12,)])
     (tmp_path / FEEDBACK).write_bytes(feedback_page(grade, Grading(), {"logs/x.log": MESSAGE.encode() * 99}))
     page = chromium.open(tmp_path / FEEDBACK, says=False)
     click(page, "Log of one trial")
