@@ -28,7 +28,6 @@ from typing import Any
 from labgrade import __main__
 from labgrade.running.launch import Processes
 from labrun.record import Record, to_line
-from labrun.report.files import RECORDS
 
 RAFT = Path(__file__).parents[1] / "staff" / "solutions" / "styles" / "ticker.py"
 TESTS = ["TestInitialElection2A", "TestReElection2A", "TestManyElections2A"]
@@ -41,6 +40,7 @@ TIME = "Friday, 18 December 2026, 9:15 PM"
 SYLLABLES = [consonant + vowel for consonant in "bdfgklmnprst" for vowel in "aeiou"]
 ZIPPED, FAILING, LATE = 0.25, 0.2, 0.1  # shares of the class
 LOG = "0.605 s  server 0 -> server 1  RequestVote(Term=2, CandidateId=0)\n" * 100
+RECORDS = "records.jsonl"  # not imported, because its module differs between versions
 MEASURE = "--measure"  # the first argument of a process that runs one command
 
 
