@@ -653,6 +653,16 @@ def test_one_tries_servers_in_turn_and_returns_the_index(cluster: Cluster) -> No
     assert asked == [1, 2]
 
 
+def test_one_offers_no_command_after_the_trial_has_failed(cluster: Cluster) -> None:
+    cfg = cluster.make(1)
+    offered = accept(cluster, 0, [1], [0])
+    cluster.raft(0).apply(2, 7)
+    wait_for_failure(cfg)
+    with raises("apply error: server 0 apply out of order 2"):
+        cfg.one(100, 1, retry=False)
+    assert offered == []
+
+
 def test_one_skips_disconnected_and_crashed_servers(cluster: Cluster) -> None:
     cfg = cluster.make(3)
     accept(cluster, 0, [1], [0])

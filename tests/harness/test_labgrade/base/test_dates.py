@@ -7,6 +7,8 @@ import pytest
 
 from labgrade.base.dates import AmbiguousDateError, Dates, read_due, write_date
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("cell", "time"),
@@ -110,10 +112,16 @@ def test_machine_without_a_database_of_zones_reads_offsets_and_gets_advice(monke
         zoneinfo.reset_tzpath()
 
 
-@pytest.mark.parametrize("cell", ["12/7/2026", "12/7/26", "07.12.26", "26/12/07", "12/14/25"])
+@pytest.mark.parametrize("cell", ["12/7/2026", "12/7/26", "07.12.26", "26/12/07", "12/14/25", "31.12.26"])
 def test_date_with_several_readings_is_refused(cell):
     with pytest.raises(AmbiguousDateError, match="four digits|day or the month"):
         Dates([cell]).read(cell)
+
+
+def test_date_with_a_short_year_offers_each_reading():
+    with pytest.raises(AmbiguousDateError) as refusal:
+        Dates().read("12/7/26")
+    assert list(map(str, refusal.value.days)) == ["2012-07-26", "2026-07-12", "2026-12-07"]
 
 
 @pytest.mark.parametrize(

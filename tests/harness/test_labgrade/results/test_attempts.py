@@ -1,10 +1,20 @@
 """Moodle's attempts, drafts and reopenings: a score goes only to the attempt whose files have earned it."""
 
+import time
 from pathlib import Path
 
 import pytest
 
-from support.course.late_course import MOODLE_FILE, WORKSHEET, answer, assert_outcome, outcome, set_clock
+from support.course.late_course import (
+    DUE,
+    MOODLE_FILE,
+    WORKSHEET,
+    answer,
+    assert_outcome,
+    outcome,
+    set_clock,
+    set_policy,
+)
 from support.course.late_course import daily as daily
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
@@ -14,6 +24,7 @@ pytestmark = pytest.mark.quick
 BETTER = f"{PASSES}# better"
 SUBMITTED, DRAFT, REOPENED = "Submitted for grading", "Draft (not submitted)", "Reopened"
 NEWER_ATTEMPT = "an attempt that is newer than the files"
+OLD_LIST = "the files are newer than the class list"
 
 
 class Moodle:
@@ -22,9 +33,9 @@ class Moodle:
     def __init__(self, course):
         self.course = course
 
-    def on(self, day):
-        """Let the staff begin its work on the evening of a day."""
-        set_clock(self.course, f"2026-12-{day:02} 20:00")
+    def on(self, day, clock="20:00"):
+        """Let the staff begin its work on a day, usually in the evening."""
+        set_clock(self.course, f"2026-12-{day:02} {clock}")
         return self
 
     def download(self, code):
@@ -39,6 +50,12 @@ class Moodle:
             status += f" - {day - 5} days 12 hours late".replace(" 0 days", "")
         file = f"class{self.course.now}.csv"
         self.course.write(file, f"{WORKSHEET}\nParticipant 11,Ada Bos,{status},{grade},10.00,{','.join(times)}\n{more}")
+        return file
+
+    def worksheet_with(self, status, modified):
+        """A worksheet with Ada's cells as they are given."""
+        file = f"class{self.course.now}.csv"
+        self.course.write(file, f'{WORKSHEET}\nParticipant 11,Ada Bos,"{status}",,10.00,"{modified}",-')
         return file
 
     def grade(self, code, *row, **cells):
@@ -161,15 +178,105 @@ def test_empty_grade_was_cleared_only_if_it_has_a_time(moodle, course, graded, r
     [
         ("1 December 2026, 11:59 AM", "Dienstag, 1. Dezember 2026, 11:59", False),
         ("1. joulukuuta 2026, 11.59", "3. joulukuuta 2026, 11.59", True),
+        ("1. joulukuuta 2026, 11.59", "1. joulukuuta 2026, 11.59", False),
+        ("1. joulukuuta 2026, 11.59", "3 December 2026, 11:59 AM", True),
+        ("1 December 2026, 11:59 AM", "3. joulukuuta 2026, 11.59", True),
     ],
 )
 def test_attempts_are_told_apart_in_any_language(moodle, course, first, second, is_new):
     files = moodle.on(1).download(PASSES)
-    for day, time in (1, first), (3, second):
-        moodle.on(day)
-        course.write("class.csv", f'{WORKSHEET}\nParticipant 11,Ada Bos,{SUBMITTED},,10,"{time}",-')
-        printed = course.grade("--roster=class.csv", files=files)
+    for day, cell in (1, first), (3, second):
+        printed = course.grade(f"--roster={moodle.on(day).worksheet_with(SUBMITTED, cell)}", files=files)
     assert (NEWER_ATTEMPT in printed) == is_new
+
+
+# --- files and worksheets from different moments ---
+
+
+@pytest.fixture
+def machine_in_utc():
+    """The grader also reads the time of a file on the machine's own clock."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("TZ", "UTC")
+        time.tzset()
+        yield
+    time.tzset()
+
+
+@pytest.mark.usefixtures("machine_in_utc")
+@pytest.mark.parametrize(
+    ("downloaded", "modified", "due", "zone", "expected"),
+    [
+        ("01:00", "2:00 AM", DUE, "", NEWER_ATTEMPT),
+        ("01:00", "2:00 AM", "", "America/New_York", NEWER_ATTEMPT),
+        ("01:00", "8:00 AM", DUE, "Europe/Oslo", NEWER_ATTEMPT),
+        ("01:55", "2:00 AM", DUE, "", 9),
+        ("05:00", "8:00 AM", DUE, "", "the time zone of the worksheet"),
+        ("05:00", "8:00 AM", "", "", 9),
+    ],
+    ids=["due's zone", "named zone", "eastern zone", "time of upload", "unknown zone", "no due"],
+)
+def test_late_attempt_is_compared_with_the_files_in_the_worksheets_zone(
+    moodle, course, downloaded, modified, due, zone, expected
+):
+    """Ada hands in at 02:00 on the clock of the deadline."""
+    set_policy(course, due, zone)
+    files = moodle.on(5, downloaded).download(PASSES)
+    worksheet = moodle.on(5).worksheet_with(f"{SUBMITTED} - 2 hours 1 min late", f"5 December 2026, {modified}")
+    course.grade(f"--roster={worksheet}", files=files)
+    assert_outcome(course, expected)
+
+
+@pytest.mark.parametrize(("day", "expected"), [(2, 10), (4, NEWER_ATTEMPT)])
+def test_punctual_attempt_is_newer_than_the_files_only_if_no_zone_explains_the_gap(moodle, course, day, expected):
+    files = moodle.on(2, "08:00").download(PASSES)
+    course.grade(f"--roster={moodle.on(4).worksheet(day)}", files=files)
+    assert_outcome(course, expected)
+
+
+@pytest.mark.parametrize(("clock", "expected"), [("10:30", NEWER_ATTEMPT), ("13:00", 10)])
+def test_files_from_the_session_of_an_earlier_worksheet_belong_to_its_attempt(moodle, course, clock, expected):
+    worksheet = moodle.on(2, "10:00").worksheet(1)
+    course.grade(f"--roster={worksheet}", files=moodle.on(2, clock).download(PASSES))
+    moodle.on(2).pass_list(2)
+    assert_outcome(course, expected)
+
+
+def test_files_that_change_right_after_a_worksheet_wait_only_for_the_next_one(moodle, course):
+    moodle.on(1).grade(FAILS, 1)
+    moodle.on(2, "11:30").pass_list(1)
+    assert OLD_LIST in moodle.on(2, "12:00").grade_without_list(PASSES)
+    moodle.on(2).pass_list(2)
+    assert moodle.row == "10"
+
+
+@pytest.mark.parametrize(
+    ("has_earlier_files", "day", "clock", "expected"),
+    [(True, 3, "20:30", 10), (True, 3, "23:00", OLD_LIST), (False, 4, "20:00", 10), (False, 6, "20:00", OLD_LIST)],
+)
+def test_worksheet_describes_only_files_that_follow_it_soon(moodle, course, has_earlier_files, day, clock, expected):
+    if has_earlier_files:
+        moodle.on(1).grade(FAILS, 1)
+    worksheet = moodle.on(3).worksheet(3)
+    course.grade(f"--roster={worksheet}", files=moodle.on(day, clock).download(PASSES))
+    assert_outcome(course, expected)
+
+
+@pytest.mark.parametrize(("day", "expected"), [(3, 10), (6, "no class list shows when")])
+def test_earlier_files_without_a_worksheet_are_at_most_as_late_as_the_last_attempt(moodle, course, day, expected):
+    first = moodle.on(1).download(PASSES)
+    course.grade(files=first)
+    moodle.on(day).grade(FAILS, day)
+    course.follow(f"regrade out ada --file {first}")
+    assert_outcome(course, expected)
+
+
+def test_same_files_are_on_time_if_moodle_takes_their_next_attempt_as_on_time(moodle, course):
+    """The staff has postponed the deadline in Moodle, and the worksheet does not show the new one."""
+    moodle.on(6).grade(PASSES, 6)
+    worksheet = moodle.on(8).worksheet_with(SUBMITTED, "8 December 2026, 11:59 AM")
+    course.grade(f"--roster={worksheet}", files=moodle.download(PASSES))
+    assert moodle.row == "10"
 
 
 # --- reopened attempts ---
@@ -200,6 +307,24 @@ def test_reopened_attempt_without_an_earlier_worksheet_has_no_time(moodle, cours
     assert (outcome(course), moodle.row) == (10, None)
     moodle.on(12).grade(BETTER, 12)
     assert moodle.row == "5"
+
+
+@pytest.mark.parametrize(
+    ("submitted", "reopened", "score"),
+    [
+        (" - Extension granted until: 7 December 2026, 9:00 AM", "", 7),
+        ("", " - Extension granted until: 9 December 2026, 9:00 AM", 10),
+    ],
+    ids=["before", "after"],
+)
+def test_extension_counts_for_an_attempt_before_and_after_its_reopening(moodle, course, submitted, reopened, score):
+    """Without a deadline, "1 day late" would be a question."""
+    set_policy(course, due="")
+    worksheet = moodle.on(8).worksheet_with(f"{SUBMITTED} - 1 day late{submitted}", "8 December 2026, 9:05 AM")
+    course.grade(f"--roster={worksheet}", files=moodle.download(PASSES))
+    worksheet = moodle.on(9).worksheet_with(REOPENED + reopened, "9 December 2026, 8:00 AM")
+    course.run("return", "out", f"--roster={worksheet}")
+    assert outcome(course) == score
 
 
 # --- drafts ---
@@ -237,8 +362,20 @@ def test_draft_that_earlier_files_have_replaced_is_a_question_once_it_is_submitt
     assert (outcome(course), moodle.row) == (score, str(score))
 
 
-def test_earlier_files_that_the_staff_chooses_keep_their_time(moodle, course):
+def test_repaired_files_count_in_place_of_a_later_draft(moodle, course):
+    moodle.on(1).grade(FAILS, 1)
+    course.write("repaired.py", PASSES)
+    course.run("regrade", "out", "ada", "--file=repaired.py")
+    moodle.on(6).grade(f"{FAILS}# draft", 6, DRAFT)
+    answer(course, "To count the earlier files")
+    assert outcome(course) == 10
+
+
+@pytest.mark.parametrize("was_draft", [False, True])
+def test_earlier_files_that_the_staff_chooses_keep_their_time(moodle, course, was_draft):
     first = moodle.on(1).download(PASSES)
+    if was_draft:
+        course.grade(f"--roster={moodle.worksheet(1, DRAFT)}", files=first)
     course.grade(f"--roster={moodle.worksheet(1)}", files=first)
     moodle.on(6).grade(FAILS, 6)
     assert "questions" not in course.follow(f"regrade out ada --file {first}")

@@ -25,7 +25,9 @@ from support.course.small_course import course as course
 
 pytestmark = pytest.mark.quick
 
+BETTER = f"{PASSES}# better"
 SECOND_DAY = "2026-12-06 05:19:00 Z"  # 24 hours and 20 minutes late
+NEWER_ATTEMPT, OLD_LIST = "an attempt that is newer than the files", "the files are newer than the class list"
 EXTENSIONS = "Name,Extension"
 TABLE = "Name,SID,Total Score,Submission ID,Submission Time,Lateness (H:M:S)"  # Gradescope's
 ON_TIME, LATE = "bosada_11_5001_raft.py", "bosada_LATE_11_5001_raft.py"
@@ -43,6 +45,7 @@ ON_TIME, LATE = "bosada_11_5001_raft.py", "bosada_LATE_11_5001_raft.py"
         ("05 05:00:00", "2026-12-04", "the time zone of the deadline"),
         ("20 05:00:00", "2026-12-04", 5),
         ("05 05:00:00", "", "no deadline"),
+        ("05 at noon", DUE, "no class list shows when"),
     ],
 )
 def test_gradescopes_time_needs_only_the_policy(daily, table, time, due, expected):
@@ -50,6 +53,24 @@ def test_gradescopes_time_needs_only_the_policy(daily, table, time, due, expecte
     set_policy(daily, due)
     grade_with(daily, table)
     assert_outcome(daily, expected)
+
+
+@pytest.mark.parametrize(("code", "hours"), [(PASSES, 0), (BETTER, 24.34)], ids=["the same files", "other files"])
+def test_second_submission_on_gradescope_is_late_only_with_other_files(daily, code, hours):
+    export_from_gradescope(daily, "2026-12-04 12:00:00 Z")
+    daily.grade()
+    entry = f"submission_8:\n  :submitters:\n  - :name: Ada Bos\n  :created_at: {SECOND_DAY}\n"
+    daily.write("second/submission_8/raft.py", code)
+    daily.write("second/submission_metadata.yml", entry)
+    daily.grade(files="second/*")
+    assert hours_late(daily) == hours
+
+
+def test_gradescopes_time_counts_before_the_times_in_the_staffs_list(daily):
+    export_from_gradescope(daily, SECOND_DAY)
+    for time in "2026-12-01 10:00", "2026-12-09 10:00":
+        grade_with(daily, "Name,Submitted", f"Ada Bos,{time}")
+        assert outcome(daily) == 7
 
 
 def test_moved_deadline_changes_the_score_and_the_feedback(daily):
@@ -164,6 +185,7 @@ def test_bare_mark_waits_for_hours_or_dates(canvas):
         (LATE, "2026-12-01,2026-12-04", 10),
         (ON_TIME, "2026-12-06,2026-12-04", 5),
         (LATE, ",,2026-12-09", "a deadline of her own"),
+        (LATE, ",2026-12-09", "a deadline of her own"),
         (LATE, ",,3 days", "a deadline of her own"),
         (ON_TIME, "yes", 10),
         (LATE, "yes", 5),
@@ -174,6 +196,31 @@ def test_mark_counts_unless_the_class_list_knows_more(course, file, cells, expec
     course.write(f"in/{file}", PASSES)
     grade_with(course, "Name,Submitted,Due,Extension", f"Ada Bos,{cells}")
     assert_outcome(course, expected)
+
+
+@pytest.mark.parametrize(("others", "expected"), [(1, "a deadline of her own"), (2, 5)])
+def test_due_date_is_no_extension_if_most_of_the_class_has_it(course, others, expected):
+    course.write(f"in/{LATE}", PASSES)
+    rows = [f"{name},{'2026-12-09' * (k < others)}" for k, name in enumerate(["Ben Eng", "Cy Fox", "Dan Roe"])]
+    grade_with(course, "Name,Due", "Ada Bos,2026-12-09", *rows)
+    assert_outcome(course, expected)
+
+
+def test_mark_counts_only_for_the_deadline_that_the_staff_has_confirmed(course):
+    course.write(f"in/{LATE}", PASSES)
+    for due in DUE, "2026-12-08 23:59 -05:00":
+        course.write("policy.toml", f'{POLICY}due = "{due}"')
+        course.grade()
+        assert_outcome(course, "the policy's deadline")
+        answer(course, "If Canvas has the same deadline")
+        assert outcome(course) == 5
+
+
+def test_confirmed_deadline_does_not_tell_how_late_a_marked_file_is(daily):
+    daily.write(f"in/{LATE}", PASSES)
+    daily.grade()
+    answer(daily, "If Canvas has the same deadline")
+    assert_outcome(daily, "how late the work is")
 
 
 @pytest.mark.parametrize(("purpose", "score"), [("To count the work as on time", 10), ("To count it as late", 5)])
@@ -190,7 +237,7 @@ def test_late_file_beside_a_punctual_solution_is_a_question(course, purpose, sco
     ("file", "code", "expected"),
     [
         (LATE, PASSES, 9),
-        ("bosada_LATE_11_6001_raft.py", f"{PASSES}# better", "how late the work is"),
+        ("bosada_LATE_11_6001_raft.py", BETTER, "how late the work is"),
         (ON_TIME, PASSES, 10),
     ],
     ids=["the same download", "second attempt", "extension"],
@@ -203,10 +250,19 @@ def test_staffs_hours_do_not_outlast_the_facts(canvas, file, code, expected):
     assert_outcome(canvas, expected)
 
 
-def test_punctual_files_stay_on_time_if_a_later_download_marks_them(canvas):
-    for folder, file in ("first", ON_TIME), ("second", LATE):
+@pytest.mark.parametrize("marked", [LATE, "bosada_LATE_11_6001_raft.py"], ids=["the same upload", "handed in again"])
+def test_punctual_files_stay_on_time_if_a_later_download_marks_them(canvas, marked):
+    for folder, file in ("first", ON_TIME), ("second", marked):
         canvas.write(f"{folder}/{file}", PASSES)
         canvas.grade(files=f"{folder}/*")
+    assert outcome(canvas) == 10
+
+
+def test_repair_of_a_marked_file_gets_the_extension_of_its_upload(canvas):
+    for folder, file, code in ("first", LATE, FAILS), ("first", LATE, PASSES), ("second", ON_TIME, FAILS):
+        canvas.write(f"{folder}/{file}", code)
+        canvas.grade(files=f"{folder}/*")
+    answer(canvas, "To count the graded files")
     assert outcome(canvas) == 10
 
 
@@ -227,22 +283,29 @@ def punctual(daily):
 
 
 def test_later_attempt_in_the_list_waits_for_its_files(punctual):
-    assert "an attempt that is newer than the files" in grade_ada(punctual, "2026-12-06 01:59")
-    punctual.write("in/ada.py", f"{PASSES}# better")
+    assert NEWER_ATTEMPT in grade_ada(punctual, "2026-12-06 01:59")
+    punctual.write("in/ada.py", BETTER)
     answer(punctual, "Download the submissions again", SUBMISSIONS="in/*")
     answer(punctual, "To upload the lab's score")  # it is lower than the last one
     assert (outcome(punctual), hours_late(punctual)) == (7, 26)
 
 
-def test_same_files_in_a_later_attempt_stay_on_time(punctual):
+def test_time_that_the_staff_has_corrected_counts_for_the_same_files(punctual):
     grade_ada(punctual, "2026-12-06 01:59")
-    answer(punctual, "If the student has handed in the same files again")
-    assert outcome(punctual) == 10
+    assert NEWER_ATTEMPT not in answer(punctual, "If you have only corrected the time")
+    assert hours_late(punctual) == 26
+
+
+def test_same_files_stay_on_time_but_each_later_attempt_is_a_question(punctual):
+    for time in "2026-12-06 01:59", "2026-12-07 01:59":
+        assert NEWER_ATTEMPT in grade_ada(punctual, time)
+        answer(punctual, "If the student has handed in the same files again")
+        assert outcome(punctual) == 10
 
 
 def test_new_files_do_not_get_the_time_in_an_older_list(punctual):
-    punctual.write("in/ada.py", f"{PASSES}# better")
-    assert "the files are newer than the class list" in punctual.grade()
+    punctual.write("in/ada.py", BETTER)
+    assert OLD_LIST in punctual.grade()
     punctual.write("new.csv", "Name,Submitted\nAda,2026-12-06 01:59")
     answer(punctual, "Pass a current one", FILE="new.csv")
     assert_outcome(punctual, "the lab's score is 7, but you may have uploaded 10")
@@ -254,7 +317,28 @@ def test_staff_can_say_that_an_older_list_describes_the_new_files(punctual):
     punctual.write("in/ada.py", f"{PASSES}# repaired")
     punctual.grade()
     answer(punctual, "If the list already describes these files")
-    assert outcome(punctual) == 10
+    assert (outcome(punctual), hours_late(punctual)) == (10, 0)
+
+
+def test_list_that_the_staff_has_edited_elsewhere_does_not_describe_new_files(punctual):
+    punctual.write("in/ada.py", BETTER)
+    assert OLD_LIST in grade_with(punctual, "Name,Submitted", "Ada,2026-12-04 10:00", "Ben,2026-12-04 11:00")
+
+
+def test_first_files_get_their_time_from_a_much_older_list(daily):
+    daily.write("in/ada.py", PASSES)
+    daily.write("class.csv", "Name,Submitted\nAda,2026-12-06 01:59", hours_ago=72)
+    daily.grade("--roster=class.csv")
+    assert outcome(daily) == 7
+
+
+def test_earlier_files_that_the_staff_chooses_keep_their_time_in_its_list(daily):
+    for day, code in (3, PASSES), (6, FAILS):
+        set_clock(daily, f"2026-12-0{day} 20:00")
+        daily.write(f"day{day}/{MOODLE_FILE}", code)
+        grade_with(daily, "Name,Submitted", f"Ada Bos,2026-12-0{day} 11:59", files=f"day{day}/*")
+    daily.follow("regrade out ada --file day3/*")
+    assert outcome(daily) == 10
 
 
 def test_time_outlasts_a_list_without_the_column(daily):
@@ -273,6 +357,19 @@ def test_members_with_different_delays_wait_for_the_staff(daily):
     assert "different delays for the members" in daily.undo("Ada, Ben")
 
 
+@pytest.mark.parametrize(
+    ("time", "expected", "hours"),
+    [("2026-12-05 01:59", 9, 2), ("2026-12-05 09:59", 9, None), ("Friday", "different delays for the members", None)],
+    ids=["the same delay", "the same penalty", "an unknown delay"],
+)
+def test_members_delays_are_no_question_if_they_cost_the_same(daily, time, expected, hours):
+    daily.write("in/ada.py", PASSES)
+    daily.write("class.csv", f"Name,Submitted,Group\nAda,2026-12-05 01:59,Owls\nBen,{time},Owls")
+    daily.grade("--roster=class.csv", "--column=Group=Group")
+    assert_outcome(daily, expected)
+    assert hours_late(daily) == hours
+
+
 @pytest.mark.parametrize("table", ["", "Name\nAda Bos", f"{WORKSHEET}\nParticipant 11,Ada Bos,No submission,,10,-,-"])
 def test_mailed_file_is_on_time_until_the_staff_says_otherwise(course, table):
     course.write("policy.toml", f'{POLICY}due = "{DUE}"')
@@ -287,3 +384,61 @@ def test_mailed_file_is_on_time_until_the_staff_says_otherwise(course, table):
 def test_moodles_files_without_a_worksheet_get_a_note(daily):
     daily.write(f"in/{MOODLE_FILE}", PASSES)
     assert "nothing shows a time of submission: Ada_Bos_11" in daily.grade()
+
+
+# --- the staff's decisions ---
+
+
+@pytest.mark.parametrize(
+    ("cells", "expected"),
+    [
+        ("2026-12-06 01:59", 7),
+        ("2026-12-04 10:00", "how late the work is"),
+        ("2026-12-05 01:59,Friday", 9),
+        ("2026-12-06 01:59,Friday", "how late the work is"),
+    ],
+    ids=["late", "on time", "at most a day late", "at most two days late"],
+)
+def test_late_without_hours_takes_the_known_delay(daily, cells, expected):
+    daily.write("in/ada.py", PASSES)
+    daily.write("class.csv", f"Name,Submitted,Extension\nAda,{cells}")
+    daily.grade("--roster=class.csv", "--late=ada")
+    assert_outcome(daily, expected)
+
+
+@pytest.mark.parametrize(
+    ("decision", "before", "after", "hours"),
+    [
+        ("--late=ada=2", ",", ",2026-12-05", 24),
+        ("--late=ada=2", ",", "2026-12-05,", 24),
+        ("--late=ada=2", ",2026-12-05", ",2026-12-05", 2),
+        ("--late=ada=2", ",2026-12-05", ",2026-12-06", 0),
+        ("--late=ada=2", "2026-12-05,", "2026-12-04,", 2),
+        ("--on-time=ada", ",", ",2026-12-05", 0),
+    ],
+    ids=["extension", "own due date", "known extension", "longer extension", "the class's due date", "on time"],
+)
+def test_only_a_new_deadline_of_the_student_ends_the_staffs_hours(daily, decision, before, after, hours):
+    table = "Name,Submitted,Due,Extension\nAda,2026-12-06 23:59,{}\nBen,,2026-12-04,\nCy,,2026-12-04,"
+    daily.write("in/ada.py", PASSES)
+    daily.write("class.csv", table.format(before))
+    daily.grade("--roster=class.csv", decision)
+    grade_with(daily, table.format(after))
+    assert hours_late(daily) == hours
+
+
+def test_hours_that_the_staff_writes_into_the_decisions_count(canvas):
+    canvas.write(f"in/{ON_TIME}", PASSES)
+    canvas.grade("--on-time=bosada")
+    file = Path("out/decisions.toml")
+    file.write_text(file.read_text().replace('kind = "on time"', 'kind = "late"\nhours = 26.5'))
+    canvas.run("return", "out")
+    assert hours_late(canvas) == 26.5
+
+
+def test_new_mailed_file_is_a_question_if_the_earlier_one_was_late(daily):
+    daily.write("in/ada.py", PASSES)
+    daily.grade("--late=ada=2")
+    daily.write("in/ada.py", BETTER)
+    daily.grade()
+    assert_outcome(daily, "earlier files counted as late")

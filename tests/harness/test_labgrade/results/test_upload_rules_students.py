@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from support.course.late_course import answer, grade_with
+from support.course.late_course import answer, grade_with, set_policy
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 
@@ -201,3 +201,66 @@ def test_grader_asks_for_a_new_list_before_a_second_upload(uploaded):
 def test_table_of_the_feedback_adds_up(uploaded):
     table = Path("out/bosada_11/feedback.html").read_text().partition("</table>")[0]
     assert re.findall('class="number">([^<]*)</td>\\s*</tr>', table) == ["10 of 10", "\u22125", "5 of 10"]
+
+
+@pytest.mark.parametrize(
+    ("table", "is_class_list"),
+    [
+        ("Name,Extension\nAda Bos,2026-12-07", False),
+        ("Name\nAda Bos", True),
+        ("Name,Extension\nAda Bos,2026-12-07\nBen Eng,", True),
+    ],
+    ids=["a few extensions", "no extension", "half of the class"],
+)
+def test_only_a_short_list_of_extensions_leaves_the_class_list_in_force(course, table, is_class_list):
+    set_policy(course)
+    for name in "ada_bos", "dan_gil":
+        course.write(f"in/{name}.py", f"{PASSES}# {name}")
+    grade_with(
+        course, "Name,Submitted", *(f"{name},2026-12-01" for name in ("Ada Bos", "Ben Eng", "Cy Fox", "Dan Gil"))
+    )
+    assert ("has no such student" in grade_with(course, table)) == is_class_list
+    assert ("Dan Gil" in course.upload()) == (not is_class_list)
+
+
+def test_kept_grade_outlasts_another_language_of_moodle(course):
+    course.write(f"in/{MOODLE_ADA}", PASSES)
+    row = "{} 11,Ada Bos,Submitted for grading,7.00,10"
+    assert "questions" in grade_with(course, WORKSHEET, row.format("Participant"))
+    course.run("keep", "out", "ada")
+    assert "questions" not in grade_with(course, WORKSHEET, row.format("Teilnehmer/in"))
+    assert (course.upload(), course.scores()) == ({}, {"Ada_Bos_11": 7})
+
+
+def test_kept_grade_outlasts_a_reopening(course):
+    course.write(f"in/{MOODLE_ADA}", PASSES)
+    grade_with(course, WORKSHEET, "Participant 11,Ada Bos,Submitted for grading,7.00,10")
+    course.run("keep", "out", "ada")
+    assert "questions" not in grade_with(course, WORKSHEET, "Participant 11,Ada Bos,Reopened,,10")
+    assert (course.upload(), course.scores()) == ({}, {"Ada_Bos_11": 7})
+
+
+def test_new_list_whose_only_change_is_an_attempt_shows_that_an_upload_has_not_arrived(course):
+    """Ada's lower score then replaces nothing. Without any change, the list could be a copy of the one before."""
+    head = f"{WORKSHEET},Last modified (submission),Last modified (grade)"
+    rows = "Participant 11,Ada Bos,Submitted,,10,1 December 2026 10:00,-\nParticipant 12,Ben Eng,Submitted,,10,{},-"
+    course.write(f"in/{MOODLE_ADA}", PASSES)
+    grade_with(course, head, rows.format("1 December 2026 10:00"))
+    course.write(f"in/{MOODLE_ADA}", FAILS)
+    assert "you may have uploaded 10" in course.grade()
+    grade_with(course, head, rows.format("2 December 2026 10:00"))
+    assert course.upload(score=2) == {"Participant 11": "0"}
+
+
+def test_feedback_of_an_excused_student_speaks_of_no_member(uploaded):
+    pass_grades(uploaded, "EX", "10")
+    assert "member" not in Path("out/bosada_11/feedback.txt").read_text()
+
+
+def test_score_waits_while_another_submission_may_be_from_the_same_student(course):
+    course.write("in/s1.py", PASSES)
+    course.write("in/ada_bos.py", FAILS)
+    grade_with(course, "Name,ID", "Ada Bos,s1", "Ada Bos,s2")
+    assert (course.upload(), course.scores()["s1"]) == ({}, None)
+    course.run("assign", "out", "ada_bos", "s2")
+    assert course.upload(key=1) == {"s1": "10", "s2": "0"}
