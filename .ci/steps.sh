@@ -4,6 +4,8 @@ cd "$(dirname "$0")/.."
 unset PYTHONDONTWRITEBYTECODE # some containers set it, and then each of the many short runs compiles all modules
 
 checkout=$PWD
+# The program itself, because other users may be unable to follow pyenv's links. The sandbox `user` needs that, too.
+python=$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))')
 has_uncommitted_changes=false
 [ -z "$(git status --porcelain)" ] || has_uncommitted_changes=true
 
@@ -111,13 +113,9 @@ install_programs() {
     require chromium chromium
 }
 
-# Install the lab in $work/env with the system's own Python, as many graders do. The sandbox `user` needs it, too.
 install_environment() {
-    /usr/bin/python3 -c 'import ensurepip' || apt_install python3-venv
-    if ! { /usr/bin/python3 labrun/check_python.py && /usr/bin/python3 -m venv "$work/env"; }; then
-        echo "NOT TESTED: the system's own Python"
-        python3 -m venv --clear "$work/env"
-    fi
+    python3 labrun/check_python.py
+    "$python" -m venv "$work/env"
     "$work/env/bin/pip" install -q -c .ci/constraints.txt -e ".[dev]"
 }
 

@@ -29,13 +29,7 @@ def field_types(T: Any) -> dict[str, Any]:
     cls = typing.get_origin(T) or T
     check_field_names(cls)
     try:
-        try:
-            hints = typing.get_type_hints(cls)
-        except NameError:  # Python 3.12.0 to 3.12.3 do not find the T of `class Entry[T]`
-            parameters = {p.__name__: p for base in cls.__mro__ for p in getattr(base, "__type_params__", ())}
-            if not parameters:
-                raise
-            hints = typing.get_type_hints(cls, localns=parameters)
+        hints = typing.get_type_hints(cls)
     except NameError as e:
         raise LabgobError(
             f"labgob: a field of {name_of(cls)} is annotated with an unknown name: {e}. "
@@ -79,7 +73,7 @@ def without_names(hint: Any) -> Any:
         return without_names(kind.__bound__)
     if kind is typing.Final and typing.get_args(hint):
         return without_names(typing.get_args(hint)[0])
-    if not isinstance(kind, type) and hasattr(kind, "__value__"):  # a TypeAliasType, since Python 3.12
+    if isinstance(kind, typing.TypeAliasType):
         return without_names(kind.__value__[typing.get_args(hint)] if typing.get_args(hint) else kind.__value__)
     return hint
 
@@ -87,7 +81,7 @@ def without_names(hint: Any) -> Any:
 def without_none(hint: Any) -> Any:
     """Return `T` for `T | None`, and any other annotation unchanged."""
     arms = [arm for arm in typing.get_args(hint) if arm is not type(None)]
-    return arms[0] if typing.get_origin(hint) in (typing.Union, types.UnionType) and len(arms) == 1 else hint
+    return arms[0] if isinstance(hint, types.UnionType) and len(arms) == 1 else hint
 
 
 def dataclass_in(annotation: Any, *outer: Any) -> type | None:

@@ -134,7 +134,7 @@ def _find_unencodable(value: Any, path: str, hint: Any, of_field: Any) -> _Unenc
         try:
             pack = pack_value if of_part is None else packer(of_part) or same
             encoder.encode(pack(part))
-        except (TypeError, ValueError, OverflowError):
+        except TypeError, ValueError, OverflowError:
             is_entry = dataclasses.is_dataclass(part) or is_named_tuple(type(part)) or is_foreign(type(part))
             if hint is list and is_entry and type(part) not in registered.values():
                 return _Unencodable(path, part, of_field, is_in_bare_list=True)

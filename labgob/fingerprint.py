@@ -146,7 +146,7 @@ class Fingerprint:
                 if not row_format.are_current(rows):
                     return False
             return not self._containers or self._containers_are_current()
-        except (KeyError, AttributeError, RuntimeError):  # a field was deleted, or another thread changes a dict
+        except KeyError, AttributeError, RuntimeError:  # a field was deleted, or another thread changes a dict
             return False
 
     def _containers_are_current(self) -> bool:

@@ -61,7 +61,7 @@ def _record_block(pack: ListPacker, elements: list[Any]) -> _Block | None:
     fingerprint = Fingerprint()
     try:
         data = _encode_elements(pack, fingerprint.add(elements))
-    except (Unsuitable, AttributeError, KeyError, TypeError, ValueError, OverflowError, RuntimeError):
+    except Unsuitable, AttributeError, KeyError, TypeError, ValueError, OverflowError, RuntimeError:
         return None  # the caller packs the elements, so the error is the same as for a short list
     return _Block(elements, data, fingerprint)
 

@@ -33,7 +33,7 @@ _PLAIN = frozenset({type(None), bool, float, str, bytes})
 _ARRAYS = (list, tuple, set, frozenset)  # a field typed as one of them accepts the others
 TUPLE, SET, DICT, BIG_INT, STRUCT = range(1, 6)  # msgpack's codes for types that it does not have itself
 
-Field: typing.TypeAlias = "tuple[str, type | None, type | None, Callable[[Any], Any]]"
+type Field = tuple[str, type | None, type | None, Callable[[Any], Any]]
 """A field to send: its name, the type of its default if that is a zero value, a class that it sends as it is,
 and its packer for all other values."""
 

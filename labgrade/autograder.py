@@ -50,6 +50,7 @@ from labgrade.submissions.submission import look
 
 def make_zip(file: Path, grading: Grading, seconds: int = SECONDS, memory: int = MEMORY) -> None:
     """Write the autograder's zip, for a container with this time limit and this many MB. Raises GradingError."""
+    grading.refuse_unsupported_python()
     grading = _with_offset_in_due(grading)
     scripts = {"setup.sh": _setup_script(grading), "run_autograder": (TEMPLATES / "run_autograder").read_text()}
     try:
@@ -86,8 +87,7 @@ def _with_offset_in_due(grading: Grading) -> Grading:
 
 def _setup_script(grading: Grading) -> str:
     """Return the text of setup.sh, which installs the course's Python."""
-    script = (TEMPLATES / "setup.sh").read_text().replace("@PYTHON@", grading.python_in_effect)
-    return script.replace("@IS_REQUIRED@", "true" if grading.python else "false")
+    return (TEMPLATES / "setup.sh").read_text().replace("@PYTHON@", grading.python_in_effect)
 
 
 def main(root: Path) -> int:

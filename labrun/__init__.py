@@ -4,9 +4,9 @@
 the test, and lets `explain` find the cause of a failure. The result is a `record`, which `report` shows.
 """
 
-from labrun.check_python import stop_pytest_in_other_environment
+from labrun.check_python import stop_in_other_environment
 
-stop_pytest_in_other_environment()  # before the imports that would fail there
+stop_in_other_environment()  # before the imports that would fail there
 
 from labrun.installation.lab_files import HOME, LAB, PACKAGES, TESTS  # noqa: E402
 

@@ -18,8 +18,7 @@ Properties of a world:
   `is_alive` of a running thread. Between these points no other thread runs.
 - The same seed and program give the same run, event by event, in any process and on any machine. The run can differ if
   the program depends on the order of a set of strings, or on random numbers of the operating system;
-  `labsim.trace.compare` finds this. Python 3.11 to 3.15 also give the same run, unless the program uses parts of the
-  standard library that differ, above all the workers of thread pools.
+  `labsim.trace.compare` finds this.
 - An uncaught exception in a thread goes to the world's own `threading.excepthook`, or to `sys.excepthook` if the thread
   was started through `_thread`. Exceptions that end a test or a debugging session, and Ctrl-C, are raised by `run`,
   whichever thread they occur in, and even if the program catches them.

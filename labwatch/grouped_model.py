@@ -17,7 +17,6 @@ from abc import abstractmethod
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from itertools import islice, repeat
-from typing import Generic, TypeVar
 
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import AnyModel, CallResult, PassedArgument, PlainModel
@@ -27,10 +26,8 @@ from labwatch.groups import GroupView, in_group
 
 MAX_LOCATED = 50  # facts of a finding, from which a few are shown
 
-OfGroup = TypeVar("OfGroup", bound=AnyModel, covariant=True)
 
-
-class GroupedModel(PlainModel, Generic[OfGroup]):
+class GroupedModel[OfGroup: AnyModel](PlainModel):
     """The model of a trial with all its Calls, and with a model of each group."""
 
     @abstractmethod
@@ -72,7 +69,7 @@ class GroupedModel(PlainModel, Generic[OfGroup]):
         )
 
 
-def in_each_group(*detectors: Detector[OfGroup]) -> list[Detector[GroupedModel[OfGroup]]]:
+def in_each_group[OfGroup: AnyModel](*detectors: Detector[OfGroup]) -> list[Detector[GroupedModel[OfGroup]]]:
     """Return detectors that look at each group of a trial. Of the groups' findings, the earliest comes first."""
 
     def find(detector: Detector[OfGroup], trial: GroupedModel[OfGroup]) -> Iterator[Finding]:

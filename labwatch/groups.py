@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from labwatch import journal as j
 from labwatch.findings.finding import Finding
@@ -68,10 +68,7 @@ class Rules(Protocol):
     def unchecked(self) -> list[str]: ...
 
 
-RulesType = TypeVar("RulesType", bound=Rules)
-
-
-class RulesOfGroups(Generic[RulesType]):
+class RulesOfGroups[RulesType: Rules]:
     """Checks each group of a journal's trial with rules of its own, which `make_rules` returns."""
 
     def __init__(self, journal: j.Journal, make_rules: Callable[[], RulesType]) -> None:

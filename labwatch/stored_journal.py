@@ -11,7 +11,7 @@ import json
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any
 
 import msgspec
 
@@ -27,7 +27,6 @@ Unsent = Mapping[str, tuple[dict[str, Any], dict[str, Any]]]  # by method: the z
 Server = Annotated[int, msgspec.Meta(ge=0, lt=MAX_SERVERS)]
 Count = Annotated[int, msgspec.Meta(ge=0, le=MAX_SERVERS)]
 
-_Struct = TypeVar("_Struct")
 _CLASSES = {name: kind for kind, name in j.KINDS.items()}
 # Up to version 1.9, a note had no topic. These were the beginnings of the notes on each topic.
 _OLD_NOTE = re.compile(
@@ -89,11 +88,11 @@ def decode_line(line: str) -> Any:
         except msgspec.DecodeError:  # possibly an unpaired surrogate, which Python's JSON allows
             whole = json.dumps(json.loads(line), ensure_ascii=False).encode(errors="replace")
             return msgspec.json.decode(whole)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 
-def converted(line: Any, struct: type[_Struct]) -> _Struct | None:
+def converted[Struct](line: Any, struct: type[Struct]) -> Struct | None:
     """Return a decoded line as a struct, or None if it has other fields or values."""
     try:
         return msgspec.convert(line, struct)
@@ -161,7 +160,7 @@ def _encoded(message: Any) -> bytes:
     """Encode a value from JSON as labgob does. For plain values that is MessagePack, which msgspec writes faster."""
     try:
         return msgspec.msgpack.encode(message)
-    except (OverflowError, RecursionError):
+    except OverflowError, RecursionError:
         with contextlib.suppress(labgob.LabgobError):  # nested too deeply
             return labgob.encode(message)
     return b""

@@ -14,7 +14,7 @@ from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -70,11 +70,7 @@ class ServerEvents:
         return [at_first, *(yes for time, yes in self.connected if since < time <= until)]
 
 
-CallType = TypeVar("CallType", bound=Call)
-ServerType = TypeVar("ServerType", bound=ServerEvents)
-
-
-class TrialModel(ABC, Generic[CallType, ServerType]):
+class TrialModel[CallType: Call, ServerType: ServerEvents](ABC):
     """The calls and servers of one trial. An instance is a server with its incarnation.
 
     Without `keeps_calls`, the model forgets each Call when it returns, so that a flood of messages takes no memory.

@@ -8,7 +8,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Generic, Protocol, Self, TypeVar
+from typing import Any, Protocol, Self
 
 import raft.config
 from kvraft._harness.clerk_calls import ClerkCall
@@ -115,9 +115,6 @@ class OpenOperation(Protocol):
     @property
     def as_call(self) -> str:
         """Such as "Get('a')"."""
-
-
-OperationType = TypeVar("OperationType", bound=OpenOperation)
 
 
 class CheckedClient(Protocol):
@@ -302,12 +299,12 @@ def _accepts(function: Any, *args: Any) -> bool:
     """Return whether an object can be called with these arguments."""
     try:
         inspect.signature(function).bind(*args)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True
 
 
-class ClerkUser(Generic[OperationType]):
+class ClerkUser[OperationType: OpenOperation]:
     """Calls the methods of a clerk for a test, and knows which operation has not returned."""
 
     def __init__(self, cfg: ClerkConfig, clerk: Any, number: int) -> None:

@@ -21,7 +21,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
-from typing import Literal, Protocol, TypeVar
+from typing import Literal, Protocol
 
 __all__ = ["MAX_STEPS", "Model", "SearchResult", "TimedOperation", "check"]
 
@@ -42,11 +42,7 @@ class TimedOperation(Protocol):
     def returned(self) -> float: ...
 
 
-Operation = TypeVar("Operation", bound=TimedOperation, contravariant=True)
-State = TypeVar("State", bound=Hashable)
-
-
-class Model(Protocol[Operation, State]):
+class Model[Operation: TimedOperation, State: Hashable](Protocol):
     """A sequential specification."""
 
     @property
@@ -70,7 +66,7 @@ class SearchResult:
     steps: int = 0
 
 
-def check(
+def check[Operation: TimedOperation, State: Hashable](
     operations: Sequence[Operation],
     model: Model[Operation, State],
     max_steps: int = MAX_STEPS,

@@ -4,16 +4,14 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
-ClientType = TypeVar("ClientType", bound=ClerkUser[Any])
 
-
-class Workers(Generic[ClientType]):
+class Workers[ClientType: ClerkUser[Any]]:
     """Threads that repeat `step(client, number)` until `stop`. Each takes one of `clients`, or calls `make_client`."""
 
     def __init__(

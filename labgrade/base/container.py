@@ -47,9 +47,8 @@ class Container:
             else "are left out, and a test without any trials gives no points"
         )
         hunt = " There is no hunt." if policy.hunt and policy.hunt_cost else ""
-        python = "" if policy.python else f" Its Python may be newer than {policy.python_in_effect}."
         return (
             f"If your course grades on Gradescope, a trial may take {fitted.limit:g} s, and all its servers together "
             f"{fitted.memory_in_all} MB. Grading is limited to {self.seconds} s there: trials that do not fit "
-            f"{late}.{hunt}{python}"
+            f"{late}.{hunt}"
         )

@@ -192,7 +192,7 @@ def zone_called(name: str) -> tzinfo:
     """Return a zone such as Europe/Oslo. Raises ValueError."""
     try:
         return ZoneInfo(name)
-    except (ZoneInfoNotFoundError, ValueError, OSError):
+    except ZoneInfoNotFoundError, ValueError, OSError:
         if available_timezones():
             raise ValueError(f"there is no time zone {name}") from None
         raise ValueError("this machine has no database of time zones, which `pip install tzdata` adds") from None

@@ -4,7 +4,7 @@
     lab = ""                              # the folder of your own lab, with its lab.toml; "" for the built-in labs
     parts = "2A or 2B"                    # parts to grade, as a pytest -m expression
     mode = "race"                         # "real" (threads), "sim" (virtual time), "race" (with the race detector)
-    python = "3.14"                       # Python version required for grading (default: the running version)
+    python = "3.15"                       # Python version required for grading (default: the running version)
     trials = 50                           # number of trials per test
     rule = "all"                          # "all": points only if every trial passes; "share": proportional points
     points = {TestReElection2A = 20}      # points per test; unlisted tests are worth 10, or skipped if optional
@@ -57,7 +57,7 @@ from labrpc.harness.wording import counted
 from labrun import PACKAGES
 from labrun.hunt.search import MAX_SHRINK_RUNS
 from labrun.installation.lab_files import MANIFEST, TOOLS
-from labrun.installation.version import running_python
+from labrun.installation.version import OLDEST_PYTHON, running_python, version_numbers
 from labrun.labs import DEFAULT_LAB
 from labrun.labs.description import Lab, Piece
 from labrun.labs.own import FILE_NAME, LabError, own_lab_around
@@ -73,7 +73,7 @@ Positive = Annotated[int, Meta(ge=1)]
 Amount = Annotated[float, Meta(ge=0, le=1e9)]
 Share = Annotated[float, Meta(ge=0, le=1)]
 Shares = Annotated[list[Share], Meta(min_length=1)]
-PythonVersion = Annotated[str, Meta(pattern=r"^(3\.(1[1-9]|[2-9][0-9]))?\Z")]  # "3.11" or newer, or ""
+PythonVersion = Annotated[str, Meta(pattern=r"^(3\.(1[1-9]|[2-9][0-9]))?\Z")]  # stored policies begin at 3.11
 
 DUE_EXAMPLE = 'due = "2026-12-04 23:59 America/New_York"'
 MAX_MEGABYTES = 1  # of a policy's file
@@ -184,6 +184,14 @@ class Grading:
         if self.python_in_effect == running_python():
             return ""
         return f"the policy requires Python {self.python}, but this is Python {running_python()}"
+
+    def refuse_unsupported_python(self) -> None:
+        """Raise GradingError if the lab cannot run with the policy's Python. Such a policy's results still open."""
+        if version_numbers(self.python_in_effect) < version_numbers(OLDEST_PYTHON):
+            raise GradingError(
+                f"the policy requires Python {self.python}, but this lab needs {OLDEST_PYTHON} or newer: "
+                f'set python = "{running_python()}" in the policy, and pass it with --policy'
+            )
 
     def virtual(self, stage: Stage) -> bool:
         """Whether a stage's trials run in virtual time."""
@@ -304,7 +312,7 @@ def _solution_path(policy: Path, name: str) -> str:
         return path
     try:
         return str(find(name, policy.parent).place)
-    except (SolutionError, OSError):  # the commands that need the solution report this
+    except SolutionError, OSError:  # the commands that need the solution report this
         return path
 
 
@@ -358,7 +366,7 @@ def _converted(name: str, value: Any, source: str) -> Any:
     if name == "solutions":
         choices = 'a table with a path for each piece, as in solutions = {KEY = "PATH"}'
     elif name == "python":
-        choices = 'a quoted major.minor version, 3.11 or later, as in python = "3.14"'
+        choices = 'a quoted major.minor version, as in python = "3.15"'
     elif name == "late_penalty":
         choices = "a fraction from 0 to 1, or a list with one for each day, as in late_penalty = [0.1, 0.3, 0.5]"
     try:
@@ -412,7 +420,7 @@ def read_table(policy: Path) -> dict[str, Any]:
         raise GradingError(f"--policy {policy}, line {line}: the file is not in UTF-8: save it as UTF-8") from None
     except ValueError as e:
         raise GradingError(f"--policy {policy}: this is not valid TOML: {e}") from None
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         raise GradingError(f"--policy {policy}: there is no table [tool.labgrade]") from None
 
 

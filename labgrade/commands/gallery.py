@@ -48,7 +48,6 @@ from labgrade.running.progress import run
 from labgrade.store.grades_folder import disk_errors
 from labgrade.store.trial_results import Graded
 from labgrade.submissions.submission import Submission
-from labrpc.harness.stacks.source_files import parse
 from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt, HuntFinding
@@ -116,7 +115,7 @@ def _python_files(path: Path) -> list[Path]:
 def _last_paragraph(file: Path) -> str:
     """Read the end of a file's docstring, without executing the file. Raises GradingError."""
     try:
-        text = ast.get_docstring(parse(file.read_bytes(), str(file))) or ""
+        text = ast.get_docstring(ast.parse(file.read_bytes(), str(file))) or ""
     except (OSError, SyntaxError, ValueError) as e:
         raise GradingError(f"{file}: not a valid Python file: {e}") from None
     return text.rpartition("\n\n")[2]

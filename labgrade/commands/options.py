@@ -6,7 +6,7 @@ import argparse
 import contextlib
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, TypeAlias, get_args
+from typing import Any, get_args
 
 from labgrade.base import policy
 from labgrade.base.container import MAX_SECONDS, Container
@@ -18,7 +18,7 @@ from labrun.labs import DEFAULT_LAB
 from labrun.labs.own import FILE_NAME
 from labrun.report import scoring
 
-Commands: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"
+type Commands = argparse._SubParsersAction[argparse.ArgumentParser]
 
 DEFAULTS = Grading()
 POLICY = "policy file keys, with example values (docs/grading.md lists the defaults):\n\n"

@@ -36,6 +36,7 @@ def new_settings(
 
 
 def check_python(grading: Grading) -> None:
+    grading.refuse_unsupported_python()
     if mismatch := grading.python_mismatch:
         raise GradingError(
             f"{mismatch}: install the lab with Python {grading.python} and rerun the command there, "

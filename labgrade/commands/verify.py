@@ -43,6 +43,7 @@ def verify(grading: Grading, processes: int) -> int:
         print(f"{whose} {piece.name}: {place}")
     for piece in (piece for piece in named_pieces(grading) if piece not in pieces):
         print(f"WARNING: the course's {piece.name} is not used, because no graded test runs one")
+    grading.refuse_unsupported_python()
     if mismatch := grading.python_mismatch:
         print(f"WARNING: {mismatch}, so the results may differ")
     with scratch_folder() as copies, scratch_folder() as out:

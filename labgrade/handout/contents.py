@@ -36,7 +36,7 @@ from labgrade.handout.readme import README, CourseRules, readme_of_own_lab, read
 from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manifest
 from labrpc.harness.wording import listed
 from labrun.installation.lab_files import MANIFEST, TESTS, TOOLS
-from labrun.installation.version import digests_of_harness, digests_of_tests, lab_version, running_python
+from labrun.installation.version import OLDEST_PYTHON, digests_of_harness, digests_of_tests, lab_version, running_python
 from labrun.labs import LABS
 from labrun.labs.description import Lab
 from labrun.labs.own import FILE_NAME
@@ -194,7 +194,7 @@ class Handout:
             return lines + updated._describe_strays()
         except OSError as e:
             raise GradingError(f"cannot update the handout: {e}. Fix this, and rerun the command to resume") from None
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             advice = f"make a new handout, and copy your {self.syllabus.piece.name}"
             raise GradingError(f"{destination / self._manifest} is damaged: {advice}") from None
 
@@ -253,7 +253,7 @@ class Handout:
         if rules.python:  # only uv reads this file. pyenv also obeys .python-version, and fails without that version
             (to / ".python-versions").write_text(f"{rules.python}\n", encoding="utf-8")
         if self.workflow:
-            workflow_files.write_programs(to, rules.workflow_python)
+            workflow_files.write_programs(to, rules.python or OLDEST_PYTHON)
             if self.grading:
                 workflow_files.write_policy(to, self.tests_folder, self.grading, self.names)
         if self.grading:

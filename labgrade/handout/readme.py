@@ -18,7 +18,7 @@ from labgrade.base.syllabus import Syllabus
 from labgrade.handout.handout_pages import only_parts
 from labgrade.handout.lab_copy import fill_in, template
 from labrpc.harness.wording import joined
-from labrun.installation.version import lab_version, version_numbers
+from labrun.installation.version import OLDEST_PYTHON, lab_version, version_numbers
 from labrun.labs import with_parts
 from labrun.report.scoring import Policy, without_confirm
 
@@ -41,7 +41,6 @@ that version by itself. Without uv, install it, and write `python{python}` for `
 `py -{python}` for the first `python`.
 
 """
-WORKFLOW_PYTHON = "3.12"  # up to version 1.8, every workflow had it. Students may rely on it, so no default is older
 
 
 @dataclass(frozen=True)
@@ -52,23 +51,24 @@ class CourseRules:
     tests: Sequence[str] = ()  # that are graded
     policy: Policy | None = None  # for the estimate of --check; earlier releases did not store it
     python: PythonVersion = ""  # the version that grades; "" if the rules come from an earlier release
-    workflow_python: PythonVersion = WORKFLOW_PYTHON  # the version that GitHub installs
 
     @classmethod
     def of(cls, g: Grading, tests: Mapping[str, str], container: Container | None) -> CourseRules:
+        g.refuse_unsupported_python()
         text = in_words(g, tests, container.in_words(g) if container else "")
-        workflow_python = g.python or max(g.python_in_effect, WORKFLOW_PYTHON, key=version_numbers)
         public = {test: part for test, part in tests.items() if test not in g.hidden}
         hidden_points = round(sum(g.worth(test) for test in tests if test not in public), 2)
         policy = replace(g.policy_for(public), hidden_points=hidden_points)
-        return cls(text, list(public), policy, g.python_in_effect, workflow_python)
+        return cls(text, list(public), policy, g.python_in_effect)
 
     @classmethod
     def from_stored(cls, stored: dict[str, Any]) -> CourseRules:
         """Read the rules in the manifest of any release. Raises ValueError, KeyError and TypeError."""
         if policy := stored.get("policy"):
             stored = stored | {"policy": policy | {"scoring": without_confirm(policy["scoring"])}}
-        return msgspec.convert(stored, cls)
+        rules = msgspec.convert(stored, cls)
+        # An updated handout cannot stay with a Python in which its lab does not run.
+        return replace(rules, python=rules.python and max(rules.python, OLDEST_PYTHON, key=version_numbers))
 
     @classmethod
     def in_readme(cls, folder: Path) -> CourseRules:

@@ -86,5 +86,5 @@ def _agrees_with(file: Path, rules: CourseRules) -> bool:
     try:
         policy = json.loads(file.read_bytes())
         return set(policy["points"]) == set(rules.tests) and {key: policy[key] for key in expected} == expected
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return False

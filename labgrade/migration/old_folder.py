@@ -6,7 +6,7 @@ import contextlib
 import json
 import os
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec import Struct
@@ -21,8 +21,6 @@ from labgrade.submissions.find_solution import Work
 WAY_BACK = "before-further-parts"  # a copy of the folder, while the staff has not confirmed an added part
 OWN_FILES = ("meanings.json", "exports.json", "sources.json", "uploads.json", WAY_BACK)  # unknown since version 2.0
 DESCRIPTION = "submission.json"
-
-T = TypeVar("T")
 
 
 class Timing(Struct):
@@ -175,11 +173,11 @@ class OldFolder:
         """Return the path of one of the grader's files, which had a prefix if a submission had its name."""
         return self.root / (f"labgrade-{name}" if has_results(self.root / name) else name)
 
-    def read(self, name: str, kind: type[T]) -> T:
+    def read[T](self, name: str, kind: type[T]) -> T:
         file = self.file(name)
         try:
             return msgspec.convert(json.loads(file.read_bytes()) if file.exists() else {}, kind)
-        except (ValueError, msgspec.ValidationError):
+        except ValueError, msgspec.ValidationError:
             raise GradingError(f"{file} is damaged: restore it from a backup. Nothing has changed") from None
 
     def source(self, option: str) -> Path | None:
@@ -204,7 +202,7 @@ class OldFolder:
             fields["export"] = (fields.get("receipt") or {}).get("export", 0)
             fields.setdefault("release", "1.2" if fields.get("by_old_rules", True) else "1.3")
             attempt = msgspec.convert(fields, OldAttempt)
-        except (ValueError, TypeError, KeyError, AttributeError, msgspec.ValidationError):
+        except ValueError, TypeError, KeyError, AttributeError, msgspec.ValidationError:
             return None
         if attempt.left_out and attempt.left_out.path:
             attempt.left_out.path = str(_moved_along(attempt.left_out.path, path, now))

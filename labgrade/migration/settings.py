@@ -33,7 +33,7 @@ def convert_settings(old: OldFolder) -> FolderSettings:
         else:
             stored, tests = old.settings["policy"], old.settings["tests"]
         grading = msgspec.convert(without_confirm(stored), Grading)
-    except (KeyError, TypeError, msgspec.ValidationError):
+    except KeyError, TypeError, msgspec.ValidationError:
         raise GradingError(f"{old.root / SETTINGS} is damaged: restore it from a backup. Nothing has changed") from None
     parts = with_parts(tests, old.settings.get("parts_of_tests", {}))
     settings = follow_move(FolderSettings(grading, parts, folder=old.former_path), old.out)
@@ -54,7 +54,7 @@ def _applied_keys(old: OldFolder) -> dict[str, Any]:
     file = old.source("--policy")
     try:
         table = policy.read_table(file) if file else {}
-    except (OSError, GradingError):
+    except OSError, GradingError:
         return {}
     digests = {key: hashlib.sha256(_as_json(value).encode()).hexdigest() for key, value in table.items()}
     return {key: table[key] for key in table if digests[key] == old.sources.files["--policy"].digests.get(key)}

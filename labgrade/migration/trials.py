@@ -79,7 +79,7 @@ def _converted_lines(run: Path, name: str, shifts: dict[str, int] | None, forgiv
                 continue
             try:
                 record = from_line(line)
-            except (ValueError, msgspec.MsgspecError):
+            except ValueError, msgspec.MsgspecError:
                 continue
             if forgives and record.cause == "paper":
                 warnings = (*record.warnings, *(f"the paper forbids this: {message}" for message in record.broken))

@@ -36,7 +36,7 @@ def _take(folder: Path, name: str, files: dict[str, bytes], title: str = "") -> 
             data = file.read(MAX_PAGE if title else LOG)
         if title:
             data = ours(data.decode(errors="replace"), title).encode()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
     plan = RunFolder(folder / run).plan()
     for own in (plan.copy if plan else "", f"{folder}/{run}/box/report", str(HOME)):  # they mean nothing to a student

@@ -19,7 +19,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from typing import Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple
 
 import msgspec
 
@@ -33,7 +33,6 @@ from labgrade.students.score_column import ScoreColumn
 from labgrade.students.student import Student
 
 State = Literal["same", "row", "replaced", "kept", "open", "reopened"]
-D = TypeVar("D", Offer, Replace)
 
 
 @dataclass(frozen=True)
@@ -112,7 +111,7 @@ class UploadRules:
             x.key: (column.grade(x) if column else "", x.status, x.status and x.time) for x in dated.roster.students
         }
 
-    def _for_this_list(self, dated: D) -> D:
+    def _for_this_list[D: (Offer, Replace)](self, dated: D) -> D:
         is_current = dated.class_list and self.list_date and dated.class_list >= self.list_date
         return msgspec.structs.replace(dated, class_list=self.list_date) if is_current else dated
 

@@ -177,7 +177,7 @@ class ClusterRunner:
             found = msgspec.msgpack.decode(future.result(), type=RemoteResult)
         except self._lost_worker:
             return
-        except (CancelledError, asyncio.CancelledError, OSError):
+        except CancelledError, asyncio.CancelledError, OSError:
             raise self._gone("the connection is lost") from None
         except ModuleNotFoundError as e:
             raise self._error(f"a worker cannot import the lab ({e}): install the same lab there") from None

@@ -222,7 +222,7 @@ class ForkedSandbox:
 
 
 def _function(target: str, arguments: list[str]) -> Any:
-    # From 3.13 on, Python shows this text in tracebacks of all code that has no file. Newer versions keep it apart.
+    # Otherwise Python shows this text in tracebacks of all code that has no file.
     linecache = __import__("linecache")
     linecache.clearcache()
     getattr(linecache, "_interactive_cache", {}).clear()
@@ -319,7 +319,7 @@ def _use_unnamed_semaphores(call: Any) -> None:
     try:
         module = __import__("_multiprocessing")
         named = module.SemLock
-    except (ImportError, AttributeError):  # this Python has no semaphores outside the sandbox either
+    except ImportError, AttributeError:  # this Python has no semaphores outside the sandbox either
         return
     kept = []  # for ever: Python would close a semaphore as if it had a name
 

@@ -22,7 +22,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import date, datetime
 from pathlib import Path
-from typing import Annotated, Any, TypeVar, get_args
+from typing import Annotated, Any, get_args
 
 import msgspec
 from msgspec import Meta
@@ -42,7 +42,6 @@ INTRODUCTION = """\
 ENTRY = re.compile(r"""\s*\[\[\s*["']?decision["']?\s*\]\]""")
 
 Digest = Annotated[str, Meta(pattern=rf"^[0-9a-f]{{{DIGITS}}}\Z")]
-D = TypeVar("D", bound="Decision")
 
 
 class Decision(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, tag_field="kind"):
@@ -158,10 +157,10 @@ class Decisions:
         """Return the saved entries, each with its first line in the file."""
         return list(zip(self._lines, self._entries, strict=False))
 
-    def of_kind(self, kind: type[D]) -> list[D]:
+    def of_kind[D: Decision](self, kind: type[D]) -> list[D]:
         return [each for each in self._entries if isinstance(each, kind)]
 
-    def about(self, name: str, content: str, *kinds: type[D]) -> list[D]:
+    def about[D: Decision](self, name: str, content: str, *kinds: type[D]) -> list[D]:
         """Return the decisions of some kinds about a submission with certain files, the latest last."""
         found: list[D] = []
         for each in self._by_submission.get(name, ()):
@@ -169,7 +168,7 @@ class Decisions:
                 found.append(each)
         return found
 
-    def latest(self, name: str, content: str, *kinds: type[D]) -> D | None:
+    def latest[D: Decision](self, name: str, content: str, *kinds: type[D]) -> D | None:
         return next(reversed(self.about(name, content, *kinds)), None)
 
     def add(self, decision: Decision) -> None:
@@ -267,5 +266,5 @@ def _as_toml(decision: Decision) -> str:
 def _login() -> str:
     try:
         return getpass.getuser()
-    except (KeyError, OSError):  # a container's user may have no name
+    except KeyError, OSError:  # a container's user may have no name
         return str(os.getuid())

@@ -23,7 +23,7 @@ import shutil
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -55,8 +55,6 @@ RESERVED = (
 PRIVATE = 0o770
 PRIVATE_GRADES = 0o771 if os.geteuid() == 0 else PRIVATE
 """The mode of a new grades folder. Only root runs submissions as other users, who must reach their own runs in it."""
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -147,10 +145,10 @@ def _decode(kind: type, value: Any) -> object:
     return platform_called(value) if kind is Platform else Path(value)
 
 
-def _read_json(file: Path, kind: type[T]) -> T:
+def _read_json[T](file: Path, kind: type[T]) -> T:
     try:
         return msgspec.convert(json.loads(file.read_bytes()), kind, dec_hook=_decode)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise GradingError(f"{file} is damaged: use a different --out, or restore the file from a backup") from None
 
 

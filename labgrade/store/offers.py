@@ -31,7 +31,7 @@ def read_offers(file: Path) -> list[Offer]:
         with file.open(encoding="utf-8", newline="") as opened:
             rows = [_from_cells(row) for row in csv.DictReader(opened)]
         return msgspec.convert(rows, list[Offer], strict=False)
-    except (ValueError, KeyError, AttributeError, csv.Error):
+    except ValueError, KeyError, AttributeError, csv.Error:
         raise GradingError(f"{file} is damaged: restore it from a backup") from None
 
 

@@ -12,7 +12,6 @@ import msgspec
 
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import update_file
-from labrpc.harness.stacks.source_files import parse
 from labrpc.harness.wording import listed
 from labrun.labs.own import FILE_NAME
 
@@ -32,7 +31,7 @@ class Conditions:
         """Return the conditions under which the trials in a folder ran. Raises OSError."""
         try:
             return msgspec.json.decode((folder / CONDITIONS).read_bytes(), type=cls)
-        except (FileNotFoundError, msgspec.MsgspecError):
+        except FileNotFoundError, msgspec.MsgspecError:
             return cls()
 
     def write(self, folder: Path) -> None:
@@ -59,6 +58,6 @@ def describe_own_tests(grading: Grading) -> tuple[str, ...]:
         if name in unread or file.suffix in DOCUMENTS:
             continue
         with contextlib.suppress(OSError, SyntaxError):
-            content = ast.unparse(parse(file.read_bytes())).encode() if file.suffix == ".py" else file.read_bytes()
+            content = ast.unparse(ast.parse(file.read_bytes())).encode() if file.suffix == ".py" else file.read_bytes()
             found.append(f"{name} {hashlib.sha256(content).hexdigest()}")
     return tuple(found)

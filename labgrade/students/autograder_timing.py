@@ -20,7 +20,7 @@ def timing_on_gradescope(metadata_file: Path, due: datetime | None = None) -> La
         time = metadata["created_at"]
         latest = max(_deadlines_in(metadata, due).values())
         minutes = minutes_late(datetime.fromisoformat(time), [latest])
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+    except OSError, ValueError, KeyError, TypeError, AttributeError:
         return Lateness(ON_TIME)
     return Lateness(Delay.exactly(minutes), describe_deadline([latest]))
 
@@ -29,7 +29,7 @@ def note_on_deadlines(metadata_file: Path, due: datetime | None) -> str:
     """Return a line for the staff if the submission's deadlines differ, or else ""."""
     try:
         deadlines = _deadlines_in(json.loads(metadata_file.read_text()), due)
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+    except OSError, ValueError, KeyError, TypeError, AttributeError:
         return ""
     if len({deadline.replace(second=0, microsecond=0) for deadline in deadlines.values()}) < 2:
         return ""

@@ -5,15 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cached_property
-from typing import TypeVar
 
 from labgrade.base.spelling import letters, words
 from labgrade.students.roster_columns import KINDS
 from labgrade.students.student import Student
 
 MAX_TEAM = 8  # students; a larger group is a section of the course, whose members hand in individually
-
-Key = TypeVar("Key")
 
 
 class StudentIndex:
@@ -80,7 +77,7 @@ class StudentIndex:
     def _by_word_of_name(self) -> dict[str, list[Student]]:
         return self._table(lambda student: words(student.name))
 
-    def _table(self, keys: Callable[[Student], Iterable[Key]]) -> dict[Key, list[Student]]:
+    def _table[Key](self, keys: Callable[[Student], Iterable[Key]]) -> dict[Key, list[Student]]:
         """List each student under each of their keys that is not empty."""
         table: dict[Key, list[Student]] = {}
         for student in self._students:

@@ -10,7 +10,6 @@ import itertools
 import lzma
 import re
 import stat
-import sys
 import tarfile
 import unicodedata
 import zipfile
@@ -56,12 +55,11 @@ DAMAGE: tuple[type[Exception], ...] = (
     EOFError,
     ValueError,
 )
-if sys.version_info >= (3, 14):
-    with contextlib.suppress(ImportError):  # Python may be built without it
-        from compression import zstd
+with contextlib.suppress(ImportError):  # Python may be built without it
+    from compression import zstd
 
-        MAGIC[b"\x28\xb5\x2f\xfd"] = zstd.open
-        DAMAGE += (zstd.ZstdError,)
+    MAGIC[b"\x28\xb5\x2f\xfd"] = zstd.open
+    DAMAGE += (zstd.ZstdError,)
 
 BYTES_PER_ENTRY = 200  # in a zip's directory, with the entry's name
 _SIGN_OF_ENVIRONMENT, _PART_OF_ENVIRONMENT = (
@@ -93,7 +91,7 @@ def names_in_zip(path: Path) -> list[str]:
     try:
         with open(path, "rb") as file, _open_zip(file, 100_000) as whole:
             return [_name_of(info) for info in whole.infolist()]
-    except (OSError, ValueError, NotImplementedError, zipfile.BadZipFile, _TooManyEntries):
+    except OSError, ValueError, NotImplementedError, zipfile.BadZipFile, _TooManyEntries:
         return []
 
 

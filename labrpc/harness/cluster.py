@@ -19,7 +19,7 @@ import time
 import traceback
 import types
 from collections.abc import Callable, Iterator, Sequence
-from typing import NoReturn, Protocol, Self, TypeVar
+from typing import NoReturn, Protocol, Self
 
 from labrpc.harness.check_events import Checks
 from labrpc.harness.failures import FailureKind, LabFailure
@@ -51,9 +51,6 @@ class _Group(Protocol):
     def _prepare(self) -> None: ...
 
     def _start_kills(self) -> list[threading.Thread]: ...
-
-
-GroupType = TypeVar("GroupType", bound=_Group)
 
 
 def describe_timeout(limit: float) -> str:
@@ -272,7 +269,7 @@ class Cluster:
             self.cleanup()
             raise
 
-    def _add(self, group: GroupType) -> GroupType:
+    def _add[GroupType: _Group](self, group: GroupType) -> GroupType:
         """Make a new group known to clean-up and to the observer. Its servers have not been started."""
         group._prepare()
         self._groups.append(group)

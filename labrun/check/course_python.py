@@ -1,4 +1,4 @@
-"""Tell a student whose Python is newer than the course's which version grades, and which lines it cannot load."""
+"""Tell a student whose Python is newer than the course's which version grades, and which lines it cannot parse."""
 
 from __future__ import annotations
 
@@ -14,11 +14,6 @@ from labrpc.harness.stacks.source_files import no_syntax_warnings
 from labrun.installation.lab_files import HOME, MANIFEST
 from labrun.installation.version import running_python, version_numbers
 
-PEP_649 = (3, 14)  # from this version on, Python evaluates an annotation only when a program asks for it
-# ruff's names for an undefined name, an import that only type checkers make, and a string in a union.
-ANNOTATION_RULES = ("F821", "TC004", "TC010")
-ADVICE = "it evaluates this annotation at once, so begin the file with `from __future__ import annotations`"
-
 
 class NoRuff(Exception):
     """ruff is not installed, or cannot run on this machine."""
@@ -27,18 +22,17 @@ class NoRuff(Exception):
 class _Problem(msgspec.Struct, frozen=True):
     """An item of ruff's output."""
 
-    code: str | None
     filename: str
     location: dict[str, int]
     message: str
 
 
 def _older_python() -> str:
-    """Return the handout's version of Python, as in "3.11"; "" unless it is older than the running one."""
+    """Return the handout's version of Python, as in "3.15"; "" unless it is older than the running one."""
     try:
         python = str(json.loads((HOME / MANIFEST).read_bytes())["grading"]["python"])
         major, minor = version_numbers(python)
-    except (OSError, ValueError, KeyError, TypeError):  # there is no handout, or an earlier release has made it
+    except OSError, ValueError, KeyError, TypeError:  # there is no handout, or an earlier release has made it
         return ""
     return python if (major, minor) < version_numbers(running_python()) else ""
 
@@ -60,18 +54,13 @@ def syntax_errors_in_grading(modules: Iterable[Path]) -> list[str]:
         return []
     try:
         problems = _ask_ruff(files, python)
-        has_lazy_annotations = version_numbers(python) < PEP_649 <= version_numbers(running_python())
-        in_any_version = _ask_ruff(files, "{}.{}".format(*PEP_649)) if has_lazy_annotations else problems
-    except (OSError, ValueError):
+    except OSError, ValueError:
         raise NoRuff(f"not checked: whether Python {python} can load your code, because ruff does not run") from None
     messages: dict[Path, str] = {}
     for problem in problems:
         file = Path(problem.filename)
         place = f"{file.relative_to(HOME) if file.is_relative_to(HOME) else file}:{problem.location['row']}"
-        if problem.code not in ANNOTATION_RULES:
-            messages.setdefault(file, f"the grader's Python {python} cannot parse {place}: {problem.message}")
-        elif problem not in in_any_version:
-            messages.setdefault(file, f"the grader's Python {python} cannot load {place}: {ADVICE}")
+        messages.setdefault(file, f"the grader's Python {python} cannot parse {place}: {problem.message}")
     return list(messages.values())
 
 
@@ -80,15 +69,15 @@ def _compiles(file: Path) -> bool:
     try:
         with no_syntax_warnings():
             compile(file.read_bytes(), file, "exec", dont_inherit=True)
-    except (OSError, SyntaxError, ValueError, RecursionError):
+    except OSError, SyntaxError, ValueError, RecursionError:
         return False
     return True
 
 
 def _ask_ruff(files: Sequence[Path], python: str) -> list[_Problem]:
-    """Return the syntax errors and the annotations that fail in a version of Python. Raises OSError and ValueError."""
+    """Return the syntax errors in a version of Python. Raises OSError and ValueError."""
     options = ["--isolated", "--no-cache", "--ignore-noqa", "--output-format=json"]
-    options += [f"--target-version=py{python.replace('.', '')}", f"--select={','.join(ANNOTATION_RULES)}"]
+    options += [f"--target-version=py{python.replace('.', '')}", "--select=E902"]  # a file that cannot be read
     command = [sys.executable, "-P", "-m", "ruff", "check", *options, "--", *map(str, files)]
     output = subprocess.run(command, capture_output=True, stdin=subprocess.DEVNULL, check=False).stdout
     return msgspec.json.decode(output, type=list[_Problem])

@@ -29,7 +29,7 @@ def find_similar(error: BaseException, test: LabTest, trials: Iterable[TrialSett
     for settings in trials:
         try:
             result = run_trial(settings, test)
-        except (pytest.fail.Exception, pytest.skip.Exception):  # the test has taken another path, or has timed out
+        except pytest.fail.Exception, pytest.skip.Exception:  # the test has taken another path, or has timed out
             break
         if result.error is not None and symptom_of(result.error) == symptom_of(error):
             return result

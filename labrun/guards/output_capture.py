@@ -24,7 +24,6 @@ from labrpc.harness.stacks.threads import server_at
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.guards.output_limit import MAX_KEPT, keep_end
 from labrun.installation.pytest_internals import is_capture_file
-from labrun.run.watchers.frame_copies import drop_copies
 
 __tracebackhide__ = True
 
@@ -77,7 +76,6 @@ class OutputCapture:
             self._incomplete[thread] = rest[: MAX_TEXT + 1]
         if lines:
             server = server_at(sys._getframe(2))
-            drop_copies(sys._getframe(2))
             for line in lines:
                 self._observer.printed(server, shown(line))
 

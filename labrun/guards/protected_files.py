@@ -14,7 +14,6 @@ from __future__ import annotations
 import builtins
 import dbm
 import functools
-import glob
 import inspect
 import io
 import os
@@ -26,7 +25,7 @@ import weakref
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from types import FrameType
-from typing import Any, ClassVar, Self, TypeVar
+from typing import Any, ClassVar, Self
 
 from labrun.guards.file_overlay import FileOverlay
 from labrun.solution import libraries
@@ -39,7 +38,6 @@ _LAUNCHER = (
 )
 _REAL_OPEN = os.open
 
-T = TypeVar("T")
 Function = Callable[..., Any]
 Access = Callable[[FileOverlay, str], str]  # one of the methods `for_...`
 
@@ -140,9 +138,6 @@ def _redirected_functions() -> Iterator[tuple[object, str, _Redirected]]:
         import bz2
 
         table.append((bz2, "_builtin_open", _open))
-    if sys.version_info[:2] == (3, 13):
-        globber = vars(glob)["_StringGlobber"]  # of Path.glob
-        table += [(globber, "scandir", _scandir), (globber, "lstat", _examines)]
     if sys.platform == "win32":
         copies = _with_paths(existing_file_name=FileOverlay.for_reading, new_file_name=FileOverlay.for_writing)
         table.append((sys.modules["_winapi"], "CopyFile2", copies))
@@ -152,7 +147,7 @@ def _redirected_functions() -> Iterator[tuple[object, str, _Redirected]]:
             yield owner, name, _Redirected(getattr(owner, name), handler)
 
 
-def _ask_overlay(method: Callable[[FileOverlay, str], T], path: str) -> T:
+def _ask_overlay[T](method: Callable[[FileOverlay, str], T], path: str) -> T:
     """Call a method of the overlay, which needs the real files. No other thread of the world runs meanwhile."""
     overlay = _Redirected.overlay
     assert overlay is not None

@@ -15,7 +15,6 @@ from __future__ import annotations
 import ast
 import inspect
 
-from labrpc.harness.stacks.source_files import parse
 from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.scenario import Scenario
 from labrun.hunt.written import Written
@@ -49,7 +48,7 @@ def as_test(target: Target, outcome: Outcome) -> str:
 def _body_of(written: Written, scenario: Scenario) -> list[str]:
     """Return the lines of a written scenario's function. The arguments of a sweep become assignments."""
     source = inspect.getsource(written.function_of(scenario))
-    (definition,) = parse(source).body
+    (definition,) = ast.parse(source).body
     assert isinstance(definition, ast.FunctionDef)
     docstring = definition.body[0]  # each written scenario describes its situation
     # An argument may be a line of the solution, with quotes of its own.

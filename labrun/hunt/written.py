@@ -21,13 +21,12 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from labrun.hunt.scenario import Arguments, Scenario
 from labrun.run.stalls import NO_LINE
 
 Function = Callable[..., object]
-F = TypeVar("F", bound=Function)
 
 
 class Learned(NamedTuple):
@@ -98,7 +97,7 @@ class Subject:
     name: str
     scenarios: list[Written] = field(default_factory=list)
 
-    def scenario(self, source: str, *, cases: Sequence[Arguments] | Learned = ((),)) -> Callable[[F], F]:
+    def scenario[F: Function](self, source: str, *, cases: Sequence[Arguments] | Learned = ((),)) -> Callable[[F], F]:
         """Add a function to this subject. `source` is the place of its rule in the paper or the assignment."""
 
         def add(function: F) -> F:

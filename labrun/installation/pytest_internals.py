@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import argparse
+import ast
 import functools
 import sys
 from collections.abc import Callable, Iterable, Sequence
@@ -22,14 +22,10 @@ from _pytest.skipping import evaluate_skip_marks, evaluate_xfail_marks
 
 def option_names(parser: pytest.Parser) -> dict[str, Any]:
     """The options that have been added so far, such as "--seed", each with its `nargs` for argparse."""
-    # Before 9.1, pytest keeps only the arguments for argparse. They are not enough: a custom action may set its own
-    # `nargs`, as for -q, or add names, as BooleanOptionalAction does. So let argparse make the action.
-    scratch = argparse.ArgumentParser(add_help=False, conflict_handler="resolve").add_argument_group()
     names: dict[str, Any] = {}
     for group in (parser._anonymous, *parser._groups):
         for option in group.options:
-            action = getattr(option, "_action", None) or scratch.add_argument(*option.names(), **option.attrs())
-            names |= dict.fromkeys(action.option_strings, action.nargs)
+            names |= dict.fromkeys(option._action.option_strings, option._action.nargs)
     return names
 
 
@@ -42,10 +38,9 @@ def first_group(parser: pytest.Parser, name: str, title: str) -> pytest.OptionGr
     group = parser.getgroup(name, title)
     parser._groups.remove(group)
     parser._groups.insert(0, group)
-    if hasattr(group, "_arggroup"):  # pytest 9 has made argparse's group already
-        shown = parser.optparser._action_groups
-        shown.remove(group._arggroup)
-        shown.insert(0, group._arggroup)
+    shown = parser.optparser._action_groups
+    shown.remove(group._arggroup)
+    shown.insert(0, group._arggroup)
     return group
 
 
@@ -54,25 +49,20 @@ def has_ini_setting(parser: pytest.Parser, name: str) -> bool:
 
 
 def is_integer_setting(config: pytest.Config, name: str) -> bool:
-    """Whether a setting is a number in [tool.pytest] or pytest.toml. Since pytest 9, its declared type must match."""
-    settings = getattr(config, "_inicfg", None) or vars(config).get("inicfg", {})
-    return type(getattr(settings.get(name), "value", None)) is int
+    """Whether a setting is a number in [tool.pytest] or pytest.toml. Its declared type must match."""
+    return type(getattr(config._inicfg.get(name), "value", None)) is int
 
 
 def release_option(config: pytest.Config, name: str, dest: str) -> None:
     """Allow the option `name` to be added again, if it is the one that is stored as `dest`."""
-    argparser = getattr(config._parser, "optparser", None)  # only pytest 9 keeps one
-    actions = getattr(argparser, "_option_string_actions", {})
+    actions = config._parser.optparser._option_string_actions
     if name in actions and actions[name].dest == dest:
         del actions[name]
 
 
 def selected_markers(markexpr: str, names: Iterable[str]) -> list[str]:
     """The names for which `-m markexpr` selects a test that has only this marker. Raises SyntaxError."""
-    try:
-        compiled = expression.Expression.compile(markexpr)
-    except getattr(expression, "ParseError", ()) as e:  # before pytest 9
-        raise SyntaxError(str(e)) from None
+    compiled = expression.Expression.compile(markexpr)
     return [name for name in names if compiled.evaluate(lambda marker, /, name=name, **_: marker == name)]
 
 
@@ -138,9 +128,7 @@ def rewritten_files(config: pytest.Config) -> frozenset[str]:
 
 def compile_with_rewritten_asserts(source: bytes, path: str) -> CodeType:
     """Compile a module, so that a failed assert shows its values."""
-    from labrpc.harness.stacks.source_files import parse  # not in other projects, which import this module
-
-    tree = parse(source, path)
+    tree = ast.parse(source, path)
     rewrite_asserts(tree, source, path)
     return compile(tree, path, "exec", dont_inherit=True)
 

@@ -9,21 +9,23 @@ import os
 import sys
 from pathlib import Path
 
+from labrun.check_python import OLDEST
 from labrun.installation.lab_files import HOME, MANIFEST, TESTS, harness_files
 from labrun.labs import PARTS
 from labrun.solution import pinned_files
 
 RELEASE = "2.0.0"
+OLDEST_PYTHON = "{}.{}".format(*OLDEST)
 """The version in pyproject.toml. An installation's metadata is outdated after `git pull` or a handout's update."""
 
 
 def running_python() -> str:
-    """The version of this Python, as a policy names it: "3.14"."""
+    """The version of this Python, as a policy names it: "3.15"."""
     return f"{sys.version_info.major}.{sys.version_info.minor}"
 
 
 def version_numbers(python: str) -> tuple[int, ...]:
-    """Convert "3.14" to (3, 14), for comparisons. Raises ValueError."""
+    """Convert "3.15" to (3, 15), for comparisons. Raises ValueError."""
     return tuple(map(int, python.split(".")))
 
 
@@ -52,7 +54,7 @@ def digests_of_tests() -> dict[str, str]:
 def _digests_in_manifest(key: str) -> dict[str, str]:
     try:
         return dict(json.loads((HOME / MANIFEST).read_bytes())[key])
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return {}
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import pkgutil
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labrun.labs import DEFAULT_LAB
 from labrun.labs.description import Lab
@@ -18,10 +18,8 @@ if TYPE_CHECKING:
     from labwatch.state.recorder import BeforeMake
     from labwatch.views.narrator import Narrator
 
-Model = TypeVar("Model")
 
-
-class Diagnostics(NamedTuple, Generic[Model]):
+class Diagnostics[Model](NamedTuple):
     """A lab's model of a trial, and the detectors that read it."""
 
     examine: Callable[[Evidence], Model]

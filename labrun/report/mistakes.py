@@ -16,7 +16,7 @@ import functools
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from typing import Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple
 
 from labrun.record import Kind, Record, without_numbers
 from labrun.report.stored_finding import Excerpt, StoredFinding
@@ -222,10 +222,8 @@ def _is_at_same_line(new: Occurrence, known: Occurrence) -> bool:
 
 # --- grouping ---
 
-AnyOccurrence = TypeVar("AnyOccurrence", bound=Occurrence)
 
-
-def by_mistake(occurrences: Iterable[AnyOccurrence]) -> list[list[AnyOccurrence]]:
+def by_mistake[AnyOccurrence: Occurrence](occurrences: Iterable[AnyOccurrence]) -> list[list[AnyOccurrence]]:
     """Group occurrences. Each group begins with its best explanation, and the groups keep the order of these.
 
     The occurrences are taken from the best to the worst, and each joins the likest earlier one. So a finding that

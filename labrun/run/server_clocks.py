@@ -14,7 +14,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from types import FrameType
-from typing import Any, TypeVar
+from typing import Any
 
 from labrun.solution.solutions import Solutions
 from labsim.code_origin import is_library
@@ -22,8 +22,6 @@ from labsim.scheduler.core import SECOND, Scheduler
 from labsim.scheduler.simulated_thread import SimThread
 
 __tracebackhide__ = True
-
-Result = TypeVar("Result")
 
 
 class ServerClock:
@@ -35,7 +33,7 @@ class ServerClock:
         self._files_of_base = solutions.files_of_base
         self._ahead = 0  # ns
 
-    def run(self, function: Callable[..., Result], *args: Any) -> Result:
+    def run[Result](self, function: Callable[..., Result], *args: Any) -> Result:
         """Call a function as a thread of this server."""
         thread = self._scheduler.current
         before, thread.clock_offset = thread.clock_offset, self._offset

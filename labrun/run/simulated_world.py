@@ -104,7 +104,7 @@ def load_solution(world: World, solution: Solution) -> ModuleType:
         name = solution.name
         module = world.load(name, solution.file) if solution.is_from_path else world.import_module(name)
         add_entry_points(module, solution, world.import_module)
-    except (KeyboardInterrupt, SimulationError):
+    except KeyboardInterrupt, SimulationError:
         raise
     except BaseException as e:
         raise world.failure or load_error(solution, e) from None

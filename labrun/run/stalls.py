@@ -35,7 +35,6 @@ from types import CodeType, FrameType
 from typing import NamedTuple
 
 from labrpc.harness.stacks.threads import server_at
-from labrun.run.watchers.frame_copies import drop_copies
 from labrun.solution import pinned_files
 from labsim import World
 from labsim.scheduler.core import SECOND
@@ -288,7 +287,6 @@ class SimulatedStalls:
 
     def _hold_if_chosen(self, hold: _Hold, frame: FrameType, line: StallLine) -> None:
         server = server_at(frame)
-        drop_copies(frame)
         if server not in (hold.server, None):  # a Raft without a field `me` does not show its number
             return
         self.holdable.add(line)
@@ -308,9 +306,7 @@ class SimulatedStalls:
         self.places.add(_place_of(frame))
         if self._journal is None:
             return None
-        event = self._journal.stalled(server_at(frame), duration / SECOND, _place_of(frame))
-        drop_copies(frame)
-        return event
+        return self._journal.stalled(server_at(frame), duration / SECOND, _place_of(frame))
 
 
 def _place_of(frame: FrameType) -> str:

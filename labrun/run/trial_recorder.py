@@ -9,7 +9,6 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any, cast
 
-from labrpc.harness.stacks.source_files import parse
 from labrun.labs.description import EntryPoint
 from labrun.labs.tools import Tools
 from labrun.run.watchers.wait_recorder import WaitRecorder
@@ -83,7 +82,7 @@ def _with_hooks(path: str, text: bytes, watched: bool, only_changes: bool) -> Co
 
 def parse_for_hooks(path: str, text: bytes, watched: bool) -> ast.Module:
     """Parse a file. If the race detector watches it, add its hooks before any others, so that it sees no new access."""
-    tree = parse(text, path)
+    tree = ast.parse(text, path)
     if watched:
         from labsim.race.instrument import instrument_tree
 

@@ -88,7 +88,7 @@ class _SolutionFinder(FileFinder):
         stem = os.path.abspath(os.path.join(self.path, name.rpartition(".")[2]))
         for file in (os.path.join(stem, "__init__.py"), f"{stem}.py"):
             if file in PINNED:
-                return spec_from_file_location(name, file, loader=PinnedLoader(name, file))
+                return spec_from_file_location(name, file, loader=PinnedLoader(name, file))  # type: ignore[arg-type]
         return None
 
     def _find_in_any_normalization(self, name: str, target: ModuleType | None) -> ModuleSpec | None:

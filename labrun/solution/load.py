@@ -100,7 +100,7 @@ def _forget(name: str, module: ModuleType, before: ModuleType | None) -> None:
 def _execute(solution: Solution) -> ModuleType:
     folders = [str(solution.file.parent)] if solution.package or solution.is_from_path else None
     loader = pinned_files.PinnedLoader(solution.name, str(solution.file))
-    spec = spec_from_file_location(solution.name, solution.file, loader=loader, submodule_search_locations=folders)
+    spec = spec_from_file_location(solution.name, solution.file, loader=loader, submodule_search_locations=folders)  # type: ignore[arg-type]
     assert spec is not None
     module = sys.modules[solution.name] = module_from_spec(spec)
     if folders:

@@ -109,12 +109,12 @@ def with_data(modules: Sequence[Path], root: Path) -> list[Path]:
 
 
 def _strings_in(module: Path) -> set[str]:
-    from labrpc.harness.stacks.source_files import no_syntax_warnings, parse  # not above: every project loads this
+    from labrpc.harness.stacks.source_files import no_syntax_warnings  # not above: every project loads this
 
     try:
         with no_syntax_warnings():
-            nodes = ast.walk(parse(pinned_files.read(module)))
-    except (OSError, SyntaxError, ValueError, RecursionError, MemoryError):  # loading the module reports it
+            nodes = ast.walk(ast.parse(pinned_files.read(module)))
+    except OSError, SyntaxError, ValueError, RecursionError, MemoryError:  # loading the module reports it
         return set()
     return {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
 

@@ -10,7 +10,7 @@ import sys
 from dataclasses import dataclass
 from typing import Any, NamedTuple, cast
 
-from labrpc.harness.stacks.source_files import no_syntax_warnings, parse
+from labrpc.harness.stacks.source_files import no_syntax_warnings
 from labrpc.harness.wording import shown
 
 
@@ -35,7 +35,7 @@ class ParsedFile:
             return cls(problem)
         try:
             with no_syntax_warnings():
-                tree = parse(code)
+                tree = ast.parse(code)
                 symbols = symtable.symtable(cast(Any, code), "solution.py", "exec").get_symbols()  # it takes bytes, too
         except SyntaxError as e:
             line = f", line {e.lineno}" if e.lineno else ""

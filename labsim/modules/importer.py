@@ -42,7 +42,7 @@ from labsim.code_origin import count_as_program, is_library, lies_in
 from labsim.modules import dataclass_cache
 from labsim.modules.shared_modules import SharedModules
 from labsim.modules.stdlib_shims import REEXECUTED, Shims, copy_module
-from labsim.scheduler.python_versions import clear_typing_caches
+from labsim.scheduler.interpreter import clear_typing_caches
 
 if TYPE_CHECKING:
     from labsim.race.detector import RaceDetector
@@ -89,8 +89,7 @@ class Importer:
         self._before: dict[str, ModuleType | None] = {}  # the previous entries of sys.modules, by name
         self._builtins = vars(own_builtins)
         self._known_builtins = len(vars(builtins))
-        if hasattr(builtins, "__lazy_import__"):  # from Python 3.15 on
-            self._builtins["__lazy_import__"] = self._lazy_import
+        self._builtins["__lazy_import__"] = self._lazy_import
         self._detector = detector
         self._compiler = compiler
         self._sources = sources

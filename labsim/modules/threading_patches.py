@@ -1,7 +1,6 @@
 """Patch a world's copy of `threading`, so that threads start quickly and the race detector sees what orders them.
 
-A program must not notice the patches, even if it uses private names of the library. A subclass of Thread with an Event
-called `_stop`, for instance, fails in `join` up to Python 3.12, and so it does here.
+A program must not notice the patches, even if it uses private names of the library.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ __tracebackhide__ = True  # for pytest: a failure points at the line that called
 NATIVE_ID_OFFSET = 2**31
 
 # The methods of Thread that the library calls to start a thread, and that the quick start leaves out.
-_START_METHODS = ("_bootstrap", "_bootstrap_inner", "_set_ident", "_set_native_id", "_set_os_name", "_set_tstate_lock")
+_START_METHODS = ("_bootstrap", "_bootstrap_inner", "_set_ident", "_set_native_id", "_set_os_name")
 
 
 def patch_threading(threading: Any, scheduler: Scheduler, handle_type: type[ThreadHandle]) -> None:
@@ -38,8 +37,6 @@ def patch_threading(threading: Any, scheduler: Scheduler, handle_type: type[Thre
     _patch_event(threading, scheduler)
     _patch_excepthook(threading, scheduler)
     _patch_local(threading, scheduler)
-    if hasattr(threading.Thread, "_wait_for_tstate_lock"):  # up to 3.12
-        _patch_join(threading)
     _patch_start(threading, scheduler, handle_type)  # last, because it copies the module's variables
 
 
@@ -108,28 +105,8 @@ def _patch_local(threading: Any, s: Scheduler) -> None:
 
     import_ = threading.__builtins__["__import__"]
     threading.local = import_("_thread")._local = import_("_threading_local").local
-    if hasattr(threading, "_thread_local_info"):  # from 3.13 on
-        threading._thread_local_info = threading.local()
-        threading._DeleteDummyThreadOnDel = forget_at_end  # the original needs the `local` in C
-
-
-def _patch_join(threading: Any) -> None:
-    """Give `join` and `is_alive` the scheduling points of Python 3.13, and let them order threads as they do there."""
-    library_is_alive = threading.Thread.is_alive
-
-    def stop(thread: Any) -> None:
-        """Keep the lock, which the library forgets after the first join: it orders every thread that joins."""
-        thread._is_stopped = True
-
-    def is_alive(thread: Any) -> Any:
-        """Return whether the thread has started and has not ended."""
-        if thread._initialized and thread._is_stopped is True and thread._started.is_set():
-            thread._tstate_lock.acquire(False)
-        return library_is_alive(thread)
-
-    threading.Thread._stop, threading.Thread.is_alive = stop, is_alive
-    # A world does not wait for its threads when it is left, so it need not maintain a set of them.
-    threading._shutdown_locks_lock, threading._maintain_shutdown_locks = _thread.RLock(), lambda: None
+    threading._thread_local_info = threading.local()
+    threading._DeleteDummyThreadOnDel = forget_at_end  # the original needs the `local` in C
 
 
 def _patch_start(threading: Any, s: Scheduler, handle_type: type[ThreadHandle]) -> None:
@@ -138,20 +115,16 @@ def _patch_start(threading: Any, s: Scheduler, handle_type: type[ThreadHandle]) 
     library_start = Thread.start
     started_type = _started_event(threading.Event)
     methods = {name: getattr(Thread, name) for name in _START_METHODS if hasattr(Thread, name)}
-    has_own_handle = hasattr(threading, "_ThreadHandle")  # from 3.13 on
 
     def is_ordinary(thread: Any) -> bool:
         """Whether the thread still has the attributes and methods with which the library would start it."""
         if not thread._initialized or type(thread._started) is not started_type or type(thread._name) is not str:
             return False
-        if has_own_handle and type(handle_of(thread)) is not handle_type:
+        if type(thread._os_thread_handle) is not handle_type:
             return False
         return type(thread) is Thread or all(
             getattr(getattr(thread, name), "__func__", None) is method for name, method in methods.items()
         )
-
-    def handle_of(thread: Any) -> Any:
-        return thread._os_thread_handle if hasattr(thread, "_os_thread_handle") else thread._handle  # as in 3.13
 
     def start(thread: Any) -> None:
         """Start the thread's activity, once."""
@@ -166,11 +139,7 @@ def _patch_start(threading: Any, s: Scheduler, handle_type: type[ThreadHandle]) 
     def register(simulated: SimThread) -> None:
         """Do what the new thread does in the library, so that `start` need not wait for it."""
         thread: Any = simulated.python
-        if has_own_handle:
-            handle = handle_of(thread)
-        else:
-            thread._tstate_lock = handle = handle_type()
-        handle.begin(simulated)
+        thread._os_thread_handle.begin(simulated)
         thread._ident = number = simulated.number
         if threading._HAVE_THREAD_NATIVE_ID:
             thread._native_id = NATIVE_ID_OFFSET + number
@@ -185,7 +154,7 @@ def _patch_start(threading: Any, s: Scheduler, handle_type: type[ThreadHandle]) 
             if threading._profile_hook:
                 sys.setprofile(threading._profile_hook)
             try:
-                if sys.version_info >= (3, 14) and thread._context is not None:
+                if thread._context is not None:
                     thread._context.run(thread.run)
                 else:
                     thread.run()

@@ -13,7 +13,7 @@ from typing import Any
 
 from labsim.code_origin import is_in_world
 from labsim.scheduler.core import SECOND, Scheduler
-from labsim.scheduler.python_versions import set_in_builtin_class
+from labsim.scheduler.interpreter import set_in_builtin_class
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 

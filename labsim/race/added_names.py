@@ -26,7 +26,7 @@ def add_builtins(module: ModuleType, hooks: Mapping[str, object]) -> None:
 def _variables(frame: FrameType) -> dict[str, Any]:
     variables = frame.f_locals
     own = {name: value for name, value in variables.items() if not str(name).startswith(PREFIX)}
-    # A module or a class may define names by writing to the result. From 3.13 on, a function's f_locals is no dict.
+    # A module or a class may define names by writing to the result. A function's f_locals is no dict.
     return variables if isinstance(variables, dict) and len(own) == len(variables) else own
 
 

@@ -310,7 +310,7 @@ class _Instrumenter(ast.NodeTransformer):
             names.update(n.id for n in ast.walk(generator.target) if isinstance(n, ast.Name))
             generator.ifs = [self.visit(condition) for condition in generator.ifs]
         for name in ("key", "value", "elt"):
-            if part := getattr(node, name, None):  # {**d for d in dicts}, from Python 3.15 on, has no value
+            if part := getattr(node, name, None):  # {**d for d in dicts} has no value
                 setattr(node, name, self.visit(part))
         self.comprehension_names.pop()
         return node

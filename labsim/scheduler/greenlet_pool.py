@@ -41,8 +41,7 @@ class GreenletPool:
     def _serve(self, works: list[Work]) -> NoReturn:
         """The life of a greenlet.
 
-        This frame can outlive a world, so never assign the work to a variable. Up to Python 3.12, reading `f_locals`
-        leaves a copy of the variables in the frame, and that copy would keep the world in memory even after `del`.
+        This frame can outlive a world, so never assign the work to a variable.
 
         The greenlets share `works`. Each pops its work before running it, so the list is empty while a thread runs.
         """

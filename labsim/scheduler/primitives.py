@@ -209,8 +209,8 @@ def _check_timeout(blocking: bool, timeout: float) -> None:
 class ThreadHandle(Lock):
     """Tells whether a thread has ended, and waits for it: a lock that the thread holds while it runs.
 
-    `threading.Thread` uses it as a lock up to Python 3.12, and through `is_done` and `join` from 3.13 on. Checking a
-    thread that has not ended is the only scheduling point, so that runs are the same in all versions.
+    `threading.Thread` uses it through `is_done` and `join`. Only checking a thread that has not ended is a scheduling
+    point.
     """
 
     __slots__ = ("ended", "ident")
@@ -245,7 +245,7 @@ class ThreadHandle(Lock):
     __enter__ = acquire
 
     def release(self) -> None:
-        """The thread has ended; or another one has joined it, and releases the lock again."""
+        """Note that the thread has ended."""
         if self.ended:
             return
         self.ended = True
@@ -298,7 +298,7 @@ def missing_attribute(name: str) -> property:
 
 
 def _missing_in(real: type) -> dict[str, property]:
-    """Hide the methods that only other locks have, or other versions of Python: `RLock.locked` exists from 3.14 on."""
+    """Hide the methods that only other kinds of lock have."""
     names = "_recursion_count", "acquire_lock", "locked", "locked_lock", "release_lock"
     return {name: missing_attribute(name) for name in names if not hasattr(real, name)}
 

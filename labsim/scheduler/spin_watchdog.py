@@ -24,7 +24,6 @@ from typing import Any
 
 from labsim.errors import Spin
 from labsim.scheduler.core import Scheduler
-from labsim.scheduler.python_versions import stop_monitoring
 from labsim.scheduler.thread_dump import describe_stack, frame_of, frames_of_program, place_in_program
 from labsim.scheduler.thread_exit import QUIET, Interrupt, interrupt_repeatedly, post
 
@@ -142,7 +141,6 @@ def watched(scheduler: Scheduler, spin: float, function: Callable[..., Any], *ar
         finally:  # also if Ctrl-C interrupts the lines above
             _watchdog.target = None
             _watchdog.interrupting.release()
-        stop_monitoring()
 
 
 def _processor_time(os_thread: int) -> float:

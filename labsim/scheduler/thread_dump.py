@@ -7,7 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from types import CodeType, FrameType
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from labsim.code_origin import LABSIM, is_library
 from labsim.scheduler.simulated_thread import SimThread
@@ -15,10 +15,8 @@ from labsim.scheduler.simulated_thread import SimThread
 _BOUNDARIES: list[CodeType] = []
 """The code of the functions that `boundary` has marked."""
 
-F = TypeVar("F", bound=Callable[..., object])
 
-
-def boundary(function: F) -> F:
+def boundary[F: Callable[..., object]](function: F) -> F:
     """Mark a function through which the process calls into a world. Its callers do not belong to the program."""
     _BOUNDARIES.append(function.__code__)
     return function
@@ -27,8 +25,7 @@ def boundary(function: F) -> F:
 def frame_of(os_thread: int) -> FrameType | None:
     """The innermost frame of the open world's OS thread. Other threads call this only if it has computed for long.
 
-    The caller may follow `f_back`, but must not read `f_locals`. That is safe in Python 3.11 because an open world has
-    disabled automatic garbage collection, which could freeze the interpreter here (CPython issue 106883).
+    The caller may follow `f_back`, but must not read `f_locals`.
     """
     return sys._current_frames().get(os_thread)
 

@@ -23,12 +23,9 @@ here:
           pass
 
   After that, none is under way. These lines are repeated where they are needed, because a function of their own would
-  be hit at its first step. (PyThreadState_SetAsyncExc can also cancel an exception. But CPython 3.11 then believes
-  forever that one is pending, and with a trace or profile function it waits for it when the next function begins.)
+  be hit at its first step.
 
 Trace functions written in Python would be hit, too, and CPython removes those that raise; `untraced` keeps them out.
-
-CPython 3.12 also needs a monitor that raises at jumps (labsim.scheduler.python_versions).
 """
 
 from __future__ import annotations
@@ -38,14 +35,12 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from threading import get_ident
 from types import FunctionType, MethodType
 from typing import Any
 
 from greenlet import GreenletExit
 
-from labsim.scheduler.python_versions import monitor_jumps, remove_monitoring_callbacks
-from labsim.scheduler.thread_dump import frame_of, frames_of_program
+from labsim.scheduler.interpreter import remove_monitoring_callbacks
 
 
 class ThreadEnded(GreenletExit):
@@ -66,13 +61,6 @@ post: Callable[[int, type[Interrupt]], None] = _Post(("PyThreadState_SetAsyncExc
 
 def interrupt_repeatedly(os_thread: int) -> None:
     """Raise Interrupt in `os_thread` again and again, until it is caught as described above."""
-
-    def raise_at_jump() -> None:
-        if Interrupt.__init__ is not QUIET and get_ident() == os_thread:
-            raise Interrupt
-
-    # Not in labsim's own functions, which must be able to catch Interrupts.
-    monitor_jumps([f.f_code for f in frames_of_program(frame_of(os_thread))], raise_at_jump)
     Interrupt.__init__ = staticmethod(partial(post, os_thread, Interrupt))  # type: ignore[method-assign]
     post(os_thread, Interrupt)
 

@@ -20,7 +20,6 @@ from labrpc.harness.wording import joined, shown
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import DEFECT, SLIP, Finding, detects, diagnosis
 from labwatch.source import Source
-from labwatch.source.index import N
 
 MAX_CODE = 34  # characters of a quoted expression
 TARGET_POSITIONS = {"Thread": 1, "Timer": 1, "submit": 0}  # of the function among the arguments
@@ -109,7 +108,7 @@ def _target_of(call: ast.Call, positions: dict[str, int]) -> ast.expr | None:
     return next(by_name, call.args[position] if position < len(call.args) else None)
 
 
-def _in_functions(source: Source, cls: type[N]) -> list[N]:
+def _in_functions[N: ast.AST](source: Source, cls: type[N]) -> list[N]:
     """The nodes of a class in the functions that have run; without a recording, that may have run."""
     return [node for node, _ in source.executed(cls) if source.functions_around(node)]
 

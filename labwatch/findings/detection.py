@@ -12,7 +12,7 @@ import functools
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact, own_facts
@@ -28,8 +28,6 @@ REMARK = "remark"  # the preamble of a finding without a link to the failure, su
 WAITS = ("no election", "no agreement", "no progress", "duty")  # kinds of failures that a missing stage explains
 MAX_CAUSES = 3  # the slips follow them
 
-Model = TypeVar("Model", bound=AnyModel)
-
 
 class Search(NamedTuple):
     """A detector, and the findings that it will yield."""
@@ -38,7 +36,7 @@ class Search(NamedTuple):
     findings: Iterator[Finding]
 
 
-def detect(trial: Model, detectors: Sequence[Detector[Model]]) -> list[Search]:
+def detect[Model: AnyModel](trial: Model, detectors: Sequence[Detector[Model]]) -> list[Search]:
     return [Search(detector, _run(detector, trial)) for detector in detectors]
 
 
@@ -151,7 +149,7 @@ def _up_to_first_link(findings: Iterator[Finding], explained: _Explained) -> tup
     return unlinked, None
 
 
-def _run(detector: Detector[Model], trial: Model) -> Iterator[Finding]:
+def _run[Model: AnyModel](detector: Detector[Model], trial: Model) -> Iterator[Finding]:
     """Yield a detector's findings. An internal error becomes a finding, too."""
     try:
         for finding in detector(trial):

@@ -25,7 +25,7 @@ from labwatch.messages import sent_fields
 from labwatch.source import Source
 from labwatch.source.code import Code, Variable
 from labwatch.state.recording import Origin, Owner
-from labwatch.trial_model import Call, CallModel, CallType, ServerEvents, ServerType, TrialModel
+from labwatch.trial_model import Call, CallModel, ServerEvents, TrialModel
 
 
 class Footprint(NamedTuple):
@@ -62,7 +62,7 @@ class CallResult(NamedTuple):
     is_none: bool  # whether the value was None
 
 
-class ExaminedModel(TrialModel[CallType, ServerType]):
+class ExaminedModel[CallType: Call, ServerType: ServerEvents](TrialModel[CallType, ServerType]):
     """A mixin for the model of a finished trial. A subclass is constructed from Evidence, and calls `examine`."""
 
     def examine(self, evidence: Evidence) -> None:

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from enum import Enum, IntEnum, auto
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 if TYPE_CHECKING:
     from labwatch.findings.fact import Fact
@@ -193,11 +193,8 @@ def asking(finding: Finding, *parts: Subquestion) -> Finding:
     return replace(finding, question=f"{', '.join(questions)}?" if questions else "", places=[*places, *finding.places])
 
 
-Model = TypeVar("Model", contravariant=True)
-
-
 @dataclass(frozen=True)
-class Detector(Generic[Model]):
+class Detector[Model]:
     """A function that looks for one kind of mistake in a model. It yields its most telling finding first."""
 
     find: Callable[[Model], Iterable[Finding]]
@@ -212,14 +209,14 @@ class Detector(Generic[Model]):
             yield replace(found, kind=found.kind or self.kind, family=self.family, explains=explains)
 
 
-def detects(
+def detects[Model](
     kind: str, family: Family, *, explains: tuple[str | Family, ...] = ()
 ) -> Callable[[Callable[[Model], Iterable[Finding]]], Detector[Model]]:
     """Make a function a detector. Its findings get this family, and this kind unless they have their own."""
     return lambda find: Detector(find, kind, family, explains)
 
 
-def diagnosis(
+def diagnosis[Model](
     kind: str, family: Family, *, explains: tuple[str | Family, ...] = ()
 ) -> Callable[[Callable[[Model], Iterable[Finding]]], Detector[Model]]:
     """Like `detects`, for a detector that needs no place of its own in its lab's order. `diagnoses_in` finds it."""
@@ -236,7 +233,7 @@ def diagnoses_in(package: str, *families: Family) -> list[Detector[Any]]:
     return found
 
 
-def only_if(applies: Callable[[Model], object], *detectors: Detector[Model]) -> list[Detector[Model]]:
+def only_if[Model](applies: Callable[[Model], object], *detectors: Detector[Model]) -> list[Detector[Model]]:
     """Return detectors that look only at the models to which a condition applies."""
 
     def restrict(detector: Detector[Model]) -> Detector[Model]:
@@ -245,7 +242,7 @@ def only_if(applies: Callable[[Model], object], *detectors: Detector[Model]) -> 
     return [restrict(detector) for detector in detectors]
 
 
-def about_operation(*detectors: Detector[Model]) -> list[Detector[Model]]:
+def about_operation[Model](*detectors: Detector[Model]) -> list[Detector[Model]]:
     """Return detectors whose findings say that they are about the failed operation."""
 
     def mark(detector: Detector[Model]) -> Detector[Model]:
@@ -258,7 +255,7 @@ def about_operation(*detectors: Detector[Model]) -> list[Detector[Model]]:
     return [mark(detector) for detector in detectors]
 
 
-def first_missing(stages: Iterable[Detector[Model]], model: Model) -> Finding | None:
+def first_missing[Model](stages: Iterable[Detector[Model]], model: Model) -> Finding | None:
     """Return the finding of the first stage that has not happened. Each stage may rely on those before it."""
     for stage in stages:
         for finding in stage(model):

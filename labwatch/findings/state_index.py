@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Any, Generic
+from typing import Any
 
 from labrpc import IDLE_NAME
 from labwatch import journal as j
@@ -19,7 +19,7 @@ from labwatch.findings.fact import Fact, describe_change, describe_place
 from labwatch.source.code import Code, Variable
 from labwatch.state.recording import Branch, Change, Origin, Owner, Recording, by_owner, fields_after
 from labwatch.state.values import ABSENT, Object, Opaque, Value, value_text, values_at
-from labwatch.trial_model import Call, CallType, TrialModel, quote_request
+from labwatch.trial_model import Call, TrialModel, quote_request
 
 MAX_TRANSITION_TIME = 0.005  # s between two changes of a Transition without a lock
 MAX_VALUES = 4  # operands and fields that are shown with a decision
@@ -30,7 +30,7 @@ CONSTANT = re.compile(r"[A-Z]\w+(\.\w+)?")  # such as LEADER or Role.Leader
 
 
 @dataclass(eq=False)
-class Transition(Generic[CallType]):
+class Transition[CallType: Call]:
     """The changes that one thread has made in one owner in a critical section, or without a lock and a pause."""
 
     owner: Owner
@@ -60,7 +60,7 @@ def concerns(change: Change, *variables: Variable) -> bool:
     return False
 
 
-class StateIndex(Generic[CallType]):
+class StateIndex[CallType: Call]:
     """A recording and the journal of the same run. A position is an index into the recording's changes.
 
     If the evidence is that of a group, the index has only the changes, decisions and transitions of the group's

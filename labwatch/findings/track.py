@@ -6,7 +6,7 @@ import functools
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Sequence
 from itertools import groupby
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from labwatch import journal as j
 from labwatch.findings.state_index import StateIndex, Transition, concerns
@@ -14,10 +14,8 @@ from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Owner, fields_after
 from labwatch.state.values import Object, Value
 
-T = TypeVar("T")
 
-
-class Edit(NamedTuple, Generic[T]):
+class Edit[T](NamedTuple):
     """The effect of one transition on a variable."""
 
     transition: Transition[Any]
@@ -31,7 +29,7 @@ class Edit(NamedTuple, Generic[T]):
         return self.changes[-1]
 
 
-class Track(Generic[T]):
+class Track[T]:
     """The history of a value that `combine` computes from some variables. A missing variable, or (), reads as None.
 
     From the time `until` (s) on, all variables read as None.

@@ -8,7 +8,7 @@ from itertools import pairwise
 
 from labrpc.harness.stacks.source_files import blocks_of, head_of, name_of
 from labwatch.messages import plainly
-from labwatch.source.index import N, Source
+from labwatch.source.index import Source
 from labwatch.source.lines import Line
 
 Variable = tuple[str, ...]
@@ -129,7 +129,7 @@ class Code:
         passed = {name for name in self.delegates(function) if not self._source.calls_of(name)}
         return [line for name in (*sorted(passed), function) for _, line in self._executed_in(name, ast.Return)]
 
-    def _executed_in(self, function: str, cls: type[N]) -> list[tuple[N, Line]]:
+    def _executed_in[N: ast.AST](self, function: str, cls: type[N]) -> list[tuple[N, Line]]:
         heads = self._source.functions(function)
         return [found for node, _ in heads for found in self._source.executed(cls, inside=node)]
 

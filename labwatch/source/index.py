@@ -17,15 +17,12 @@ import os
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import TypeVar
 
 from labrpc.harness.stacks.source_files import SourceFile, is_docstring, name_of, read_source, short_name
 from labwatch.messages import plainly
 from labwatch.source.lines import Line
 from labwatch.source.liveness import first_statement, live_statements, never_true_branches
 from labwatch.source.match_statements import without_match
-
-N = TypeVar("N", bound=ast.AST)
 
 Ran = Mapping[str, set[tuple[int, int]]]
 """By the path of each loaded file: the line and column of each statement that has begun to run."""
@@ -92,7 +89,7 @@ class Source:
             found[type(node)].append(node)
         return found
 
-    def nodes(self, *classes: type[N]) -> list[N]:
+    def nodes[N: ast.AST](self, *classes: type[N]) -> list[N]:
         """Return the nodes of some classes, also in dead code."""
         return [node for cls in classes for node in self._by_class[cls] if isinstance(node, cls)]
 
@@ -181,7 +178,7 @@ class Source:
     def is_live(self, node: ast.AST) -> bool:
         return self._statement_of(node) in self.whole._live
 
-    def executed(self, *classes: type[N], inside: ast.AST | None = None) -> Iterator[tuple[N, Line]]:
+    def executed[N: ast.AST](self, *classes: type[N], inside: ast.AST | None = None) -> Iterator[tuple[N, Line]]:
         """Yield the nodes that have run; without a recording, those that may have run (see `has_run`).
 
         With `inside`, yield only the nodes in that function or block, without those of the functions in it.
@@ -192,7 +189,7 @@ class Source:
             if isinstance(node, classes) and node in self.lines and self._statement_of(node) in statements:
                 yield node, self.lines[node]
 
-    def likeliest(self, nodes: Iterable[N]) -> list[N]:
+    def likeliest[N: ast.AST](self, nodes: Iterable[N]) -> list[N]:
         """Return the nodes in live code; else those in unused functions, which may have been forgotten; else all."""
         nodes = list(nodes)
         switched_off = self.whole._switched_off

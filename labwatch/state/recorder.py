@@ -18,7 +18,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from types import FrameType, ModuleType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from labwatch import journal as j
 from labwatch.source import Line, Source
@@ -58,10 +58,8 @@ _WRAPPER = inspect.CO_NESTED | inspect.CO_VARARGS  # the flags of a function lik
 BeforeMake = Callable[["Recorder", Owner, tuple[Any, ...]], None]
 """Receives the arguments of an entry point before it runs, and may record what passes through them."""
 
-F = TypeVar("F", bound=Callable[..., None])
 
-
-def _guarded(method: F) -> F:
+def _guarded[F: Callable[..., None]](method: F) -> F:
     """Keep an internal error from reaching the solution. The error ends the recording."""
 
     @functools.wraps(method)

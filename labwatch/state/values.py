@@ -8,7 +8,7 @@ changes.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any
 
 # The characters of a value as text. This width and the smaller ones for keys and parts are guesses.
 MAX_WIDTH = 48
@@ -47,8 +47,8 @@ class Key:
     value: Any
 
 
-Value: TypeAlias = "bool | int | float | str | bytes | Opaque | Object | tuple[Value, ...] | dict[Any, Value] | None"
-Path: TypeAlias = tuple[str | Key, ...]
+type Value = bool | int | float | str | bytes | Opaque | Object | tuple[Value, ...] | dict[Any, Value] | None
+type Path = tuple[str | Key, ...]
 """The steps from a server to a value. Strings are attributes: `("log", Key(3), "Term")` is `log[3].Term`."""
 
 ABSENT = Opaque("absent")  # the value of an attribute, key or member that does not exist

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
-from typing import Any, ClassVar, Generic, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from labrpc.harness.wording import describe_fields, one_line
 from labwatch import journal as j
 from labwatch.messages import decoded
 from labwatch.state.recording import Change
 from labwatch.state.values import Key, Path, Value
-from labwatch.trial_model import Call, CallModel, CallType
+from labwatch.trial_model import Call, CallModel
 
 MAX_METHOD, MAX_FIELDS = 40, 60  # characters
 METHOD_STYLES = ("method0", "method1", "method2", "method3")  # of arrows; all later methods share the style "other"
@@ -40,7 +40,7 @@ class LogLayout(NamedTuple):
     indices: list[tuple[Value, int]]  # entries as they were made, with their indices
 
 
-class Narrator(ABC, Generic[CallType]):
+class Narrator[CallType: Call](ABC):
     """Describes the events of one finished trial, or of one of its groups. Callers escape its texts."""
 
     protocol: ClassVar[str] = ""  # for the header of a journal

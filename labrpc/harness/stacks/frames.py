@@ -2,12 +2,8 @@
 
     frames = copy_frames(thread.ident for thread in threads)
 
-Reading the frames of a running thread can end the process in three ways, which `copy_frames` prevents:
-
-- Python 3.11 can collect garbage inside `sys._current_frames`, and then freezes (CPython issue 106883).
-- Python 3.11 can also collect garbage inside `frame.f_back`. A finalizer lets the other thread return from that frame,
-  and Python then writes to freed memory.
-- Without the GIL, `frame.f_locals` reads variables that the other thread may be freeing.
+Without the GIL, `frame.f_locals` reads variables that the other thread may be freeing, which can end the process.
+So `copy_frames` pauses the other threads there.
 
 A copy takes time from all threads. So make one only for a reason: a failure, a hang, the crash of a server, or a thread
 that has computed for long.
@@ -20,7 +16,7 @@ import gc
 import sys
 from collections.abc import Iterable, Iterator
 from types import FrameType, TracebackType
-from typing import Any, cast
+from typing import cast
 
 # The process's own lock, also in virtual time, where taking a simulated lock would change the schedule.
 pausing = sys.modules["_thread"].RLock()
@@ -45,8 +41,7 @@ def copy_frames(idents: Iterable[int | None], *, with_locals: bool = True) -> di
     """Return a copy of the innermost frame of each of these threads, by ident. Threads that have ended are left out.
 
     A copy has a frame's `f_code`, `f_lineno`, `f_lasti`, `f_globals` and `f_locals`, and its `f_back` is a copy, too.
-    Leave out the locals if a debugger may have stopped the thread: up to Python 3.12, reading them undoes the
-    assignments that the user has made at the prompt.
+    Copying the locals takes most of the time, so leave them out where the lines are enough.
     """
     wanted = set(idents)
     if not wanted:
@@ -102,11 +97,10 @@ def paused_garbage_collector() -> Iterator[None]:
 @contextlib.contextmanager
 def _other_threads_paused() -> Iterator[None]:
     """Without the GIL, let each other thread wait before its next instruction. The caller holds `pausing`."""
-    python: Any = sys  # these attributes are missing in Python 3.11
-    if getattr(python, "_is_gil_enabled", lambda: True)():
+    if sys._is_gil_enabled():
         yield
         return
-    monitoring = python.monitoring
+    monitoring = sys.monitoring
     tool = next(tool for tool in (4, 3, 5, 2, 1, 0) if monitoring.get_tool(tool) is None)  # 3 and 4 are not reserved
     events = monitoring.events.INSTRUCTION, monitoring.events.PY_UNWIND
     monitoring.use_tool_id(tool, "lab")

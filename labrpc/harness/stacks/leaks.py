@@ -22,7 +22,6 @@ from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
 from labrpc.harness.stacks.frames import copy_frames
-from labrpc.harness.stacks.source_files import parse
 from labrpc.harness.stacks.threads import Place, Stacks, is_of_program
 
 __tracebackhide__ = True
@@ -125,7 +124,7 @@ def _join(thread: threading.Thread, timeout: float) -> None:
     """Wait for a thread of the solution, whose class may have its own meaning for `join` or for a name like `_stop`."""
     try:
         threading.Thread.join(thread, timeout)
-    except (AttributeError, TypeError):
+    except AttributeError, TypeError:
         time.sleep(min(timeout, 0.001))
 
 
@@ -167,20 +166,11 @@ def end_threads(threads: list[threading.Thread], running: Running) -> list[threa
 
 
 def raise_in_threads(threads: list[threading.Thread], exception: type[BaseException]) -> None:
-    """Raise the exception in each thread, at its next step of Python code.
-
-    CPython 3.11 under a debugger or coverage: while an exception is pending for a thread that waits forever, the next
-    call of a Python function hangs, in any thread, until one thread takes delivery of such an exception. So this thread
-    raises one in itself, and calls no Python function before.
-    """
+    """Raise the exception in each of the threads except the current one, at its next step of Python code."""
     raise_in = ctypes.pythonapi.PyThreadState_SetAsyncExc
-    targets = [(thread.ident or 0, exception) for thread in threads]
-    targets.append((threading.current_thread().ident or 0, SystemExit))
-    try:
-        for ident, raised in targets:
-            raise_in(ctypes.c_ulong(ident), ctypes.py_object(raised))
-    except SystemExit:
-        pass
+    for thread in threads:
+        if thread is not threading.current_thread():
+            raise_in(ctypes.c_ulong(thread.ident or 0), ctypes.py_object(exception))
 
 
 # --- threads that swallow their end ---
@@ -291,8 +281,8 @@ def _swallowing_blocks(source: str) -> list[_Block]:
             yield from blocks_in(node, is_in_while=isinstance(node, ast.While) if is_loop_or_function else is_in_while)
 
     try:
-        return list(blocks_in(parse(source), is_in_while=False))
-    except (SyntaxError, ValueError):  # the file has changed since it was loaded
+        return list(blocks_in(ast.parse(source), is_in_while=False))
+    except SyntaxError, ValueError:  # the file has changed since it was loaded
         return []
 
 

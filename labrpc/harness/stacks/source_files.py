@@ -14,17 +14,7 @@ import warnings
 from collections.abc import Iterable, Iterator
 from pathlib import Path, PurePath
 
-from labrpc.harness.stacks.frames import paused_garbage_collector, pausing
-
-
-def parse(code: str | bytes, path: str = "<unknown>", *, feature_version: tuple[int, int] | None = None) -> ast.Module:
-    """Do the same as `ast.parse`, in any thread.
-
-    In Python 3.11, `ast.parse` can raise SystemError if a garbage collection lets another thread parse meanwhile
-    (CPython issue 106905).
-    """
-    with pausing, paused_garbage_collector():
-        return ast.parse(code, path, feature_version=feature_version)  # noqa: TID251
+from labrpc.harness.stacks.frames import pausing
 
 
 @contextlib.contextmanager
@@ -81,8 +71,8 @@ def read_source(path: str) -> SourceFile:
 @functools.lru_cache(maxsize=256)
 def _source_file(name: str, text: str) -> SourceFile:
     try:
-        return SourceFile(parse(text, name))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return SourceFile(ast.parse(text, name))
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         return SourceFile(ast.Module([], []))
 
 

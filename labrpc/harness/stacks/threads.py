@@ -394,7 +394,7 @@ def _attribute(owner: Any, name: str) -> Any:
     value = inspect.getattr_static(owner, name, None)
     try:
         return value.__get__(owner) if type(value) is MemberDescriptorType else value
-    except (AttributeError, TypeError):
+    except AttributeError, TypeError:
         return None
 
 

@@ -208,7 +208,7 @@ def _prints(frame: FrameType) -> bool:
 def _leaves_with_block(frame: FrameType) -> bool:
     """Whether a thread is at the end of a `with` block, for which Python shows the line of the `with` again.
 
-    A short loop is mostly interrupted there, and from Python 3.14 on hardly anywhere else.
+    A short loop is hardly ever interrupted anywhere else.
     """
     positions = list(frame.f_code.co_positions())[: frame.f_lasti // 2 + 1]  # each instruction has two bytes
     *earlier, current = [(line or 0, column or 0) for line, _, column, _ in positions]

@@ -13,7 +13,6 @@ from types import FrameType
 
 from labrpc import Request
 from labrpc.harness.stacks.threads import held_at, is_of_program
-from labrun.run.watchers.frame_copies import drop_copies
 from labwatch.source.lines import CallSite, Line
 
 
@@ -41,7 +40,6 @@ class LockedCalls:
         if calls & (calls - 1):
             return
         held = held_at(frame)
-        drop_copies(frame)
         if held:
             self.found = CallSite(request.method, self._own_line(frame), server, held)
 

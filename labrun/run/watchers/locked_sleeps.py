@@ -12,7 +12,6 @@ from typing import NamedTuple
 
 from labrpc import IDLE_NAME
 from labrpc.harness.stacks.threads import held_at
-from labrun.run.watchers.frame_copies import drop_copies
 from labsim.scheduler.core import MAIN_THREAD
 from labsim.scheduler.simulated_thread import SimThread
 from labwatch.source import Source
@@ -50,6 +49,5 @@ class LockedSleeps:
         if frame is None or not called.endswith(PAUSES):
             return
         name, of_server, _ = "".join(held_at(frame, only=lock)[:1]).partition(" of server ")
-        drop_copies(frame)
         if of_server:  # a clerk may rightly hold its lock for a whole operation
             self.found = LockedSleep(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name, name)

@@ -10,7 +10,6 @@ from collections.abc import Callable, Container, Mapping
 from types import FrameType
 
 from labrpc.harness.stacks.threads import Stacks, function_of
-from labrun.run.watchers.frame_copies import drop_copies
 from labsim.scheduler.wait_sampler import Blocked
 from labwatch.source import Line, Source
 from labwatch.state.recording import Blockage, Owner, Recording, Wait
@@ -79,7 +78,6 @@ class WaitRecorder:
         values = (value for frame in own for value in frame.f_locals.values())
         owner = next(filter(None, map(self._owner_of, values)), None)
         stack = tuple(self._source.line(f.f_code.co_filename, f.f_lineno, function_of(f).split(".")[-1]) for f in own)
-        drop_copies(own[0])
         name = f"{owner} {stack[-1].function}" if owner else thread.name
         text = self._called_text(own[0], stack[0])
         visit = self._visits.of(own[0])
@@ -141,8 +139,6 @@ def _name_of_lock(holder: Blocked, waiter: Blocked) -> str | None:
     threads = [holder.state, waiter.state]
     stacks = Stacks(threads, {thread.ident: thread.frame for thread in threads})
     holds, awaits = stacks.facts(threads[0]).holds, stacks.facts(threads[1]).awaits
-    for thread in threads:
-        drop_copies(thread.frame)
     if awaits is not None and (holds or not awaits.is_acquired_by_hand):
         return awaits.name
     return holds[0] if holds else None

@@ -73,7 +73,7 @@ def _ignored_setting(config: pytest.Config, piece: Piece) -> str | None:
     try:
         table = tomllib.loads((config.rootpath / "pyproject.toml").read_text("utf-8"))["tool"]["pytest"]
         return str(table.get("ini_options", table)[piece.setting])
-    except (OSError, ValueError, LookupError):
+    except OSError, ValueError, LookupError:
         return None
 
 
@@ -86,7 +86,7 @@ def _contains(folder: Path, piece: Piece) -> bool:
     files = Folder.on_disk(folder)
     try:
         return any(piece in files.pieces_in(name) for name in files.find(piece).candidates)
-    except (TooMuchSource, OSError):
+    except TooMuchSource, OSError:
         return True  # `find` reports it
 
 

@@ -36,7 +36,7 @@ def is_begun(lab: Lab) -> bool:
     main = HOME / lab.subject.main_file
     try:
         return not Folder.on_disk(main.parent).is_unchanged(lab.subject, main.name)
-    except (TooMuchSource, OSError):  # its trials report this
+    except TooMuchSource, OSError:  # its trials report this
         return True
 
 
@@ -44,7 +44,7 @@ def read_policy() -> Policy | None:
     """Return the policy of this handout; None if there is no handout, or if it was made without a policy."""
     try:
         policy = msgspec.convert(json.loads((HOME / MANIFEST).read_bytes())["grading"]["policy"], Policy)
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None
     return replace(policy, parts=with_parts(policy.points, policy.parts))
 
@@ -66,7 +66,7 @@ def refuse_changed_api() -> None:
     try:
         manifest = json.loads((HOME / MANIFEST).read_bytes())
         edited = [name for name in manifest["apis"] if digest_of_text(HOME / name) != manifest["files"][name]]
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return
     for name in edited:
         if _code_digest(HOME / name) != manifest["apis"][name]:

@@ -57,7 +57,7 @@ class UserHunt(HuntRunner):
         try:
             super().run()
             has_failed = False
-        except (SolutionError, Unsupported):  # no scenario can run
+        except SolutionError, Unsupported:  # no scenario can run
             self._budget.work_after_failure = math.inf
             raise
         finally:

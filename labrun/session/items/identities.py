@@ -80,11 +80,7 @@ def parametrize_trials(metafunc: pytest.Metafunc, trials: Sequence[int], failed:
         return
     ids: list[Any] = list(map(id_of_trial, every))
     if None in numbers and 0 in every:
-        if hasattr(pytest, "HIDDEN_PARAM"):
-            ids[0] = pytest.HIDDEN_PARAM
-        else:
-            advice = "has failed without --trials; to repeat it beside other trials, install pytest 8.4 or later"
-            metafunc.definition.warn(pytest.PytestWarning(f"{metafunc.definition.name} {advice}"))
+        ids[0] = pytest.HIDDEN_PARAM
     metafunc.parametrize(FIXTURE, every, indirect=True, ids=ids)
 
 

@@ -83,7 +83,7 @@ class Judging:
         """Run the test, and return its failure."""
         try:
             self._run_test()
-        except (KeyboardInterrupt, pytest.skip.Exception, pytest.xfail.Exception):
+        except KeyboardInterrupt, pytest.skip.Exception, pytest.xfail.Exception:
             raise
         except BaseException as e:
             error = e
@@ -105,7 +105,7 @@ class Judging:
         self.is_in_test = True
         try:
             self.run.run(self._lab_item.test(is_hidden=False))
-        except (pytest.skip.Exception, pytest.xfail.Exception):
+        except pytest.skip.Exception, pytest.xfail.Exception:
             if self.subtest_error is None:
                 raise
         finally:

@@ -46,7 +46,7 @@ class Due(NamedTuple):
     facts: str
 
 
-Looks = Generator[Due | None, None, None]
+Looks = Generator[Due | None]
 """Looks at the servers, one after each pause, until a duty is done. Each yields the step that is due, if any."""
 
 

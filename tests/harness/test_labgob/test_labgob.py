@@ -15,7 +15,7 @@ import warnings
 from collections import namedtuple
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, Generic, Literal, NamedTuple, NewType, Optional, TypedDict, TypeVar
+from typing import Any, Final, Literal, NamedTuple, NewType, Optional, TypedDict, TypeVar
 
 import msgspec
 import pytest
@@ -134,7 +134,7 @@ Item = TypeVar("Item")
 
 
 @dataclass
-class Box(Generic[Item]):
+class Box[Item]:
     Content: Item | None = None
     Others: list[Item] = field(default_factory=list)
 
@@ -478,7 +478,7 @@ class Struct(msgspec.Struct):
     before: Struct | None = None
 
 
-class Row(msgspec.Struct, Generic[Item], frozen=True, array_like=True, tag=True):
+class Row[Item](msgspec.Struct, frozen=True, array_like=True, tag=True):
     command: Item
 
 
@@ -488,7 +488,7 @@ Bound = TypeVar("Bound", bound=object)
 
 
 @dataclass
-class Annotated(Generic[Bound]):
+class Annotated[Bound: object]:
     """The annotations with which a Raft may describe its log and its commands."""
 
     sequence: Sequence[Record] = ()
@@ -543,8 +543,7 @@ def test_private_field_of_an_attrs_class_is_warned_about() -> None:
     assert labgob.errorCount == 1
 
 
-@pytest.mark.skipif(sys.version_info < (3, 12), reason="the syntax is new in Python 3.12")
-def test_type_parameters_and_aliases_of_python_3_12() -> None:
+def test_type_parameters_and_aliases() -> None:
     source = """
 from __future__ import annotations
 from dataclasses import dataclass
@@ -562,8 +561,8 @@ class Args[T]:
     entries: Entries[T] | None = None
     others: Entries[Any] | None = None
 """
-    module: Any = types.ModuleType("python_3_12")
-    sys.modules["python_3_12"] = module
+    module: Any = types.ModuleType("generic")
+    sys.modules["generic"] = module
     try:
         exec(source, vars(module))
         log = [module.Entry((1, 2))]
@@ -572,7 +571,7 @@ class Args[T]:
         assert labgob.dataclass_in(module.Entries[int]) is module.Entry
         assert labgob.dataclass_in(module.Nested) is None
     finally:
-        del sys.modules["python_3_12"]
+        del sys.modules["generic"]
 
 
 def test_value_without_fields_is_decoded_as_the_type_that_the_receiver_names() -> None:
@@ -814,7 +813,7 @@ class StructOfSparse(msgspec.Struct):
 
 
 @dataclass
-class Wrapper(Generic[Item]):
+class Wrapper[Item]:
     Part: Item
 
 

@@ -142,15 +142,11 @@ def test_setup_explains_an_image_without_python_and_apt(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("key", "running", "in_image", "in_uv", "chosen"),
     [
-        ("3.11", "3.13", "3.12", "3.11", "3.11"),
-        ("3.14", "3.11", "3.14", "", "3.14"),
-        ("3.14", "3.11", "3.12", "", ""),
-        ("", "3.14", "3.12", "3.14", "3.14"),
-        ("", "3.14", "3.12", "", "3.12"),
-        ("", "3.14", "3.10", "3.12", "3.12"),
-        ("", "3.11", "3.10", "3.11 3.12", "3.12"),
-        ("", "3.11", "3.11", "3.12", "3.11"),
-        ("", "3.12", "3.13", "3.12", "3.13"),
+        ("3.15", "3.16", "3.16", "3.15", "3.15"),
+        ("3.16", "3.15", "3.16", "", "3.16"),
+        ("3.16", "3.15", "3.15", "", ""),
+        ("", "3.15", "3.10", "3.15 3.16", "3.15"),
+        ("", "3.15", "3.12", "", ""),
     ],
 )
 def test_setup_chooses_the_python(tmp_path: Path, monkeypatch, key, running, in_image, in_uv, chosen) -> None:
@@ -169,7 +165,7 @@ def test_setup_chooses_the_python(tmp_path: Path, monkeypatch, key, running, in_
     assert (done.stdout.strip(), done.returncode) == (chosen, 0 if chosen else 1)
 
 
-def run_setup(programs: Path, python: str = "3.12") -> subprocess.CompletedProcess[str]:
+def run_setup(programs: Path, python: str = "3.15") -> subprocess.CompletedProcess[str]:
     """Run setup.sh on an image that has only the programs in this folder."""
     command = [str(shutil.which("bash")), "-c", autograder._setup_script(Grading(python=python))]
     environment = {"PATH": str(programs), "AUTOGRADER_ROOT": str(programs)}

@@ -62,7 +62,7 @@ def on_gradescope(grading, monkeypatch):
 
 
 def on_github(grading, capsys, records=RECORDED):
-    workflow_files.write_programs(Path(), "3.12")
+    workflow_files.write_programs(Path(), "3.15")
     workflow_files.write_policy(Path(), "tests/", grading, TESTS)
     main = runpy.run_path(workflow_files.SCRIPT)["main"]
     main.__globals__["run"] = lambda settings: records

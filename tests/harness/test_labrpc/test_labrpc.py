@@ -17,7 +17,7 @@ import pytest
 import labgob
 from labrpc import ClientEnd, LabrpcError, MakeNetwork, MakeServer, MakeService, Network
 
-# s by which a wait may seem to end early: Windows's timers and, before Python 3.13, its clock advance in such steps
+# s by which a wait may seem to end early: Windows's timers advance in such steps
 CLOCK_STEP = 0.016 if sys.platform == "win32" else 0.0
 
 
@@ -524,7 +524,7 @@ def test_handler_can_be_any_callable(net: Network, name: str) -> None:
 
 
 def test_annotations_of_a_handler_need_not_exist(net: Network) -> None:
-    """Python 3.14 evaluates an annotation only if a program asks for it."""
+    """Python evaluates an annotation only if a program asks for it."""
 
     def annotations(_: int) -> dict[str, Any]:
         raise NameError("name 'Args' is not defined")
@@ -533,8 +533,7 @@ def test_annotations_of_a_handler_need_not_exist(net: Network) -> None:
         def RequestVote(self, args, reply):  # type: ignore[no-untyped-def]
             reply.X = f"voted {args}"
 
-    if sys.version_info >= (3, 14):
-        Raft.RequestVote.__annotate__ = annotations
+    Raft.RequestVote.__annotate__ = annotations
     server, reply = MakeServer(), JunkReply()
     server.AddService(MakeService(Raft()))
     net.AddServer("server99", server)

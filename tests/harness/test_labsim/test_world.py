@@ -476,62 +476,6 @@ def test_trace_is_the_same_in_every_process(tmp_path: Path) -> None:
     assert compare(first, third) is None
 
 
-WITHOUT_POOLS = """
-import queue, random, threading, time
-
-def main():
-    lock, condition, barrier, gone = threading.Lock(), threading.Condition(), threading.Barrier(3), threading.Event()
-    def work(n):
-        for _ in range(3):
-            with lock: time.sleep(random.uniform(0, 0.01))
-            barrier.wait()
-        with condition: condition.notify()
-    def collect(q):
-        while q.get() is not None: pass
-        gone.set()
-    threads = [threading.Thread(target=work, args=(n,)) for n in range(3)]
-    for thread in threads: thread.start()
-    with condition: condition.wait(0.05)
-    for thread in threads:
-        while thread.is_alive(): time.sleep(0.001)
-        thread.join()
-        thread.is_alive()
-    threading.Timer(0.1, work, (3,)).start()
-    q = queue.Queue(2)
-    threading.Thread(target=collect, args=(q,), daemon=True).start()
-    for item in random.sample(range(9), 9): q.put(item)
-    q.put(None)
-    gone.wait()
-"""
-
-ANOTHER_PYTHON = """
-import json, sys
-from pathlib import Path
-sys.path.insert(0, sys.argv[1])
-from labsim import World
-folder = Path(sys.argv[2])
-with World("python", fresh=[folder], trace=True) as world:
-    world.run(world.load("program", folder / "program.py").main)
-print(json.dumps(world.trace))
-"""
-
-
-@pytest.mark.skipif("OTHER_PYTHON" not in os.environ, reason="OTHER_PYTHON names no other Python; .ci/pythons sets it")
-def test_trace_is_the_same_in_another_version_of_python(tmp_path: Path) -> None:
-    """Programs with pools are excluded, because their workers take other locks in 3.12 than in 3.11."""
-    (tmp_path / "program.py").write_text(WITHOUT_POOLS)
-    first, second = (
-        json.loads(
-            subprocess.run(
-                [interpreter, "-c", ANOTHER_PYTHON, str(REPOSITORY), str(tmp_path)], check=True, capture_output=True
-            ).stdout
-        )
-        for interpreter in (sys.executable, os.environ["OTHER_PYTHON"])
-    )
-    assert len(first) > 200
-    assert compare(first, second) is None
-
-
 @pytest.mark.ci
 def test_compare_reports_dependence_on_hash_seed(tmp_path: Path) -> None:
     first, second, _ = traces(
@@ -830,7 +774,7 @@ def test_endless_program_is_stopped_at_the_time_limit(program: Open, wait: str) 
         ("multiprocessing.get_context('spawn').Queue()", "multiprocessing.Queue()"),
         (
             "multiprocessing.managers.SyncManager().start()",
-            "starting a process" if sys.version_info < (3, 14) else "opening a socket",  # to a fork server
+            "opening a socket",  # to a fork server
         ),
         ("multiprocessing.pool.Pool()", "multiprocessing.pool.Pool()"),
         ("os.execv('true', [])", "os.execv()"),
@@ -872,7 +816,6 @@ def test_signal_handlers_of_a_program_have_no_effect(program: Open) -> None:
     assert signal.getsignal(signal.SIGINT) is before
 
 
-@pytest.mark.skipif(sys.version_info < (3, 15), reason="the syntax is new in Python 3.15")
 @pytest.mark.parametrize("watch", [None, lambda path: True], ids=["sim", "race"])
 def test_lazy_imports_allow_cycles_and_find_simulated_modules(program: Open, tmp_path: Path, watch: Any) -> None:
     (tmp_path / "helper.py").write_text("from program import SIZE\nimport threading\ndef twice(): return 2 * SIZE\n")
@@ -1154,7 +1097,7 @@ def test_closing_a_world_ends_every_thread(program: Open, capfd: pytest.CaptureF
 
 
 def test_world_is_freed_after_the_variables_of_its_threads_were_read(program: Open) -> None:
-    """Up to Python 3.12, reading a frame's variables copies them, and a thread's outermost frame outlives the world."""
+    """A thread's outermost frame outlives the world."""
     source = """
         names = []
         def read_stack():

@@ -161,7 +161,3 @@ def test_q_at_a_breakpoint_quits_the_run(folder: Path, where: str) -> None:
     assert "went on" not in result.stdout
     assert "Exception in thread" not in result.stdout
     assert result.returncode == pytest.ExitCode.INTERRUPTED
-    if sys.version_info < (3, 14):  # later, pdb calls sys.exit in programs without pytest
-        plain = run(folder, "script.py", answers="q\n")
-        assert "went on" not in plain.stdout
-        assert plain.stdout.rstrip().endswith("bdb.BdbQuit")

@@ -317,7 +317,7 @@ def test_thread_that_ends_after_kill_is_not_a_leak() -> None:
 
 
 def test_thread_without_thread_object_may_ask_for_its_name() -> None:
-    """Python then lists it as a dummy thread, before 3.13 even after its end. Logging also asks for the name."""
+    """Python then lists it as a dummy thread. Logging also asks for the name."""
 
     def loop(rf: Any) -> None:
         name = threading.current_thread().name

@@ -196,7 +196,7 @@ def swallows_in_a_wait(rf, rounds):
     while True:
         try:
             jobs.get()
-        except (KeyError, SystemExit):
+        except KeyError, SystemExit:
             rounds.append(1)
 
 
@@ -243,7 +243,7 @@ def tries_each_peer(rf):
     [
         (swallows_in_except, "except:"),
         (swallows_in_suppress, "with contextlib.suppress"),
-        (swallows_in_a_wait, "except (KeyError"),
+        (swallows_in_a_wait, "except KeyError"),
         (swallows_in_a_function, "except BaseException"),
     ],
 )

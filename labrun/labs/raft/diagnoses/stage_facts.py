@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Container, Iterator
 from dataclasses import replace
 from itertools import islice
-from typing import Concatenate, ParamSpec
+from typing import Concatenate
 
 from labrun.labs.raft.apply_channel import puts_in
 from labrun.labs.raft.diagnoses.last_phase import LAST_PHASE, LastPhase
@@ -26,10 +26,8 @@ from labwatch.trial_model import quote_request
 INSTANT = 0.001  # s by which a period ends before a transition, so that it leaves out all changes of that transition
 ROUND_TIME = 0.01  # s after a heartbeat's arrival in which the leader may still send to its other peers
 
-P = ParamSpec("P")
 
-
-def recorded(
+def recorded[**P](
     phase: LastPhase, method: Callable[Concatenate[StageFacts, P], Iterator[Fact]], *args: P.args, **kwargs: P.kwargs
 ) -> list[Fact]:
     """Return the facts that a method of StageFacts yields for some arguments; none without a recording."""

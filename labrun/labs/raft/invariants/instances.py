@@ -8,7 +8,7 @@ import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 from labrun.labs.raft.model.cluster import PAPER_KINDS, RaftCall
 from labrun.labs.raft.model.history import History
@@ -22,8 +22,6 @@ from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Key, Value, parts_of
-
-T = TypeVar("T")
 
 SETTLING_TIME = 0.05  # s in which another critical section or thread may complete a transition, for example by saving
 MAX_COMPARED = 16  # characters of a command; journals and recordings shorten long strings
@@ -282,7 +280,7 @@ class RaftInstance:
         """The time (s) of this instance's first recorded change."""
         return self.state.changes[self.owner][0].time
 
-    def final_value(self, track: Track[T], change: Change) -> T:
+    def final_value[T](self, track: Track[T], change: Change) -> T:
         """Return a variable's value after a change, and after the changes that the same thread adds at once.
 
         A thread that owns the state may still take a small lock for each access, so one step of its work can consist of
@@ -329,7 +327,7 @@ class RaftInstance:
         """Return a stand-in for the first event after a change, with the time of the change."""
         return j.Event(change.origin.event + 1, change.time)
 
-    def values_in(self, term: int, track: Track[T], event: j.Event) -> Sequence[T]:
+    def values_in[T](self, term: int, track: Track[T], event: j.Event) -> Sequence[T]:
         """Return the values that a variable has had in a term, up to an event; none if the term has not begun."""
         arrival = None
         departure = None

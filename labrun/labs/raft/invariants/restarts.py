@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants.instances import SETTLING_TIME, Log, RaftInstance, commands_differ
@@ -20,8 +20,6 @@ from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.state.recording import Branch, Change, Origin
 from labwatch.state.values import ABSENT, value_text
-
-T = TypeVar("T")
 
 KINDS = {"term": "term not restored", "vote": "vote not restored", "log": "log not restored"}
 
@@ -160,7 +158,7 @@ def _first_changed_command(server: RaftInstance, saved_log: Log, restored_log: L
     return None
 
 
-def _saved_value(restart: Restart, track: Track[T]) -> T:
+def _saved_value[T](restart: Restart, track: Track[T]) -> T:
     """Return the newest value of a variable that the last Save before a restart certainly contains.
 
     A thread may encode the state, release the lock, and then save. So the Save may lack a recent change, unless the
@@ -186,7 +184,7 @@ def _is_saved_by_its_thread(server: RaftInstance, change: Change) -> bool:
     return False
 
 
-def _restored_values(restart: Restart, track: Track[T]) -> list[T]:
+def _restored_values[T](restart: Restart, track: Track[T]) -> list[T]:
     """Return a variable's value when Make returns, and the values that the server's own threads assign soon afterwards.
 
     A handler's change comes from a request, so it restores nothing.

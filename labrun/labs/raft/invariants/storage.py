@@ -6,7 +6,7 @@ import itertools
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants.instances import SETTLING_TIME, Log, RaftInstance
@@ -17,8 +17,6 @@ from labwatch.findings.finding import Certainty, Finding
 from labwatch.findings.state_index import MAX_TRANSITION_TIME
 from labwatch.findings.track import Track
 from labwatch.state.recording import Change
-
-T = TypeVar("T")
 
 
 class UseOfVote(NamedTuple):
@@ -309,7 +307,7 @@ def _describe_unsaved(
     )
 
 
-def _value_at_last_save(server: RaftInstance, track: Track[T], event: j.Event) -> T:
+def _value_at_last_save[T](server: RaftInstance, track: Track[T], event: j.Event) -> T:
     """Return a variable's value at the last Save before an event. Without a Save, return its value after Make."""
     save = server.last_save(event)
     return track.at(save) if save else track.first

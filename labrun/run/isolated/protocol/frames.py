@@ -460,7 +460,7 @@ def unbox_command(data: bytes) -> Any:
     except FrameError as error:  # the solution may have registered a class of its own, such as a no-op
         try:
             command = Foreign(look(labgob.decode_plain(data)["Value"]))
-        except (labgob.LabgobError, LookupError, TypeError):
+        except labgob.LabgobError, LookupError, TypeError:
             raise error from None
     if time.thread_time() - began > MAX_DECODING:
         raise FrameError(f"a command that takes more than {1000 * MAX_DECODING:g} ms to read")

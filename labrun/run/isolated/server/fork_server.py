@@ -47,9 +47,8 @@ def _imitate_site() -> None:
     site.setquit()  # a solution may end a thread with `exit`
     site.sethelper()
     site.setcopyright()
-    if sys.version_info >= (3, 15):
-        # Otherwise a traceback blames -S for each missing module, and suggests no similar name.
-        sys.flags = copy.replace(sys.flags, no_site=0)
+    # Otherwise a traceback blames -S for each missing module, and suggests no similar name.
+    sys.flags = copy.replace(sys.flags, no_site=0)
 
 
 def serve(

@@ -17,7 +17,6 @@ from operator import attrgetter
 from pathlib import Path
 from types import ModuleType
 
-from labrpc.harness.stacks.source_files import parse
 from labrun.solution import pinned_files
 
 
@@ -59,8 +58,8 @@ def create_local_class(module: ModuleType, qualname: str) -> type | None:
     file = str(module.__file__)
     *path, name = qualname.replace(".<locals>", "").split(".")
     try:
-        nodes: list[ast.AST] = [parse(importlib.util.decode_source(pinned_files.read(Path(file))))]
-    except (OSError, SyntaxError, ValueError):
+        nodes: list[ast.AST] = [ast.parse(importlib.util.decode_source(pinned_files.read(Path(file))))]
+    except OSError, SyntaxError, ValueError:
         return None
     for part in path:  # several functions may have the same name
         nodes = [found for node in nodes for found in ast.walk(node) if getattr(found, "name", "") == part]

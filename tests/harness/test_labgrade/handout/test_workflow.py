@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import math
 import os
 import shutil
 import subprocess
@@ -73,7 +72,6 @@ def test_rounding_does_not_decide_the_status(tmp_path: Path, monkeypatch, passed
     monkeypatch.delenv("GITHUB_STEP_SUMMARY", raising=False)
     monkeypatch.setattr(grade, "__file__", str(tmp_path / "grade.py"))
     monkeypatch.setattr(grade, "run", lambda policy: records)
-    monkeypatch.setattr(grade, "sum", math.fsum, raising=False)  # it rounds like the sum of Python 3.12
     assert grade.main() == status
 
 

@@ -71,19 +71,21 @@ def fork(forked):
 @functools.cache
 def python_for_other_users() -> str:
     """Return a Python that other users can run. The Python of the tests may be in a home folder."""
-    for python in (sys.executable, "/usr/bin/python3", "/usr/local/bin/python3"):
+    for python in (sys.executable, "/usr/bin/python3.15", "/usr/local/bin/python3.15"):
         folders = [
             Path(python),
             Path(python).resolve(),
             Path(sys.base_prefix) if python == sys.executable else Path("/"),
         ]
-        if all(parent.stat().st_mode & 1 for path in folders if path.exists() for parent in path.parents):
+        if Path(python).exists() and all(
+            parent.stat().st_mode & 1 for path in folders if path.exists() for parent in path.parents
+        ):
             version = subprocess.run(
-                [python, "-c", "import sys; print(sys.version_info >= (3, 11))"], capture_output=True
+                [python, "-c", "import sys; print(sys.version_info >= (3, 15))"], capture_output=True
             )
             if version.stdout.strip() == b"True":
                 return python
-    pytest.skip("no Python 3.11 or newer that other users can run")
+    pytest.skip("no Python 3.15 or newer that other users can run")
 
 
 @functools.cache
@@ -303,7 +305,7 @@ def test_sandbox_does_not_inherit_the_environment(box: SandboxedLab, monkeypatch
 
 
 def test_traceback_shows_no_line_of_the_sandbox(box: SandboxedLab) -> None:
-    """Python 3.13 takes the text that it is started with for the source of all code that has no file."""
+    """Python takes the text that it is started with for the source of all code that has no file."""
     status, output = box.end("\n" * 5 + "1 / 0")
     assert status == 1
     assert output.endswith('  File "<string>", line 6, in <module>\nZeroDivisionError: division by zero\n')

@@ -81,7 +81,7 @@ def replace_locals():
 end = time.monotonic() + 3
 gc.set_threshold(10)
 sys.setswitchinterval(0.0001)
-has_gil = getattr(sys, "_is_gil_enabled", lambda: True)()
+has_gil = sys._is_gil_enabled()
 threads = [threading.Thread(target=target) for target in ([start_threads] * 2 if has_gil else [replace_locals])]
 for thread in threads:
     thread.start()

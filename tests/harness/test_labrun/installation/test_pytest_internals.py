@@ -1,4 +1,4 @@
-"""Tests of the code that depends on pytest's version. `.ci/oldest` runs them with the oldest one."""
+"""Tests of the code that depends on pytest's version."""
 
 import argparse
 

@@ -26,7 +26,6 @@ MODULES = [
     "test_thread",
     "test_threading",
     "test_threading_local",
-    # These test pools. The folder exists since 3.13, and has a longer name in some builds of earlier versions.
     "test_concurrent_futures.test_as_completed",
     "test_concurrent_futures.test_future",
     "test_concurrent_futures.test_init",
@@ -45,8 +44,6 @@ DIFFERENCES = {
     "test_threading.ThreadTests.test_PyThreadState_SetAsyncExc": "A world's idents are not those of OS threads.",
     "test_threading.ThreadTests.test_disallow_instantiation": "What makes a lock is the type of locks itself.",
     "test_threading.ThreadTests.test_limbo_cleanup": "It replaces a private function by which the library starts threads.",
-    "test_threading.ThreadTests.test_tstate_lock": "It looks into how Threads know of their end, as they did up to 3.12.",
-    "test_threading.ThreadTests.test_shutdown_locks": "A world does not wait for its threads when it is left.",
     "test_threading.ThreadingExceptionTests.test_recursion_limit": "It starts a process.",
     "test_threading.CRLockTests.test_locked_repr": _NAMES,
     "test_threading.CRLockTests.test_repr": _NAMES,

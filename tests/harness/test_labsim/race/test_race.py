@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 import re
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from textwrap import dedent
@@ -40,7 +39,6 @@ def find(tmp_path: Path) -> Find:
     return find
 
 
-@pytest.mark.skipif(sys.version_info < (3, 15), reason="the syntax is new in Python 3.15")
 def test_comprehensions_that_unpack_can_be_watched(find: Find) -> None:
     source = """
         def main():

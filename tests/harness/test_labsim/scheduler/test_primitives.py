@@ -345,8 +345,6 @@ def invalid_join_and_start_raise() -> None:
 
 @behaviour
 def thread_handle_starts_one_thread_and_can_be_joined() -> None:
-    if not hasattr(_thread, "_ThreadHandle"):  # before 3.13
-        return
     handle = _thread._ThreadHandle()
     raised: list[str] = []
     for use in (handle.join, handle._set_done):

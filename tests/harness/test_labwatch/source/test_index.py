@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import ast
-import gc
 import os
 import runpy
 import sys
@@ -11,7 +9,6 @@ import sys
 import pytest
 
 from labrpc.harness.stacks.locks_in_source import locks_at
-from labrpc.harness.stacks.source_files import parse
 from labwatch.source import Source, code_patterns
 from labwatch.source.code import Code
 
@@ -22,19 +19,6 @@ def write(path, text):
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
     return path
-
-
-def test_a_file_is_parsed_whatever_runs_during_garbage_collections():
-    def parse_elsewhere(phase, details):  # as another thread does when a finalizer lets it run
-        ast.parse("x = 1")
-
-    gc.callbacks.append(parse_elsewhere)
-    try:
-        tree = parse("x = [f(1) + 2]\n" * 2000)
-    finally:
-        gc.callbacks.remove(parse_elsewhere)
-    assert len(tree.body) == 2000
-    assert gc.isenabled()
 
 
 def test_files_of_one_base_name_stay_apart(tmp_path, monkeypatch):

@@ -2,7 +2,6 @@
 
 import ast
 import inspect
-import sys
 from importlib import import_module
 from textwrap import indent
 
@@ -29,13 +28,10 @@ async def inner(a: list[int] = self.log[0]) -> list[int]:
     "class Inner(self.bases[0]): items = [self.log[i] for i in self.log[0]]",
     "[x for x in map(lambda i: self.log[i], self.log.pop()) if self.log[x]]",
     "self.log[0]: list[int] = self.log[*self.keys]",
+    "type Log = list[self.entry]",
+    "def inner[T: list[int]](a: list[T]): pass",
+    "class Inner[T: (lambda: self.log[0])](list[T]): pass",
 ]
-if sys.version_info >= (3, 12):
-    STATEMENTS += [
-        "type Log = list[self.entry]",
-        "def inner[T: list[int]](a: list[T]): pass",
-        "class Inner[T: (lambda: self.log[0])](list[T]): pass",
-    ]
 
 
 def compile_in_all_ways(source):

@@ -175,7 +175,7 @@ def _failure(result: TrialResult, *, is_explained: bool) -> Finding:
     return Finding(step, test, message_of(error), causes, is_failure=True, output=output)
 
 
-def in_fork(items: Iterator[T]) -> list[T]:
+def in_fork[T](items: Iterator[T]) -> list[T]:
     """Run a generator in a forked process, and return its items, or raise what it raises.
 
     If SIGPROF ends the process, return the items until then.

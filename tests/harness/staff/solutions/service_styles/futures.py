@@ -69,7 +69,7 @@ class KVServer:
         try:
             executed, reply.Value = future.result(1)
             reply.Done = executed == request.Id
-        except (TimeoutError, CancelledError):
+        except TimeoutError, CancelledError:
             pass
 
     def apply(self):

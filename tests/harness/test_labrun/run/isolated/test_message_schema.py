@@ -6,7 +6,7 @@ import dataclasses
 import enum
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, NewType, TypeVar, get_type_hints
+from typing import Any, NewType, TypeVar, get_type_hints
 
 import msgspec
 import pytest
@@ -74,7 +74,7 @@ Item = TypeVar("Item")
 
 
 @dataclass
-class Generically(Generic[Item]):
+class Generically[Item]:
     Term: int = 0
     Command: Item | None = None
 

@@ -705,7 +705,6 @@ def test_lab_test_can_be_a_method(lab: Lab, how: str) -> None:
     result.stdout.fnmatch_lines(["  ... Passed -- * 5 *", "  ... Passed -- * 3 *"])
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="Python evaluates annotations when it defines a function")
 def test_annotations_of_a_lab_test_need_not_exist(lab: Lab) -> None:
     source = QUICK_TEST.replace("(make_config)", "(make_config: Missing)")
     lab.run_quick("--sim", source=source).assert_outcomes(passed=2)

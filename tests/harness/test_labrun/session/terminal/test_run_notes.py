@@ -73,7 +73,6 @@ def test_service_runs_on_the_reference_raft_unless_an_option_names_another(lab):
     lab.run_as_given("-m3A", "-kOnePartition", "--sim").assert_outcomes(passed=1)
 
 
-@pytest.mark.skipif(pytest.version_tuple < (9,), reason="[tool.pytest] needs pytest 9")
 @pytest.mark.parametrize("trials", ["2", '"2"'])
 def test_settings_may_have_native_types(lab, trials):
     lab.pytester.makepyprojecttoml(f'[tool.pytest]\ntrials = {trials}\nraft = "raft.raft"\naddopts = ["--sim"]')
