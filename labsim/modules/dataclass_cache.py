@@ -1,38 +1,31 @@
-"""A cache of the code that `dataclasses` and `typing` generate, shared by all simulated worlds of a process.
+"""A cache of the code that `dataclasses` and `annotationlib` generate, shared by all simulated worlds of a process.
 
 Each world executes its program's modules again. Much of that time would go into compiling the same few lines again:
-`dataclasses` generates source code for the methods of each class, and `typing` compiles each quoted annotation (with
-`from __future__ import annotations`, all of them). Programs see one difference: the `__doc__` of a dataclass without a
-docstring is only its name, because describing its parameters would take a fifth of the time.
+`dataclasses` generates source code for the methods of each class, and `annotationlib` compiles each quoted annotation
+(with `from __future__ import annotations`, all of them).
 """
 
 from __future__ import annotations
 
+import annotationlib
 import ast
 import dataclasses
 import functools
-import inspect
-import typing
 from collections.abc import Iterator
 from typing import Any
 
-from labsim.modules.stdlib_shims import copy_module
-
 MOST = 100  # classes in a file, and lines in a class, that `prepare` looks at; without a limit, a file could take hours
-
-_inspect = copy_module(inspect, signature=lambda *_, **__: "")
 
 
 def install() -> None:
-    """Use the cache in `dataclasses` and `typing`: give them functions that hide the built-in ones."""
-    vars(dataclasses).update(exec=_exec, inspect=_inspect)
-    vars(typing)["compile"] = _compile
+    """Use the cache in `dataclasses` and `annotationlib`: give them functions that hide the built-in ones."""
+    vars(dataclasses)["exec"] = _exec
+    vars(annotationlib)["compile"] = _compile
 
 
 def uninstall() -> None:
     """Show the built-in functions again. The entries stay for the next `install`."""
-    del vars(dataclasses)["exec"], vars(typing)["compile"]
-    vars(dataclasses)["inspect"] = inspect
+    del vars(dataclasses)["exec"], vars(annotationlib)["compile"]
 
 
 _compile = functools.lru_cache(maxsize=4096)(functools.partial(compile, dont_inherit=True))

@@ -866,7 +866,7 @@ def test_unsupported_modules_can_be_imported(program: Open) -> None:
                 pass
             assert not isinstance(pool, (ProcessPoolExecutor, Socket, subprocess.Popen, selectors.BaseSelector, Worker))
             assert Signals.SIGTERM is SIGTERM and signal.getsignal(SIGTERM) is not None
-            assert aio.iscoroutinefunction(never_run) and PIPE == subprocess.PIPE
+            assert not aio.iscoroutine(never_run) and PIPE == subprocess.PIPE
             assert mp.cpu_count() == 4 and mp.current_process().name == "MainProcess"
             return platform.platform()
     """

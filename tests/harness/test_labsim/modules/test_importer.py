@@ -388,7 +388,7 @@ def test_leaving_a_world_restores_all_modules(folder: Path) -> None:
     importlib.import_module("before")
     importlib.import_module("dataclasses")
     patched = (builtins, threading, time, random, os, sys, gc, sys.modules["dataclasses"], importlib)
-    random.Random("seed"), sys.modules["dataclasses"].inspect  # the library makes these two imports at their first use
+    random.Random("seed")  # imports a module, the first time
 
     def state() -> list[object]:
         return [dict(sys.modules), list(sys.modules), gc.isenabled(), *[dict(vars(module)) for module in patched]]
