@@ -13,14 +13,23 @@ import os
 import subprocess
 import sys
 import tempfile
+from importlib.util import find_spec
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from labrun.installation.version import lab_version, running_python
 from labrun.record import Record, from_line
-from labrun.report.files import RECORDS
-from labrun.report.scoring import Counted, Policy
-from labrun.report.trials_table import repeat_lines
+
+if TYPE_CHECKING or find_spec("labrun.installation"):
+    from labrun.installation.version import lab_version, running_python
+    from labrun.report.files import RECORDS
+    from labrun.report.scoring import Counted, Policy
+    from labrun.report.trials_table import repeat_lines
+else:  # their places in version 1.12
+    from labrun.scoring import Counted, Policy
+    from labrun.trials_table import repeat_lines
+    from labrun.version import lab_version, running_python
+
+    from labrun.report import RECORDS
 
 # Isolated servers inherit pytest's environment. It gets only the settings of Python and pytest, and so no secrets.
 VARIABLES = ("PATH", "HOME", "LANG", "TMPDIR", "PYTHONPATH", "LD_LIBRARY_PATH", "PYTEST_ADDOPTS", "PYTEST_TIMEOUT")
