@@ -40,10 +40,15 @@ def field_types(T: Any) -> dict[str, Any]:
 
 
 def check_field_names(cls: Any) -> None:
-    """Raise LabgobError for `Role: Role = ...`, where Python stores the default before it evaluates the annotation."""
-    for field in dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ():
-        is_default = field.type is field.default and field.name in vars(sys.modules.get(cls.__module__, cls))
-        if is_default or any(part is field for part in (field.type, *typing.get_args(field.type))):
+    """Raise LabgobError for `Role: Role = ...`. In each annotation of its class, that name means the default."""
+    fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ()
+    hints = [field.type for field in fields]
+    for hint in hints.copy():
+        if typing.get_origin(hint) is not typing.Literal:  # whose arguments are values
+            hints += typing.get_args(hint)
+    for field in fields:
+        is_global = field.name in vars(sys.modules.get(cls.__module__, cls))
+        if any(hint is field or (is_global and hint is field.default) for hint in hints):
             raise LabgobError(
                 f"labgob: the field {field.name} of {name_of(cls)} hides the type of the same name: rename the field, "
                 "or begin the file with `from __future__ import annotations`"

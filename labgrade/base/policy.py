@@ -191,6 +191,7 @@ class Grading:
             raise GradingError(
                 f"the policy requires Python {self.python}, but this lab needs {OLDEST_PYTHON} or newer: "
                 f'set python = "{running_python()}" in the policy, and pass it with --policy'
+                " (to `grade`, if you have a grades folder)"
             )
 
     def virtual(self, stage: Stage) -> bool:

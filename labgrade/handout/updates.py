@@ -27,7 +27,7 @@ from labgrade.base.scratch import replace_file
 from labgrade.handout.lab_copy import TEMPLATES
 from labrpc.harness.wording import listed
 from labrun.installation.lab_files import install_command
-from labrun.installation.version import lab_version
+from labrun.installation.version import OLDEST_PYTHON, lab_version
 
 
 def read_manifest(folder: Path, name: str) -> dict[str, Any]:
@@ -87,7 +87,7 @@ def merge(new: Path, old: Path, manifest: str, stored: dict[str, Any], protected
     changes = {"updated": updated, "removed": removed, "changed by the student, so the new version is in": kept}
     lines = [f"{what}: {listed(names)}" for what, names in changes.items() if names]
     if "pyproject.toml" in updated:
-        lines.append(f"install it again, in its folder: {install_command()}")
+        lines.append(f"install it again, in its folder, with Python {OLDEST_PYTHON} or newer: {install_command()}")
     change = f"still lab {version}" if version == lab_version() else f"from lab {version} to {lab_version()}"
     return [f"{old}: {change}", *(lines or ["nothing has changed"])]
 

@@ -694,6 +694,30 @@ def test_decoding_past_the_end_raises() -> None:
             labgob.NewDecoder(io.BytesIO(data)).Decode(int)
 
 
+@pytest.mark.parametrize(
+    ("fields", "is_hidden"),
+    [
+        ("Term: int = 0; LastTerm: Term = 0", True),
+        ("Terms: list[Term] | None = None; Last: Term = 0; Term: int = 0", True),
+        ("Term: int = 0; Terms: list[Term] = field(default_factory=list)", True),
+        ("Term: int = 0; LastTerm: int = 0", False),
+        ("Term: int | None = None; Voted: int | None = None", False),
+        ("Term: Literal[0, 1] = 0", False),
+        ("LastTerm: Term = 0", False),
+    ],
+)
+def test_field_that_shadows_another_fields_type_is_reported(monkeypatch, fields: str, is_hidden: bool) -> None:
+    module: Any = types.ModuleType("aliases")
+    monkeypatch.setitem(sys.modules, "aliases", module)
+    source = f"from dataclasses import *\nfrom typing import *\ntype Term = int\n@dataclass\nclass Args: {fields}"
+    exec(compile(source, "aliases.py", "exec", dont_inherit=True), vars(module))
+    if is_hidden:
+        with pytest.raises(labgob.LabgobError, match="field Term of .*Args hides the type"):
+            labgob.encode(module.Args())
+    else:
+        assert labgob.decode(labgob.encode(module.Args()), module.Args) == module.Args()
+
+
 def test_field_that_shadows_its_type_is_reported() -> None:
     red = next(iter(Colour))
     Shirt = dataclasses.make_dataclass("Shirt", [("Colour", red, red)])  # as `Colour: Colour = Colour.RED` does

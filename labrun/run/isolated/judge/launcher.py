@@ -34,7 +34,7 @@ MAX_ERRORS = 65_536  # bytes of error messages that `read_errors` takes at once
 
 # -I and -S: no environment variable, user's folder, .pth file or current folder decides what is imported.
 _PYTHON = [os.path.abspath(sys.executable), "-I", "-S", "-X", "utf8", "-c"]
-# It begins with empty lines, because Python 3.13 shows its lines in tracebacks of all code that has no file.
+# It begins with empty lines, because Python shows its lines in tracebacks of all code that has no file.
 _PROGRAM = "\n" * 50 + "import sys; sys.path += sys.argv[1:]; from labrun.run.isolated.server import {0}; {0}.main()"
 
 
