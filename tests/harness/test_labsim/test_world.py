@@ -774,7 +774,7 @@ def test_endless_program_is_stopped_at_the_time_limit(program: Open, wait: str) 
         ("multiprocessing.get_context('spawn').Queue()", "multiprocessing.Queue()"),
         (
             "multiprocessing.managers.SyncManager().start()",
-            "opening a socket",  # to a fork server
+            "opening a socket" if sys.platform == "linux" else "starting a process",  # Linux has a fork server
         ),
         ("multiprocessing.pool.Pool()", "multiprocessing.pool.Pool()"),
         ("os.execv('true', [])", "os.execv()"),
