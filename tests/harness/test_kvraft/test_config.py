@@ -120,6 +120,14 @@ def test_operations_of_an_uncounted_client_are_not_in_the_history(cfg, client):
     assert (len(cfg.history), cfg.operations) == (1, 1)
 
 
+def test_client_pauses_after_an_operation_without_a_call(cfg, client, monkeypatch):
+    """The skeleton's clerk returns at once, so a client's loop would use up the memory."""
+    monkeypatch.setattr("kvraft._harness.client.time", clock := Mock())
+    cfg.clients = 1  # that work in a loop
+    client.Put("a", "1")
+    clock.sleep.assert_called_once()
+
+
 def test_history_that_cannot_be_decided_fails(cfg, monkeypatch):
     monkeypatch.setattr("kvraft._harness.clerk_config.judge", lambda history, steps, pause: Judgement("unknown"))
     with raises("the linearizability check did not finish") as failure:

@@ -687,6 +687,19 @@ def test_one_without_retry_fails_two_seconds_after_acceptance(
     assert now() == pytest.approx(2, abs=0.1)
 
 
+@pytest.mark.parametrize(
+    ("is_accepted", "retry", "kind", "servers"), [(True, False, "no progress", [1]), (False, True, "no agreement", [])]
+)
+def test_failure_of_one_blames_only_a_server_that_has_accepted(cluster, monkeypatch, is_accepted, retry, kind, servers):
+    cfg = cluster.make(2)
+    if is_accepted:
+        accept(cluster, 1, [1], [])
+    fake_clock(cluster, monkeypatch)
+    with raises("one") as failure:
+        cfg.one(100, 2, retry=retry)
+    assert (failure.value.kind, list(failure.value.servers)) == (kind, servers)
+
+
 def test_one_with_retry_submits_again_for_ten_seconds(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     cfg = cluster.make(2)
     seen = accept(cluster, 1, list(range(1, 10)), [])

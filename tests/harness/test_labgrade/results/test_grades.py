@@ -9,6 +9,7 @@ import pytest
 from labgrade.base.delay import ON_TIME, UNKNOWN_DELAY
 from labgrade.base.policy import Grading
 from labgrade.results.grades import (
+    Failure,
     Grade,
     TestGrade,
     _staff_notes,
@@ -17,6 +18,7 @@ from labgrade.results.grades import (
     is_finished,
     is_of_test_student,
     on_class_scale,
+    without_secrets,
 )
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Graded
@@ -156,3 +158,15 @@ def test_test_student_is_a_platforms_and_is_assigned_to_nobody(platform, student
 def test_remark_on_many_tests_names_some_of_them() -> None:
     (note,) = _staff_notes([TestGrade(f"Test{k}", 1, 1, 1.0, 1.0, [], warnings={"a leak": 1}) for k in range(12)])
     assert note.endswith(", Test8, Test9 and 2 more: a leak (in 12 trials that passed)")
+
+
+def test_students_see_only_the_numbers_of_a_hidden_test():
+    def failed(test, is_hidden):
+        failure = Failure(f"message of {test}", [7], f"pytest -k {test}", cause="lab")
+        return TestGrade(test, 1, 2, 5, 10, [failure], warnings={f"warning of {test}": 1}, is_hidden=is_hidden)
+
+    tests = [failed("TestX2A", False), failed("TestY2B", True)]
+    public, hidden = without_secrets(Grade("ada", "raft.py", 10, 20, tests=tests)).tests
+    assert public == tests[0]
+    assert (hidden.passed, hidden.score, hidden.failures[0].seeds) == (1, 5, [])
+    assert "TestY2B" not in repr([hidden.failures, hidden.warnings])
