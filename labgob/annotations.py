@@ -48,7 +48,8 @@ def check_field_names(cls: Any) -> None:
             hints += typing.get_args(hint)
     for field in fields:
         is_global = field.name in vars(sys.modules.get(cls.__module__, cls))
-        if any(hint is field or (is_global and hint is field.default) for hint in hints):
+        is_none = is_global and field.type is types.NoneType  # as `Role: Optional[Role] = None` becomes
+        if is_none or any(hint is field or (is_global and hint is field.default) for hint in hints):
             raise LabgobError(
                 f"labgob: the field {field.name} of {name_of(cls)} hides the type of the same name: rename the field, "
                 "or begin the file with `from __future__ import annotations`"

@@ -256,11 +256,9 @@ def _never_repeat_crashed_tests(scheduler: Any) -> None:
     def remove_node(node: Any) -> str | None:
         units: dict[str, dict[str, bool]] = scheduler.assigned_work[node]  # by scope: whether each test has ended
         crashed = next((test for unit in units.values() for test, ended in unit.items() if not ended), None)
-        for scope, unit in list(units.items()):
+        for unit in units.values():
             if crashed in unit:
                 unit[crashed] = True
-            if all(unit.values()):
-                del units[scope]  # older versions would give it to a worker, which would wait for ever
         type(scheduler).remove_node(scheduler, node)
         return crashed
 

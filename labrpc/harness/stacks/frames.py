@@ -41,7 +41,7 @@ def copy_frames(idents: Iterable[int | None], *, with_locals: bool = True) -> di
     """Return a copy of the innermost frame of each of these threads, by ident. Threads that have ended are left out.
 
     A copy has a frame's `f_code`, `f_lineno`, `f_lasti`, `f_globals` and `f_locals`, and its `f_back` is a copy, too.
-    Copying the locals takes most of the time, so leave them out where the lines are enough.
+    Copied locals keep their objects alive, so leave them out where the lines are enough.
     """
     wanted = set(idents)
     if not wanted:

@@ -700,6 +700,8 @@ def test_decoding_past_the_end_raises() -> None:
         ("Term: int = 0; LastTerm: Term = 0", True),
         ("Terms: list[Term] | None = None; Last: Term = 0; Term: int = 0", True),
         ("Term: int = 0; Terms: list[Term] = field(default_factory=list)", True),
+        ("Term: Optional[Term] = None", True),
+        ("Term: Optional[int] = None; Last: Optional[int] = None", False),
         ("Term: int = 0; LastTerm: int = 0", False),
         ("Term: int | None = None; Voted: int | None = None", False),
         ("Term: Literal[0, 1] = 0", False),
