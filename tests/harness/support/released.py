@@ -20,8 +20,12 @@ RELEASES = [
     "adf01596",
     "15d286b2",
     "ec43f416",
+    "4c39d745",
 ]
 """The commits of the releases, the oldest first."""
+
+BEFORE_2_0 = RELEASES[: RELEASES.index("4c39d745")]
+"""The releases whose grades folders the grader must convert."""
 
 RELEASED = Path(__file__).parents[1] / "test_project" / "released"
 

@@ -56,27 +56,46 @@ further part, so the folder has a backup and an open question. `student/walk-rep
 Its `policies/` has a policy with every key and one with only `parts`, each with its grading; in the first, cy has led
 without a majority. `handout-with-policy/` has the second policy, and the GitHub `template/` has `strict.toml`.
 
+`released/4c39d745.tar.xz` (version 2.0) has such terms, too, each with a second download. Ben, Cy and Dan have failed in
+the first download, and have passed late in the second. Four students are new:
+
+    Max    Canvas's name for his file has two readings; on Moodle, the staff has explained his status
+    Ned    95 by hand; the lab's score is unchanged, so 2.0 has kept the grade without a question
+    Oz     removed, and brought back
+    Pia    an extension from the short class list `extensions.csv`, on Moodle and Gradescope
+
+On Gradescope, Kit's partner is assigned to `nobody`. Each term also has a decision about a column. `policies/built-in` was
+graded with `--policy 2A --trials 2 --seed 1`, and `policies/hunt` with `hunt.toml`. In both, cy fails a trial only for
+leading without a majority. Dee passes all trials, and fails the hunt. Beside each of these five gradings,
+`NAME-expected.json` has the scores of 2.0, also the withheld ones, and the decisions on its class page.
+`handout-with-policy/` has the policy `2A`, `template/` has `hunt.toml`, and `student/report` has a picture.
+
 `released/odd-courses.tar.xz` has three courses that versions 1.0 to 1.1 (e33de1a) have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
 them.
 
-test_labgrade/migration tests the gradings in these archives.
+test_labgrade/migration tests the pairs of gradings, and all gradings that need a conversion.
 """
 
 from __future__ import annotations
 
+import csv
 import json
 import os
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from labgrade.__main__ import main
+from labgrade.commands import settings
 from labrun.record import from_line
 from labwatch.picture import page
+from support.course.small_course import SmallCourse
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
 from support.released import RELEASES, unpack
@@ -208,9 +227,17 @@ def test_journal_with_several_groups_gives_a_picture(released: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("name", "paper"), [("template", "fail"), ("handout-with-policy", "warn")])
-def test_updated_handout_keeps_its_policy(name: str, paper: str, tmp_path: Path) -> None:
-    unpack("ec43f416", tmp_path, f"{name}/")
+@pytest.mark.parametrize(
+    ("release", "name", "paper", "points"),
+    [
+        ("4c39d745", "template", "safety", 40),
+        ("4c39d745", "handout-with-policy", "safety", 30),
+        ("ec43f416", "template", "fail", 30),
+        ("ec43f416", "handout-with-policy", "warn", 30),
+    ],
+)
+def test_updated_handout_keeps_its_policy(release: str, name: str, paper: str, points: int, tmp_path: Path) -> None:
+    unpack(release, tmp_path, f"{name}/")
     tree = tmp_path / name
     shutil.copyfile(SOLUTIONS / "styles/ticker.py", tree / "raft/raft.py")
     assert main(["handout", str(tree), "--update"]) == 0
@@ -220,4 +247,100 @@ def test_updated_handout_keeps_its_policy(name: str, paper: str, tmp_path: Path)
         environment = os.environ | {"PYTHONPATH": str(tree)}
         command = [sys.executable, ".github/grade.py"]
         done = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True)
-        assert done.stdout.endswith("30 of 30 points\n"), done.stderr
+        assert done.stdout.endswith(f"{points} of {points} points\n"), done.stderr
+
+
+PLATFORMS = ["canvas", "moodle", "gradescope"]
+
+
+class StoredGrading:
+    """A grading of version 2.0, renamed to `out`, and the results that 2.0 gave for it."""
+
+    def __init__(self, course: SmallCourse, name: str) -> None:
+        Path(name).rename("out")
+        self.course = course
+        self.expected = json.loads(Path(f"{name}-expected.json").read_text())
+        self._tables = {file: read_table(file) for file in ("grades.csv", "scores.csv", "offered.csv")}
+        self._decisions = read_decisions()
+        self._runs = list_runs()
+        for output in "grades.csv", "grades.json", "scores.csv":
+            Path("out", output).unlink(missing_ok=True)
+
+    def check_unchanged(self) -> None:
+        """Compare the folder with the one that 2.0 left. Tables may have gained columns, and notes other words."""
+        for file, old_rows in self._tables.items():
+            for old, new in zip(old_rows, read_table(file), strict=True):
+                for column in old.keys() - {"look at", "withheld"}:
+                    assert new[column] == old[column], (file, column, old)
+                assert bool(new.get("withheld")) == bool(old.get("withheld")), new
+        assert read_decisions() == self._decisions
+        origin = f"/tmp/release/terms/{Path.cwd().name}/"  # the page names a correction by the path that it had
+        shown = [[student, text.replace(origin, "")] for student, text in self.course.decisions()]
+        assert shown == self.expected["decisions"]
+        assert list_runs() == self._runs
+
+
+def read_table(name: str) -> list[dict[str, str]]:
+    file = Path("out", name)
+    return list(csv.DictReader(file.read_text("utf-8-sig").splitlines())) if file.exists() else []
+
+
+def read_decisions() -> list[dict[str, Any]]:
+    file = Path("out/decisions.toml")
+    return tomllib.loads(file.read_text())["decision"] if file.exists() else []
+
+
+def list_runs() -> set[Path]:
+    return set(Path("out/trials").glob("*/*/*/0*"))
+
+
+@pytest.fixture
+def of_4c39d745(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]):
+    """A function that unpacks a folder of the archive, enters it, and opens one of its gradings."""
+    course = SmallCourse(tmp_path, monkeypatch, capsys)
+    monkeypatch.setattr(settings, "collect", lambda grading: dict.fromkeys(TESTS, "2A"))
+
+    def enter(folder: str, grading: str = "out") -> StoredGrading:
+        unpack("4c39d745", tmp_path, folder)
+        monkeypatch.chdir(tmp_path / folder)
+        return StoredGrading(course, grading)
+
+    yield enter
+    print(*course.transcript, sep="\n")  # pytest shows it if the test has failed
+
+
+@pytest.mark.parametrize("platform", PLATFORMS)
+@pytest.mark.parametrize("command", ["return out", "grade two/* --out out --policy policy.toml --roster class2.csv"])
+def test_term_keeps_its_scores_its_decisions_and_its_upload(of_4c39d745, platform: str, command: str) -> None:
+    stored = of_4c39d745(f"terms/{platform}")
+    stored.course.follow(command)
+    stored.check_unchanged()
+
+
+@pytest.mark.parametrize("platform", PLATFORMS)
+def test_open_question_of_a_term_is_answered_with_the_stored_score(of_4c39d745, platform: str) -> None:
+    stored = of_4c39d745(f"terms/{platform}")
+    stored.course.run("accept", "out", "Dan Roe")
+    rows = read_table("grades.csv")
+    assert not any(row["withheld"] for row in rows)
+    scores = {row["submission"]: float(row["score"]) for row in rows if not row["kept"]}
+    assert len(scores) == len(stored.expected["scores"]) - 2  # Ben and Ned keep their grades
+    assert scores.items() <= stored.expected["scores"].items()
+
+
+@pytest.mark.parametrize(
+    ("grading", "command"),
+    [
+        ("built-in", "return out"),
+        ("built-in", "grade subs/* --out out"),
+        ("built-in", "grade subs/* --out out --policy 2A --trials 2 --seed 1"),
+        ("hunt", "return out"),
+        ("hunt", "grade subs/* --out out"),
+        ("hunt", "grade subs/* --out out --policy hunt.toml"),
+    ],
+)
+def test_broken_rule_and_failed_hunt_keep_their_cost(of_4c39d745, grading: str, command: str) -> None:
+    stored = of_4c39d745("policies", grading)
+    stored.course.follow(command)
+    stored.check_unchanged()
+    assert stored.course.scores() == stored.expected["scores"]

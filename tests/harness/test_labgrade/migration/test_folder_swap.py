@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from labgrade.migration import convert_folder
-from support.released import RELEASES
+from support.released import BEFORE_2_0
 
 from .old_folders import contents, edit, scores, withheld
 
@@ -59,7 +59,7 @@ def check_kills(monkeypatch: pytest.MonkeyPatch, every: int = 1) -> None:
 
 
 @pytest.mark.parametrize(
-    "release", [RELEASES[0], RELEASES[-1], *(pytest.param(x, marks=pytest.mark.slow) for x in RELEASES[1:-1])]
+    "release", [BEFORE_2_0[0], BEFORE_2_0[-1], *(pytest.param(x, marks=pytest.mark.slow) for x in BEFORE_2_0[1:-1])]
 )
 def test_killed_conversion_is_completed_with_the_same_result(released, monkeypatch, release):
     released(release, grading="finished")
