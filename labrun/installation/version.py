@@ -14,7 +14,7 @@ from labrun.installation.lab_files import HOME, MANIFEST, TESTS, harness_files
 from labrun.labs import PARTS
 from labrun.solution import pinned_files
 
-RELEASE = "2.0.0"
+RELEASE = "2.1.0"
 OLDEST_PYTHON = "{}.{}".format(*OLDEST)
 """The version in pyproject.toml. An installation's metadata is outdated after `git pull` or a handout's update."""
 
@@ -31,7 +31,7 @@ def version_numbers(python: str) -> tuple[int, ...]:
 
 @functools.cache
 def lab_version() -> str:
-    """The release, and a digest of the harness and the lab's tests: "2.0.0+0123456789ab".
+    """The release, and a digest of the harness and the lab's tests: "2.1.0+0123456789ab".
 
     Solutions, skeletons and line ends do not count, so a handout has the version of the lab that made it.
     """
